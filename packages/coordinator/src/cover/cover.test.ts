@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { ClusterError } from '@muster/rexi';
 import { rounds, seededEntropy } from '@muster/rexi/testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { CoverEffect, CoverOptions } from './cover.ts';
 import { Cover } from './cover.ts';
 import type { Range } from './filling.ts';
-import { contains, overlap } from './filling.ts';
+import * as filling from './filling.ts';
 
+const { contains, overlap } = filling;
 const gone = new ClusterError('down', 'gone');
 const end = 15;
 
@@ -161,6 +162,21 @@ describe('A range without replicas', () => {
     cover.failed(0);
     expect(cover.failed(2)).toEqual(['miss 4-7']);
     expect([1, 3].map((id) => cover.ready(id))).toEqual([['start 1'], ['start 3']]);
+  });
+
+  it('costs no search if no other shard has its hashes, so that a timeout ends many shards quickly', () => {
+    const shards = Array.from({ length: 100 }, (_, n): Range => [n, n]);
+    const cover = new Cover({ whole: [0, 99], shards, race: false, ranged: true, exclusive: false, partial: true });
+    cover.begin();
+    for (const id of [0, 99]) cover.ready(id);
+    const search = vi.spyOn(filling, 'fill');
+    onTestFinished(() => search.mockRestore());
+    const late = { error: new ClusterError('deadline', 'late'), isFinal: true, begun: new Set<number>() };
+    const effects = shards.slice(1, -1).flatMap(([id]) => cover.failed(id, late));
+    expect(effects.filter((effect) => effect.do === 'miss')).toHaveLength(98);
+    expect(effects.flatMap((effect) => (effect.do === 'start' ? [effect.strand] : []))).toEqual([0, 99]);
+    // One for each strand that starts.
+    expect(search).toHaveBeenCalledTimes(2);
   });
 
   it('is not asked again if every replica would return the same error', () => {

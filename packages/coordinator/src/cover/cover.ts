@@ -46,8 +46,10 @@ export interface StrandEnd {
   /** Every other replica would fail the same way. */
   readonly isFinal: boolean;
   /** Strands with delivered rows, including this one. No other shard can answer for their ranges from the start. */
-  readonly begun: ReadonlySet<number>;
+  readonly begun: Begun;
 }
+
+type Begun = Pick<ReadonlySet<number>, 'has'>;
 
 /** A range that a shard was asked for. `shard` is undefined for a range that is missing. */
 interface Strand {
@@ -140,7 +142,24 @@ export class Cover {
     const { range, behind } = strand.gap;
     // After the timeout, other shards would not help, but strands that have answered still count.
     const dropped = error.code === 'deadline' ? [] : this.#dropLost(range);
+    if (dropped.length === 0 && this.#isAlone(strand)) return this.#leaveOut(strand);
     return [...dropped, ...this.#fill(range, { behind, begun })];
+  }
+
+  /** Whether no other shard has any hash of the strand's shard. */
+  #isAlone({ shard: own = 0, range }: Strand): boolean {
+    const { shards } = this.#options;
+    return shards.every((other, shard) => shard === own || !overlap(other, shards[own] ?? range));
+  }
+
+  /** Reports a range that no other shard can answer for. A search for each of a thousand such ranges would take seconds. */
+  #leaveOut({ range, gap }: Strand): CoverEffect[] {
+    const missed = this.#miss(range, gap.behind);
+    if (!this.#options.partial) return [missed];
+    const gaps = without(gap.range, [this.#missingStrand(range)]).map((rest) => gapAt(rest, gap.behind));
+    for (const strand of this.#strands.values())
+      if (strand.gap === gap) this.#move(strand, gaps.find((rest) => contains(rest.range, strand.range)) ?? gap);
+    return [missed, ...gaps.flatMap((rest) => this.#decide(rest))];
   }
 
   /** Drops other strands of shards without a working replica. */
@@ -154,7 +173,7 @@ export class Cover {
   }
 
   /** Asks the shards that are needed to cover the range, or reports what is missing. */
-  #fill(range: Range, { behind, begun }: { behind: number | undefined; begun: ReadonlySet<number> }): CoverEffect[] {
+  #fill(range: Range, { behind, begun }: { behind: number | undefined; begun: Begun }): CoverEffect[] {
     const candidates = this.#candidates(range);
     let { chosen, left } = fill(range, candidates);
     if (left.length > 0 && this.#options.ranged) {
@@ -195,7 +214,7 @@ export class Cover {
   }
 
   /** Extends the range by its neighbours without delivered rows, because they can still be replaced. */
-  #widen([first, last]: Range, begun: ReadonlySet<number>): Range {
+  #widen([first, last]: Range, begun: Begun): Range {
     const fixed = [...this.#strands.values()].filter(
       ({ id, shard, state, gap }) =>
         shard === undefined || (state === 'started' ? begun.has(id) : gap.behind !== undefined),

@@ -80,9 +80,13 @@ export class Covering {
 
   /** No attempt of the part is left. `isFinal`: another shard would fail in the same way. */
   failed(part: Part, error: ClusterError, isFinal: boolean): void {
-    const begun = new Set([...this.#byStrand].flatMap(([strand, other]) => (hasBegun(other) ? [strand] : [])));
+    const hadBegun = hasBegun(part); // Its removal ends it.
+    const has = (strand: number): boolean => {
+      const other = this.#byStrand.get(strand);
+      return other === part ? hadBegun : other !== undefined && hasBegun(other);
+    };
     this.#remove(part);
-    this.#perform(this.#cover.failed(part.strand, { error, isFinal, begun }));
+    this.#perform(this.#cover.failed(part.strand, { error, isFinal, begun: { has } }));
   }
 
   #perform(effects: readonly CoverEffect[]): void {
