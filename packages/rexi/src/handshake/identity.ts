@@ -11,8 +11,6 @@ export const idBytes = 192;
 
 /** The PKCS#8 prefix of an Ed25519 seed (RFC 8410). */
 const pkcs8 = Buffer.from('302e020100300506032b657004220420', 'hex');
-/** The SubjectPublicKeyInfo prefix of an Ed25519 public key (RFC 8410). */
-const spki = Buffer.from('302a300506032b6570032100', 'hex');
 
 /**
  * Creates a new incarnation of node `id`, with the key that proves it on every link.
@@ -46,17 +44,27 @@ export function privateKey(seed: Uint8Array): KeyObject {
 
 /** The raw 32 bytes of the public key. */
 export function publicKeyOf(key: KeyObject): Uint8Array {
-  return createPublicKey(key).export({ format: 'der', type: 'spki' }).subarray(spki.length);
+  return Buffer.from(createPublicKey(key).export({ format: 'jwk' }).x as string, 'base64url');
 }
 
-/** A public key from its raw 32 bytes. */
+/** A public key from its raw 32 bytes. As DER, OpenSSL 3.0 would take eight times as long to read it. */
 export function publicKey(raw: Uint8Array): KeyObject {
-  return createPublicKey({ key: Buffer.concat([spki, raw]), format: 'der', type: 'spki' });
+  const x = Buffer.from(raw).toString('base64url');
+  return createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' });
+}
+
+/** By the seed of an identity. To read a private key takes ten times as long as to sign with it. */
+const signers: WeakMap<Uint8Array, KeyObject> = new WeakMap();
+
+function signerOf(seed: Uint8Array): KeyObject {
+  const key = signers.get(seed) ?? privateKey(seed);
+  signers.set(seed, key);
+  return key;
 }
 
 const ed25519: Keys = {
-  publicKey: (seed) => publicKeyOf(privateKey(seed)),
-  sign: (seed, bytes) => sign(null, bytes, privateKey(seed)),
+  publicKey: (seed) => publicKeyOf(signerOf(seed)),
+  sign: (seed, bytes) => sign(null, bytes, signerOf(seed)),
   verify: (key, bytes, signature) => verify(null, bytes, publicKey(key), signature),
 };
 
