@@ -48,7 +48,7 @@ describe('A node whose reaper is killed', () => {
   it('starts another, which knows what runs', async () => {
     const { a, cluster } = await withA('a2');
     const beat = lab.beat();
-    const ends = await callBadJobs(cluster, 'a2', beat);
+    const ends = await callBadJobs(cluster, 'a2', beat, 'hold');
     const first = a.reaper ?? 0;
     process.kill(first, 'SIGKILL');
     const second = await until('another reaper is there', () => a.reaper !== first && a.reaper, 2_000);
@@ -98,7 +98,7 @@ describe('A node whose agent is stopped', () => {
   it('for longer than the lease loses its jobs to the reaper; its streams are down; continued, it serves again', async () => {
     const { a, cluster } = await withA();
     const beat = lab.beat();
-    const ends = await callBadJobs(cluster, 'a', beat);
+    const ends = await callBadJobs(cluster, 'a', beat, 'hold');
     const stopped = a.signal('SIGSTOP');
     // Suspect after 3 heartbeats, and down when its lease has surely run out.
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };

@@ -37,8 +37,8 @@ async function nodesWith(constants: Constants, count: number): Promise<typeof st
   return fitting().slice(0, count);
 }
 
-/** Busy, blocked, forking and streaming jobs of one coordinator at so many nodes. */
-async function busy(count: number, constants: Constants = short, job: 'spin' | 'hold' = 'spin'): Promise<Scene> {
+/** Deaf, blocked, forking and streaming jobs of one coordinator at so many nodes. With `spin`, the deaf ones are busy. */
+async function busy(count: number, constants: Constants = short, job: 'spin' | 'hold' = 'hold'): Promise<Scene> {
   const nodes = await nodesWith(constants, count);
   const [proxies, workers] = [nodes.map(({ proxy }) => proxy), nodes.map(({ worker }) => worker)];
   const observer = await lab.cluster(workers.map(({ address }) => address));
@@ -69,7 +69,7 @@ function endedBy(workers: readonly Worker[], incarnation: string): unknown[] {
 
 describe('Nothing of a coordinator runs any more', () => {
   it('1 s after it was killed, whatever its jobs do: the guardian fences', async () => {
-    const scene = await busy(2);
+    const scene = await busy(2, short, 'spin');
     const died = scene.coordinator.signal('SIGKILL');
     const gone = until('the guardian has gone', () => guardiansIn(lab).length === 0 && now() - died, 2_000);
     const deaths = await deathsAfter(died, 1_000, scene);

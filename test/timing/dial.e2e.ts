@@ -23,20 +23,20 @@ interface Death {
   readonly before?: (coordinator: Coordinator) => Promise<void>;
   /** Whether its guardian is killed with it. */
   readonly both?: boolean;
+  /** The job that never gives its event loop back. */
+  readonly busy?: 'spin' | 'hold';
 }
 
-/** Kills a service with busy, blocked, forking and streaming jobs, and checks that nothing of them is left. */
+/** Kills a service with deaf, blocked, forking and streaming jobs, and checks that nothing of them is left. */
 async function killed(
   lab: Lab,
   workers: readonly Worker[],
   options: Record<string, unknown>,
-  { before, both = false }: Death = {},
+  { before, both = false, busy = 'hold' }: Death = {},
 ): Promise<void> {
   const coordinator = lab.coordinator();
   const incarnation = await coordinator.connect({ ...lab.options([]), minNodes: workers.length, ...options });
   const beat = lab.beat();
-  // What comes before the death takes a while, in which a job would spin in vain.
-  const busy = before === undefined ? 'spin' : 'hold';
   await beginBadJobs(scatterBy(coordinator, beat), { beat, nodes: workers.length, busy });
   await before?.(coordinator);
   // Stopped first: a busy machine lets a coordinator start another guardian between two signals.
@@ -54,7 +54,7 @@ async function killed(
 describe('A node that dials a service', () => {
   it('has no job of a service 1 s after that was killed: its guardian has a connection of its own', async () => {
     const { lab, port, accept } = await place(labs);
-    await killed(lab, await edge(lab, port, ['a', 'b']), { accept });
+    await killed(lab, await edge(lab, port, ['a', 'b']), { accept }, { busy: 'spin' });
   });
 
   it('has none 2 s after the service and its guardian were killed at once: both links are closed', async () => {
