@@ -6,7 +6,9 @@ import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
 import type { Writable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
 import { hasEnded, OneExecutorNodes } from '../harness/one-executor.ts';
 import { throughout, until } from '../harness/wait.ts';
@@ -44,6 +46,16 @@ afterAll(async () => {
   for (const server of Object.values(servers)) server.close();
 });
 
+let roomy: Promise<Cluster> | undefined;
+
+/** An actor with a process of its own needs no node of its own. */
+async function exclusiveActor(kind: string, key = 'one') {
+  roomy ??= lab
+    .node('roomy', { args: ['--spares', '0', '--executors', '8'], jobs: jobsFile('leftovers.mjs') })
+    .then(({ address }) => lab.cluster([address], { constants: { connect: 30_000 } }));
+  return (await roomy).actor(kind, key);
+}
+
 /** Reads a stream until `leave` is called, which resolves with what went wrong. */
 async function follow(cluster: Cluster) {
   const rows = cluster.stream<number>('feed');
@@ -55,6 +67,9 @@ async function follow(cluster: Cluster) {
   const failure = read().catch(String);
   return { pid, leave: () => ((isLeaving = true), failure) };
 }
+
+/** For looks that run a job, where it does not matter how many come. */
+const notYet = (): Promise<false> => pause(100, false);
 
 const inUse = [
   'a download',
@@ -253,7 +268,7 @@ describe.concurrent('Work that goes on after its job', () => {
     for (const way of ways) {
       const neighbour = await follow(cluster);
       expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);
-      await until(`jobs avoid ${way}`, async () => (await cluster.call('pidShared')) !== neighbour.pid);
+      await until(`jobs avoid ${way}`, async () => (await cluster.call('pidShared')) !== neighbour.pid || notYet());
       expect([way, hasEnded(neighbour.pid), await neighbour.leave()]).toEqual([way, false, undefined]);
       await until(`the process with ${way} has ended`, () => hasEnded(neighbour.pid));
     }
@@ -303,7 +318,8 @@ describe.concurrent('A process is used again', () => {
     // Longer than any grace.
     const end = performance.now() + 3_000;
     const repeat = async (habit: string): Promise<void> => {
-      do processes.add(await cluster.call(job, { habit, ports }));
+      // Together, the callers still bring hundreds of jobs a second.
+      do processes.add((await Promise.all([cluster.call(job, { habit, ports }), pause(50)]))[0]);
       while (performance.now() < end);
     };
     await Promise.all([...habits, ...Array.from({ length: 4 }, () => habits[0] as string)].map(repeat));
@@ -334,9 +350,9 @@ describe.concurrent('A process is used again', () => {
 });
 
 describe.concurrent('A timer of an actor', () => {
-  it('ends before the last snapshot is taken', async (test) => {
-    const { cluster } = await nodes.useUp(test);
-    const look = () => cluster.actor('bank', 'one').call('look') as Promise<{ sum: number; pid: number }>;
+  it('ends before the last snapshot is taken', async () => {
+    const actor = await exclusiveActor('bank');
+    const look = () => actor.call('look') as Promise<{ sum: number; pid: number }>;
     const { pid } = await look();
     await until('the idle actor has ended', () => hasEnded(pid));
     expect((await look()).sum).toBe(100);
@@ -344,8 +360,8 @@ describe.concurrent('A timer of an actor', () => {
 
   it.for(['waitForEnd', 'waitInBackground'])(
     'does not cost the last snapshot if the end aborts work (%s)',
-    async (how, test) => {
-      const actor = (await nodes.useUp(test)).cluster.actor('patient', 'one');
+    async (how) => {
+      const actor = await exclusiveActor('patient', how);
       const { pid } = (await actor.call('add')) as { pid: number };
       await actor.call(how);
       await until('the idle actor has ended', () => hasEnded(pid));
@@ -364,16 +380,15 @@ describe.concurrent('A timer of an actor', () => {
     expect(await actor!.call('add')).toMatchObject({ pid });
   });
 
-  it('keeps messages waiting even if it cancels itself', async (test) => {
-    const actor = (await nodes.useUp(test)).cluster.actor('debouncing', 'one');
+  it('keeps messages waiting even if it cancels itself', async () => {
+    const actor = await exclusiveActor('debouncing');
     await actor.call('debounce');
     expect(await actor.call('isFlushing')).toBe(false);
   });
 
-  it('waits until the log was replayed', async (test) => {
-    const { cluster } = await nodes.useUp(test);
-    const starts = () => cluster.actor('early', 'one').call('starts');
-    expect(await until('it has recorded', starts)).toBe(1);
+  it('waits until the log was replayed', async () => {
+    const actor = await exclusiveActor('early');
+    expect(await until('it has recorded', () => actor.call('starts'))).toBe(1);
   });
 });
 
@@ -402,9 +417,9 @@ it('An actor starts on a full node under a steady load of jobs', async (test) =>
   await callers;
 });
 
-it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async (test) => {
-  const { cluster } = await nodes.useUp(test);
-  const add = () => cluster.actor('slowToPack', 'one').call('add') as Promise<{ count: number; pid: number }>;
+it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async () => {
+  const actor = await exclusiveActor('slowToPack');
+  const add = () => actor.call('add') as Promise<{ count: number; pid: number }>;
   const { pid } = await add();
   await until('the idle actor has ended', () => hasEnded(pid));
   expect((await add()).count).toBe(2);

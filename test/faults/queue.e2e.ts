@@ -54,12 +54,12 @@ async function hasSnapshot({ address }: Worker): Promise<boolean> {
   return /^snapshot/m.test(stdout) || pause(2_500, false);
 }
 
-/** Both in its readiness and in its metrics. */
+/** Both in its readiness and in its metrics. A node takes seconds to say so, and each look is work for it. So a "no" takes its time. */
 async function saysUnreachable(node: Worker, text = 'A queue cannot be reached'): Promise<boolean> {
   const page = async (path: string): Promise<string> =>
     (await fetch(new URL(path, String(node.lines('ready')[0]?.['metrics'])))).text();
-  const [ready, metrics] = await Promise.all([page('/readyz'), page('/metrics')]);
-  return ready.includes(text) && /^muster_queue_unreachable_seconds\S* [1-9]/m.test(metrics);
+  const says = (await page('/readyz')).includes(text);
+  return (says && /^muster_queue_unreachable_seconds\S* [1-9]/m.test(await page('/metrics'))) || pause(250, false);
 }
 
 /** Adds a job that blocks beside a program of its own, and waits until it does. */
@@ -139,7 +139,7 @@ describe('A queue', { timeout: 300_000 }, () => {
       Promise.all(Array.from({ length }, (_, at) => queue.add('note', { file, line: from + at })));
     const isIdle = async (): Promise<boolean> => {
       const { waiting, running } = await queue.stats();
-      return waiting + running === 0;
+      return waiting + running === 0 || pause(250, false);
     };
     const [first] = await addMany(0, 1_500);
     await until('the first jobs have finished', isIdle, timeout);

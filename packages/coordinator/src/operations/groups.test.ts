@@ -159,23 +159,23 @@ describe('groups, when a node is lost', () => {
   /** With a small window, reducers are far from their end after the first page. */
   async function begun(options: GroupStreamOptions) {
     const all = await cluster3();
-    const expected = textsOf(await all.reduce(options, many));
     const groups = all.ask(options, many);
     const first = (await all.world.run(groups.next())).value as Group;
     all.runs.length = 0;
-    return { ...all, expected, rest: async () => textsOf([first, ...(await groups.toArray())]) };
+    return { ...all, rest: async () => textsOf([first, ...(await groups.toArray())]) };
   }
 
   it.each<GroupStreamOptions>([{}, { orderBy: ['total'] }])(
     'runs only its shards again, and returns each group once, with %o',
     async (options) => {
-      const { world, expected, rest, runs, objects } = await begun(options);
+      const { world, reduce, rest, runs, objects } = await begun(options);
       await world.nodes.get('w1')?.crash();
       const groups = await world.run(rest());
-      expect(options.orderBy ? groups : groups.toSorted()).toEqual(options.orderBy ? expected : expected.toSorted());
       expect(runs).toHaveLength(1);
       await world.clock.pass(10);
       expect(objects(['w2', 'w3'])).toBe(0);
+      const expected = textsOf(await reduce(options));
+      expect(options.orderBy ? groups : groups.toSorted()).toEqual(options.orderBy ? expected : expected.toSorted());
     },
   );
 
