@@ -197,7 +197,7 @@ describe('A run over many seeds', () => {
   it('keeps the faults without which the run would pass', async () => {
     const kinds = ['lose-coordinator' as const, 'slow' as const];
     const order = { mode: 'safety' as const, duration: 20_000, kinds, planted: 'no-lease' };
-    let seed = 5; // The first seed to try.
+    let seed = 9; // The first seed to try: it has faults of both kinds, and few events.
     while ((await runSeed({ seed, ...order })).violations.every(({ rule }) => rule !== 'noOrphans')) seed += 1;
     const { faults } = await shrink({ seed, ...order }, 'noOrphans');
     expect(faults.map(({ kind }) => kind)).toContain('lose-coordinator');

@@ -64,7 +64,7 @@ export class ScriptedExecutors implements Executors {
 
   get processes(): NonNullable<Executors['processes']> {
     const all = this.executors.map((executor) => {
-      const jobs = executor.refs.length;
+      const jobs = executor.jobCount;
       return { executor, jobs, state: jobs > 0 ? ('busy' as const) : ('idle' as const), since: 0 };
     });
     return { all, most: this.options.most ?? 64 };
@@ -114,7 +114,7 @@ export class ScriptedExecutors implements Executors {
 
   retire(incarnation: string): void {
     this.retired.push(incarnation);
-    for (const one of this.executors) if (one.incarnation === incarnation && one.refs.length === 0) this.gone(one);
+    for (const one of this.executors) if (one.incarnation === incarnation && one.jobCount === 0) this.gone(one);
   }
 
   offer(executor: Executor, give: () => void): () => void {
@@ -171,6 +171,10 @@ export class ScriptedExecutor implements Executor {
 
   get ending(): boolean {
     return this.#gone !== undefined;
+  }
+
+  get jobCount(): number {
+    return this.#runs.size;
   }
 
   get refs(): string[] {
