@@ -283,12 +283,14 @@ export class Conductor {
   async #start(name: string, attempt: number): Promise<void> {
     const { clock, isDryRun, owner } = this.#options;
     const checkpoint = this.#checkpoint(name);
-    if (attempt > 1 && checkpoint.retryDelay > 0) {
-      await pause(checkpoint.retryDelay, { clock, signal: this.#rest.signal, holdsProcess: true });
+    // Without a failure, the owner has just answered: a checkpoint starts when the execution has begun, or another one is completed.
+    if (this.#hasFailure) {
+      const { signal } = this.#rest;
+      if (attempt > 1 && checkpoint.retryDelay > 0)
+        await pause(checkpoint.retryDelay, { clock, signal, holdsProcess: true });
+      await owner.confirm(signal);
       if (!this.#execution.mayStart) return this.#take({ is: 'stopped', name });
     }
-    // Without a failure, the owner has just answered: a checkpoint starts when the execution has begun, or another one is completed.
-    if (this.#hasFailure) await owner.confirm(this.#cancel.signal);
     this.#cancel.signal.throwIfAborted();
     if (!isDryRun) await this.#wayBack.begin(checkpoint);
     this.#cancel.signal.throwIfAborted();

@@ -30,7 +30,7 @@ import type { Facts, Order, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
-import { thisProcess } from './presence.ts';
+import { jobsEndAfter, thisProcess, waiting } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
@@ -300,6 +300,7 @@ export class Engine extends Run {
       for (const order of orders.early) conductor.order(order);
       const running = this.#entry('running', ahead);
       await conductor.begin(running);
+      if (!isDryRun && jobsEndAfter(taken) > 0) tellOfWait(handle, waiting(jobsEndAfter(taken)));
       const listed = (isDryRun ? Promise.resolve() : this.#list(running)).then(accept);
       const result = await conductor.run({
         entry: (status) => {

@@ -67,6 +67,8 @@ export interface Taken extends Facts {
   readonly fence: number;
   readonly id?: string | undefined;
   readonly leftovers: Leftovers;
+  /** Milliseconds for which an earlier process may still hang, and so not kill its jobs. */
+  readonly silentMs?: number;
   /** Snapshots of earlier releases: after the last completed checkpoint, and before any. */
   readonly tokens: Tokens;
   readonly first: Tokens;
@@ -80,6 +82,8 @@ interface Claim {
   /** The caller has the run already, and has lost his stream. */
   readonly isBack: boolean;
   readonly isDryRun: boolean;
+  /** The node of the owner. */
+  readonly node: string;
 }
 
 interface Holder {
@@ -91,6 +95,8 @@ export class LiveRun {
   readonly name: string;
   readonly state: RunState;
   readonly wakeUp: WakeUp = new WakeUp();
+  /** Until when a process that had the run and has fallen silent may hang, by the clock of the owner. */
+  silentUntil: number = -Infinity;
   #holder: Holder | undefined;
   /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
   readonly #holders: Set<Holder> = new Set();
@@ -178,18 +184,20 @@ export class LiveRun {
 
   /**
    * Makes the caller the one who executes the run, for as long as he listens. `begin` makes him the owner, if he was not before. The first
-   * item is `undefined`, and says that the run is his. An error is the last: `busy`, or `taken_over`.
+   * item says that the run is his, with the facts of that moment: a moment later, the fence may be another's. An error is the last: `busy`,
+   * or `taken_over`.
    */
   async *hold(
-    { isForced, isBack, isDryRun }: Claim,
+    { isForced, isBack, isDryRun, node }: Claim,
     signal: AbortSignal,
     begin: () => void,
-  ): AsyncGenerator<Reply<Order | undefined>> {
+  ): AsyncGenerator<Reply<Order | Taken>> {
     if (signal.aborted) return;
     const holder: Holder = { orders: [], isDryRun };
     if (isBack && this.#holder !== undefined) this.#release(this.#holder);
     const begun = reply(() => {
-      if (this.#holder !== undefined && !isForced) throw new EngineError('busy', { detail: this.state.by });
+      if (this.#holder !== undefined && !isForced)
+        throw new EngineError('busy', { detail: this.#holder.isDryRun ? 'a dry run' : this.state.by });
       begin();
     });
     if (begun.is !== 'value') return void (yield begun);
@@ -202,7 +210,7 @@ export class LiveRun {
       const isHeld = (): boolean => this.#holder === holder && !signal.aborted;
       // A process that hangs keeps its jobs until its session ends.
       while (isHeld() && this.#holders.size > 1) await this.wakeUp.next(signal);
-      if (isHeld()) yield { is: 'value', value: undefined };
+      if (isHeld()) yield { is: 'value', value: this.facts(node) };
       while (isHeld()) {
         const value = holder.orders.shift();
         if (value === undefined) await this.wakeUp.next(signal);

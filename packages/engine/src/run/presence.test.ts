@@ -23,15 +23,16 @@ const { hold } = (runs.options as unknown as { readonly handlers: { readonly hol
 function ownerAfter(by: string) {
   const clock = virtualClock();
   const timers = vi.spyOn(systemClock, 'after').mockImplementation((ms, fire) => clock.after(ms, fire));
+  const now = vi.spyOn(systemClock, 'now').mockImplementation(() => clock.now());
   const end = new AbortController();
-  onTestFinished(() => (end.abort(), timers.mockRestore()));
+  onTestFinished(() => (end.abort(), timers.mockRestore(), now.mockRestore()));
   const run = new LiveRun('r');
   const record = (event: RunEvent): void => run.apply(event);
   record({ is: 'owned', by });
   record({ is: 'status', status: 'running' });
   const saved = vi.fn(async () => undefined);
-  const claim = (holding: Holding): (() => Promise<unknown>) => {
-    const rows = hold(run, { isDryRun: false, inRows: true, ...holding }, { signal: end.signal, record, saved });
+  const claim = (holding: Holding, signal = end.signal): (() => Promise<unknown>) => {
+    const rows = hold(run, { isDryRun: false, inRows: true, ...holding }, { signal, record, saved });
     return async () => (await rows.next()).value;
   };
   return { clock, run, saved, claim };
@@ -68,6 +69,17 @@ describe('An owner that finds its run being executed', () => {
     expect(await answer).toMatchObject({ value: { fence: 2 } });
   });
 
+  it('gives two processes that have waited together different fences, if the second takes over', async () => {
+    const { clock, claim } = ownerAfter('1@far');
+    const [second, third] = [claim({ by: '2@near' }), claim({ by: '3@near', isForced: true, waits: true })];
+    await Promise.all([second(), third()]);
+    const answer = second();
+    void third();
+    await clock.pass(returnMs);
+    expect(await answer).toMatchObject({ value: { fence: 2 } });
+    expect(await second()).toMatchObject({ code: 'taken_over' });
+  });
+
   it('gives it away at once if that process was on this machine and has ended', async () => {
     const { claim } = ownerAfter(`${spawnSync(process.execPath, ['--version']).pid}@${hostname()}`);
     expect(await claim({ by: '2@near' })()).toMatchObject({ value: { fence: 2 } });
@@ -79,6 +91,20 @@ describe('An owner that finds its run being executed', () => {
     for (let second = 0; second < 3; second += 1) await clock.pass(1_000);
     expect(saved).toHaveBeenCalledTimes(3);
   });
+});
+
+it.each([
+  ['lease_lost', returnMs - 10_000],
+  ['down', returnMs - 10_000],
+  ['fenced', 0],
+  ['cancelled', 0],
+])('10 s after the stream of a process has ended with %s, it may hang for %d ms more', async (why, silentMs) => {
+  const { clock, claim } = ownerAfter('1@far');
+  const end = new AbortController();
+  await claim({ by: '1@far', fence: 1 }, end.signal)();
+  end.abort(new ClusterError('cancelled', why));
+  await clock.pass(10_000);
+  expect(await claim({ by: '2@near' })()).toMatchObject({ value: { fence: 2, silentMs } });
 });
 
 it('An owner that has lost its log does not tell a later process that the run was taken from it', async () => {
@@ -414,4 +440,21 @@ describe('A process that has not heard that its run is taken', () => {
         .done.then(() => engine.remove());
     expect(await after('discard', undefined, work)).toEqual([]);
   });
+});
+
+it('A pause keeps back an attempt that waits for the owner', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const work = vi.fn(() => Promise.reject(new Error('No.')));
+  const here = clusterHere({ work: checkpoint(() => work()) }, dir);
+  const actor = (kind: string, key: string) => ({
+    ...here.actor(kind, key),
+    call(handler: string, args: unknown) {
+      if ((args as { events?: [] } | undefined)?.events?.length === 0) void handle.pause();
+      return here.actor(kind, key).call(handler, args);
+    },
+  });
+  const handle = new Engine({ ...here, actor }, { run: 'r' }).register('work', { retry: 1 }).execute();
+  expect((await handle.done).status).toBe('paused');
+  expect(work).toHaveBeenCalledOnce();
 });

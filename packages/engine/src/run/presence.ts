@@ -29,10 +29,15 @@ export const searchMs: number = 30_000;
  * Milliseconds after which no job of an earlier process changes anything that the run undoes. If that process lives, it may first have to
  * notice that the node is down, and then kills them itself.
  */
-export function jobsEndAfter({ mayRun, ranBy = '', leftovers }: Taken): number {
+export function jobsEndAfter({ mayRun, ranBy = '', leftovers, silentMs = 0 }: Taken): number {
   if (mayRun !== true || leftovers.begun.length === 0) return 0;
   const kills = surelyDeadAfter(defaults);
-  return hasEnded(ranBy) ? kills : kills + cutOffMs + defaults.killGrace + defaults.kill;
+  return hasEnded(ranBy) ? kills : kills + cutOffMs + defaults.killGrace + defaults.kill + silentMs;
+}
+
+/** Whether a stream was aborted without word from its caller or that one's guardian. Its jobs on other nodes may then live. */
+export function hasFallenSilent({ reason }: AbortSignal): boolean {
+  return reason instanceof Error && ['lease_lost', 'down'].includes(reason.message);
 }
 
 /** What people are told of a wait for an earlier process. */

@@ -72,7 +72,7 @@ export async function remove(removal: Removal): Promise<void> {
     for (const [at, { resource, discard, args }] of discards.entries()) {
       await owner.confirm(signal);
       signal.throwIfAborted();
-      const attempt = { run, checkpoint: `${resource}:discard`, fence: owner.fence, attempt: at + 1 };
+      const attempt = { run, id: taken.id, checkpoint: `${resource}:discard`, fence: owner.fence, attempt: at + 1 };
       const ended = await jobs.run({
         job: discard,
         order: {

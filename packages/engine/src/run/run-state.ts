@@ -144,7 +144,10 @@ export class RunState {
   check(fence: number, id?: string): void {
     if (id !== undefined && this.#id !== undefined && id !== this.#id)
       throw new EngineError('taken_over', { detail: 'it was removed, and has begun anew' });
-    if (fence !== this.#fence) throw new EngineError('taken_over', { detail: `by ${this.#by}` });
+    if (fence !== this.#fence)
+      throw new EngineError('taken_over', {
+        detail: this.#fence === 0 ? 'it was removed' : `by ${this.#by || 'a dry run'}`,
+      });
   }
 
   /**

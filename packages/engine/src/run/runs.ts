@@ -1,4 +1,4 @@
-import { systemClock, systemEntropy } from '@muster/base';
+import { onAbort, systemClock, systemEntropy } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import type { Draft } from '../document/owner.ts';
@@ -7,9 +7,9 @@ import { EngineError } from '../errors.ts';
 import type { KeptRun } from './kept-run.ts';
 import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
-import type { Order, RunView, Title } from './live-run.ts';
+import type { Order, RunView, Taken, Title } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
-import { checkLog, doubt, hasEnded, returnMs } from './presence.ts';
+import { checkLog, doubt, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
@@ -64,6 +64,8 @@ export const runs: Actor = actor({
   durable: true,
   isolation: 'shared',
   throws: 'reply',
+  // Each watcher takes a place for as long as it watches.
+  mailbox: { size: 100_000 },
   concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'facts', 'inRows', 'follow', 'lines', 'tail'],
   init: (key) => new LiveRun(key),
   apply: (run: LiveRun, event: RunEvent) => run.apply(event),
@@ -156,22 +158,30 @@ export const runs: Actor = actor({
       if (checked.is !== 'value') return void (yield await confirmed(ctx, checked));
       const over = new AbortController();
       checkLog(() => ctx.saved(), over.signal).catch(() => undefined);
+      let forget: (() => void) | undefined;
+      const noteSilence = (): void => {
+        if (hasFallenSilent(ctx.signal)) run.silentUntil = systemClock.now() + returnMs;
+      };
       try {
         if (run.mayBeHeldElsewhere && !isBack && waits && by !== run.state.by && !hasEnded(run.state.by)) {
           if (inRows === true) yield doubt;
           await untilBack(run, ctx.signal);
         }
-        const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true }, ctx.signal, () => {
+        const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true, node: ctx.node }, ctx.signal, () => {
+          if (isDryRun !== true) forget = onAbort(ctx.signal, noteSilence);
           if (isBack) return;
           const first = run.state.id === undefined && { id: Buffer.from(systemEntropy.bytes(9)).toString('base64url') };
           ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by, ...first });
         });
         for await (const row of rows) {
-          if (row.is !== 'value' || row.value !== undefined) yield row;
-          else if (inRows === true) yield* rowsOf(run.facts(ctx.node));
-          else yield reply(() => run.facts(ctx.node));
+          if (row.is !== 'value' || !('fence' in row.value)) yield row;
+          else {
+            const taken: Taken = { ...row.value, silentMs: Math.max(0, run.silentUntil - systemClock.now()) };
+            yield* inRows === true ? rowsOf(taken) : [reply(() => taken)];
+          }
         }
       } finally {
+        forget?.();
         over.abort();
       }
     },
