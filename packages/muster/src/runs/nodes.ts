@@ -159,7 +159,8 @@ async function alone<T>(
   const node = await startNode({
     ...{ id: 'local', listen: 'ws://127.0.0.1:0', secret, dataDir: nodeIn(dir), log },
     jobs: jobs?.module ?? import.meta.resolve('@muster/engine/jobs'),
-    ...(jobs && { pool: { directory: jobs.directory } }),
+    // A command that only looks needs the first executor, and no other.
+    pool: jobs === undefined ? { spares: 0 } : { directory: jobs.directory },
   }).catch(async (error: unknown) => {
     if (!(error instanceof ClusterError && error.text.includes('is used by the running node'))) throw error;
     // Two commands that start together may both give way.
