@@ -1,62 +1,17 @@
-import { execFile } from 'node:child_process';
 import { ownBuild } from '@muster/rexi';
 import { build as esbuild } from 'esbuild';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { build as vite } from 'vite';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { StatsCompilation } from 'webpack';
-import webpack from 'webpack';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble, copyPackage, packageOf } from '../../scripts/assemble.mjs';
+import { packageOf } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
+import { linkDependencies, packedIn } from '../harness/packed.ts';
 import { copyPrograms, pages, readPage, root, shownIn } from '../harness/pages.ts';
 
 const lab = new Lab({ spares: 0 });
-const project = join(lab.dir, 'project');
-const modules = join(project, 'node_modules');
-
-/** What a command prints; also when it fails. */
-async function outputOf(command: string, words: readonly string[], cwd = project): Promise<string> {
-  // From Node 22 on the compiler keeps its code in the temporary directory, which has to be empty at the end.
-  const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1' };
-  const run = promisify(execFile)(command, words, { cwd, env });
-  const { stdout, stderr } = await run.catch((error: unknown) => error as { stdout: string; stderr: string });
-  return `${stdout}${stderr}`;
-}
-
-/** Puts what npm would pack of each folder into the project, under its name. Nothing is downloaded. */
-async function install(folders: Readonly<Record<string, string>>): Promise<void> {
-  const words = ['pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, ...Object.values(folders)];
-  const packed = (await outputOf('npm', words)).trim().split('\n');
-  for (const [at, name] of Object.keys(folders).entries()) {
-    const to = join(modules, name);
-    mkdirSync(to, { recursive: true });
-    await outputOf('tar', ['-xzf', join(lab.dir, packed[at] ?? ''), '-C', to, '--strip-components=1']);
-  }
-}
-
-/** Puts what the package depends on beside it. */
-function linkDependencies(folder: string, ...more: string[]): void {
-  const { dependencies } = packageOf() as { dependencies: object };
-  for (const name of [...Object.keys(dependencies), ...more]) {
-    mkdirSync(join(folder, name, '..'), { recursive: true });
-    symlinkSync(join(root, 'node_modules', name), join(folder, name));
-  }
-}
-
-beforeAll(async () => {
-  mkdirSync(project);
-  const compatible = join(lab.dir, 'compatible');
-  assemble(compatible);
-  await install({
-    muster: copyPackage(join(lab.dir, 'package')) as string,
-    '@muster/store': join(compatible, 'store'),
-  });
-  linkDependencies(modules, '@types', '@msgpackr-extract', 'node-gyp-build-optional-packages');
-  writeFileSync(join(project, 'package.json'), '{ "name": "service" }');
-}, 120_000);
+const { project, modules, installPackage, outputOf, bundling } = packedIn(lab);
+beforeAll(installPackage, 120_000);
 afterAll(() => lab.close());
 
 const service = `
@@ -165,23 +120,9 @@ it('The package runs the first job of the README where pnpm has installed it, be
 });
 
 describe('A service that a bundler has joined, where nothing else is installed', () => {
-  const source = join(project, 'service.mjs');
-  const program = `
-    import { connect } from 'muster';
-    const [address, secret] = process.argv.slice(2);
-    const ask = async () => {
-      const cluster = await connect({ nodes: [address], secret });
-      console.log(await cluster.call('add', { a: 1, b: 2 }));
-      await cluster.close();
-    };
-    ask().catch((error) => console.log(error.message));`;
+  const { source, startNode, run } = bundling;
+  beforeAll(startNode, 60_000);
   const moduleWithRequire = `import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);`;
-  let address: string;
-  beforeAll(async () => {
-    writeFileSync(source, program);
-    ({ address } = await lab.node('bundled'));
-  }, 60_000);
-
   const withEsbuild =
     (format: 'cjs' | 'esm', banner = '') =>
     async (folder: string): Promise<string> => {
@@ -192,42 +133,10 @@ describe('A service that a bundler has joined, where nothing else is installed',
       return outfile;
     };
 
-  const withWebpack = async (path: string): Promise<string> => {
-    const output = { path, filename: 'service.cjs' };
-    const optimization = { minimize: false };
-    const config = { mode: 'production', target: 'node', entry: source, output, optimization } as const;
-    const { errors = [] } = await new Promise<StatsCompilation>((resolve, reject) => {
-      webpack(config, (error, stats) =>
-        stats === undefined ? reject(error) : resolve(stats.toJson({ errors: true })),
-      );
-    });
-    expect(errors).toEqual([]);
-    return join(path, output.filename);
-  };
-
-  const withVite = async (outDir: string): Promise<string> => {
-    const rollupOptions = { output: { entryFileNames: 'service.mjs' } };
-    await vite({
-      root: project,
-      configFile: false,
-      logLevel: 'silent',
-      build: { ssr: source, outDir, rollupOptions, emptyOutDir: false },
-      ssr: { noExternal: true },
-    });
-    return join(outDir, 'service.mjs');
-  };
-
-  /** In a folder that has no packages above it. */
-  async function run(bundle: (folder: string) => Promise<string>): Promise<string> {
-    const file = await bundle(mkdtempSync(join(lab.dir, 'bundle-')));
-    return outputOf(process.execPath, [file, address, lab.secret]);
-  }
-
+  // Other bundlers: test/long/bundlers.long.ts.
   it.each([
     ['esbuild as CommonJS', withEsbuild('cjs')],
     ['esbuild as an ES module that has a require', withEsbuild('esm', moduleWithRequire)],
-    ['webpack', withWebpack],
-    ['Vite for SSR', withVite],
   ])('reaches its cluster: %s', async (_who, bundle) => {
     expect(await run(bundle)).toBe('3\n');
   });
