@@ -29,13 +29,18 @@ export class Counted {
     this.#callers = Array.from({ length: callers }, (_, caller) => this.#call(caller, between));
   }
 
+  /** Messages that were answered so far. */
+  get acknowledged(): number {
+    return this.#all.reduce((sum, sent) => sum + sent.acknowledged.size, 0);
+  }
+
   /** Ends the callers. `wrong`: a line for each message that ran twice, out of order, or not although it was acknowledged. */
   async stop(): Promise<{ readonly acknowledged: number; readonly failed: number; readonly wrong: readonly string[] }> {
     this.#end.abort();
     await Promise.all(this.#callers);
     const wrong = await Promise.all(this.#all.map((sent) => this.#check(sent)));
-    const count = (of: 'acknowledged' | 'failed'): number => this.#all.reduce((sum, sent) => sum + sent[of].size, 0);
-    return { acknowledged: count('acknowledged'), failed: count('failed'), wrong: wrong.flat() };
+    const failed = this.#all.reduce((sum, sent) => sum + sent.failed.size, 0);
+    return { acknowledged: this.acknowledged, failed, wrong: wrong.flat() };
   }
 
   async #call(caller: number, between: number): Promise<void> {

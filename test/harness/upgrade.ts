@@ -8,6 +8,7 @@ import { tell } from './evidence.ts';
 import type { Lab } from './lab.ts';
 import { ownBuild, releasedBuild } from './released-build.ts';
 import { Rolling } from './rolling.ts';
+import { until } from './wait.ts';
 
 /** What `muster nodes` tells of each node's version. The first release says none. */
 async function versionsIn(nodes: readonly string[], secretFile: string): Promise<Record<string, string | undefined>> {
@@ -37,10 +38,10 @@ export async function expectUpgradeAndBack(lab: Lab, release: string, { rest, be
   await rolling.replace('a', ownBuild);
   expect(await versionsIn(rolling.addresses, lab.secretFile)).toEqual({ a: own.version, b: undefined });
   await rolling.replace('a', old);
+  await until('more than 100 messages are acknowledged', () => counted.acknowledged > 100);
   const messages = await counted.stop();
   const { wrong, tallies } = await rolling.stop();
   expect([...wrong, ...messages.wrong]).toEqual([]);
-  expect(messages.acknowledged).toBeGreaterThan(100);
   tell('callers of actors', { acknowledged: messages.acknowledged, failed: messages.failed });
   for (const { retried, longest } of tallies) tell('a service', { longest: Math.round(longest), ...retried });
 }

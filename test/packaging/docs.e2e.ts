@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/commands/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { freePort, lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { usage as workerUsage } from '../../packages/worker/dist/bin/options.js';
 import { missingTypes } from '../harness/declarations.ts';
 import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
@@ -232,7 +233,6 @@ describe('The pages', () => {
     const helpOf = (program: string): string =>
       spawnSync(process.execPath, [join(root, program), '--help'], { encoding: 'utf8' }).stdout;
     const help = [
-      'packages/worker/dist/bin/muster-worker.js',
       'packages/store/dist/bin/muster-objects.js',
       'packages/testkit/dist/bin/muster-sim.js',
       'packages/testkit/dist/bin/muster-chaos.js',
@@ -240,7 +240,7 @@ describe('The pages', () => {
       'apps/demo/dist/main.js',
       'test/bench/main.mjs',
     ].map((program) => helpOf(program));
-    help.push(usage, ...Object.values(commands).map((command) => command.usage));
+    help.push(workerUsage, usage, ...Object.values(commands).map((command) => command.usage));
     // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
     const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
     others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');

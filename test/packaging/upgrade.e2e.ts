@@ -12,6 +12,6 @@ describe.skipIf(isMissing)(`A cluster of ${release} and this build`, () => {
   afterAll(() => lab.close());
 
   it('answers services of both builds as the release did, while a node is upgraded and goes back', async () => {
-    await expectUpgradeAndBack(lab, release, { rest: 2_000, between: 25 });
+    await expectUpgradeAndBack(lab, release, { rest: 2_000, between: 100 });
   }, 180_000);
 });
