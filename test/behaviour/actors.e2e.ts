@@ -9,10 +9,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { failureOf, until } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0 });
 const codec = new ValueCodec();
 const jobs = fileURLToPath(new URL('../fixtures/jobs/actors.mjs', import.meta.url));
+const snapshots = join(lab.dir, 'snapshots');
+let addresses: string[];
 let cluster: Cluster;
 
 interface Who {
@@ -24,8 +27,15 @@ interface Who {
 
 beforeAll(async () => {
   // The default is too short for an executor that heeds a signal on a busy machine.
-  const nodes = await lab.nodes(['a', 'b'], { jobs, set: { killGrace: 3_000 } });
-  cluster = await lab.cluster(nodes.map(({ address }) => address));
+  const options = { jobs, args: ['--snapshots', snapshots], set: { killGrace: 3_000 } };
+  // Those that tests drain start now, since a node that joins later gets no actors at first.
+  const [nodes] = await Promise.all([
+    lab.nodes(['a', 'b'], options),
+    lab.nodes(['d', 'f'], { ...options, set: {} }),
+    lab.node('h', { ...options, set: { drain: 12_000 } }),
+  ]);
+  addresses = nodes.map(({ address }) => address);
+  cluster = await lab.cluster(addresses);
 });
 afterAll(() => lab.close());
 
@@ -36,6 +46,12 @@ async function apart(name: string): Promise<[string, string]> {
   const homes = new Map<string, string>();
   for (let n = 0; homes.size < 2; n += 1) homes.set((await who(`${name}-${n}`)).node, `${name}-${n}`);
   return [...homes.values()] as [string, string];
+}
+
+/** Connects to a node that the test will drain, and to `b`, with which it shares its snapshots. */
+async function besideB(id: string): Promise<{ node: Worker; pair: Cluster }> {
+  const node = lab.workers.find((worker) => worker.id === id) as Worker;
+  return { node, pair: await lab.cluster([node.address, addresses[1] ?? '']) };
 }
 
 describe('an actor', () => {
@@ -74,16 +90,16 @@ describe('an actor', () => {
     },
   );
 
-  it('that spins dies with its message when that is killed, and begins anew', async () => {
-    const actor = cluster.actor('counter', 'spins');
+  it('that blocks dies with its message when that is killed, and begins anew', async () => {
+    const actor = cluster.actor('counter', 'blocks');
     const stop = new AbortController();
-    const { pid } = await who('spins');
-    const file = join(lab.dir, 'spins');
-    const spinning = failureOf(actor.call('spins', file, { signal: stop.signal }));
-    await until('it spins', () => existsSync(file));
+    const { pid } = await who('blocks');
+    const file = join(lab.dir, 'blocks');
+    const spinning = failureOf(actor.call('blocks', file, { signal: stop.signal }));
+    await until('it blocks', () => existsSync(file));
     stop.abort();
     expect(await spinning).toMatchObject({ code: 'cancelled' });
-    expect((await who('spins')).pid).not.toBe(pid);
+    expect((await who('blocks')).pid).not.toBe(pid);
     expect(isAlive(pid)).toBe(false);
   });
 
@@ -95,7 +111,6 @@ describe('an actor', () => {
   });
 
   it('outlives the coordinator that has started it, whose messages die with it', async () => {
-    const addresses = lab.workers.map(({ address }) => address);
     const other = await lab.cluster(addresses);
     const actor = other.actor('counter', 'outlives');
     await actor.call('add', 3);
@@ -135,59 +150,53 @@ describe('an actor', () => {
   });
 
   it('goes on from its snapshot after a crash, and at another node when its own drains, which who watches it hears', async () => {
-    const dir = join(lab.dir, 'snapshots');
-    const nodes = await lab.nodes(['d', 'e'], { jobs, args: ['--snapshots', dir] });
-    const pair = await lab.cluster(nodes.map(({ address }) => address));
+    const { node, pair } = await besideB('d');
+    const files = (): string[] => (existsSync(snapshots) ? readdirSync(snapshots) : []);
+    const ofOthers = new Set(files());
     const add = async (key: string, by: number): Promise<unknown> => pair.actor('kept', key).call('add', by);
     expect(await add('k', 5)).toEqual({ node: 'd', count: 5 });
     // What was kept first may be older, and one that is being written is none yet.
     const kept = (): unknown[] =>
-      (existsSync(dir) ? readdirSync(dir) : [])
-        .filter((file) => file.endsWith('.snapshot'))
-        .map((file) => codec.unpack(readFileSync(join(dir, file))));
+      files()
+        .filter((file) => file.endsWith('.snapshot') && !ofOthers.has(file))
+        .map((file) => codec.unpack(readFileSync(join(snapshots, file))));
     await until('it is kept', () => isDeepStrictEqual(kept(), [{ count: 5 }]));
     const crashed = pair.actor('kept', 'k').monitor();
     await failureOf(pair.actor('kept', 'k').call('exits'));
     expect(await crashed.down).toMatchObject({ reason: 'crashed', cause: expect.stringContaining('code 3') as string });
     expect(await add('k', 1)).toEqual({ node: 'd', count: 6 });
     const drained = pair.actor('kept', 'k').monitor();
-    nodes[0]?.signal('SIGTERM');
+    node.signal('SIGTERM');
     expect(['closing', 'moved']).toContain((await drained.down).reason);
     await until('the coordinator knows', () => pair.nodes().find(({ id }) => id === 'd')?.state !== 'up');
-    expect(await add('k', 1)).toEqual({ node: 'e', count: 7 });
+    expect(await add('k', 1)).toEqual({ node: 'b', count: 7 });
   });
 
   it('keeps all that it has acknowledged when its node drains while others of its process still start', async () => {
-    const nodes = await lab.nodes(['f', 'g'], { jobs, args: ['--snapshots', join(lab.dir, 'tallies')] });
-    const pair = await lab.cluster(nodes.map(({ address }) => address));
+    const { node, pair } = await besideB('f');
     const add = (key: string): Promise<unknown> => pair.actor('tally', key).call('add');
     const keys = Array.from({ length: 16 }, (_, n) => `tally ${n}`);
     const before = (await Promise.all(keys.map(add))) as { readonly node: string }[];
-    expect(new Set(before.map(({ node }) => node))).toEqual(new Set(['f', 'g']));
+    expect(new Set(before.map((one) => one.node))).toEqual(new Set(['f', 'b']));
     // They begin at both nodes, and go on to the other one when theirs drains.
     const slow = Promise.all(keys.map((key) => add(`slow ${key}`)));
     await until('they start', () => existsSync(join(lab.dir, 'data-f', 'starting')));
-    nodes[0]?.signal('SIGTERM');
-    await until('the node has ended', () => nodes[0]?.ending !== undefined);
-    expect(await Promise.all(keys.map(add))).toEqual(keys.map(() => ({ node: 'g', count: 2 })));
+    node.signal('SIGTERM');
+    await until('the node has ended', () => node.ending !== undefined);
+    expect(await Promise.all(keys.map(add))).toEqual(keys.map(() => ({ node: 'b', count: 2 })));
     expect(await slow).toEqual(keys.map(() => expect.objectContaining({ count: 1 }) as unknown));
   });
 
   it('takes its last snapshot when its node drains, although a stream of it never ends', async () => {
-    const nodes = await lab.nodes(['h', 'i'], {
-      jobs,
-      args: ['--snapshots', join(lab.dir, 'watched')],
-      set: { drain: 12_000 },
-    });
-    const pair = await lab.cluster(nodes.map(({ address }) => address));
+    const { node, pair } = await besideB('h');
     const here = pair.actor('watched', 'w', { node: 'h' });
     await here.call('add');
     const rows = here.stream('watch')[Symbol.asyncIterator]();
     await rows.next();
     const end = failureOf(rows.next());
-    nodes[0]?.signal('SIGTERM');
-    await nodes[0]?.ended;
-    expect(await pair.actor('watched', 'w', { node: 'i' }).call('add')).toBe(2);
+    node.signal('SIGTERM');
+    await node.ended;
+    expect(await pair.actor('watched', 'w', { node: 'b' }).call('add')).toBe(2);
     expect(await end).toMatchObject({ code: 'maintenance' });
   });
 
@@ -212,7 +221,7 @@ describe('an actor', () => {
   it('ends with the other one when the process is lost that has linked them', async () => {
     const [here, there] = await apart('orphaned');
     const coordinator = lab.coordinator();
-    await coordinator.connect({ ...lab.options(lab.workers.slice(0, 2).map(({ address }) => address)) });
+    await coordinator.connect({ ...lab.options(addresses) });
     const monitors = [here, there].map((key) => cluster.actor('counter', key).monitor());
     await coordinator.tell('link', ['counter', here], ['counter', there]);
     const isLinked = async (node: string): Promise<boolean> =>

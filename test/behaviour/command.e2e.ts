@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { beating, deathsAfter } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
-import { command, jobsFile } from '../harness/worker.ts';
+import { command, jobsFile, type Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
@@ -20,6 +21,17 @@ async function run(...args: string[]): Promise<Child> {
   return child;
 }
 
+const refusedStarts = fileURLToPath(new URL('../fixtures/cluster/refused-starts.mjs', import.meta.url));
+
+/** What the command says to each of these lines, and its exit code. They share a process, whose start costs more than all of them. */
+async function refusals(lines: readonly (readonly string[])[]): Promise<{ errors: string; code: number }[]> {
+  const words = [refusedStarts, command, JSON.stringify(lines)];
+  const child = new Child(spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+  await within('all have been refused', 110_000, child.ended).finally(() => child.signal('SIGKILL'));
+  const parts = child.errors.split('\0');
+  return lines.map((_, at) => ({ errors: parts[2 * at] ?? '', code: Number(parts[2 * at + 1]) }));
+}
+
 const base = (): string[] => [
   '--id',
   'x',
@@ -29,6 +41,8 @@ const base = (): string[] => [
   lab.secretFile,
   '--data-dir',
   join(lab.dir, 'data-x'),
+  '--spares',
+  '0',
 ];
 
 /** Node 22.18 and newer run TypeScript. */
@@ -132,7 +146,9 @@ describe('muster-worker that cannot serve any more', () => {
       setInterval(look, 20).unref();
       export async function one() {}`;
     writeFileSync(jobs, source);
-    const all = ['--import', `data:text/javascript,${encodeURIComponent(hurried)}`, command, ...base(), '--jobs', jobs];
+    // It notices the loss when it replaces its spare.
+    const words = [command, ...base(), '--jobs', jobs, '--spares', '1'];
+    const all = ['--import', `data:text/javascript,${encodeURIComponent(hurried)}`, ...words];
     const worker = new Child(spawn(process.execPath, all, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
     await until('it is ready', () => worker.output.includes(' is ready '));
     writeFileSync(lost, '');
@@ -173,21 +189,29 @@ describe('muster-worker with a wrong option', () => {
     ['a file for a directory', /--data-dir: .*it is a file/, () => [...base(), '--data-dir', lab.secretFile]],
   ];
   const owned = join(lab.dir, 'data-owner');
+  let started: Promise<Worker> | undefined;
+  const owner = (): Promise<Worker> => (started ??= lab.node('owner', { dataDir: owned }));
   const elsewhere = ['--plaintext', '--listen', 'ws://192.0.2.1:7101'];
 
   it('says what is wrong in a sentence and exits with 2', { timeout: 180_000 }, async () => {
-    await lab.node('owner', { dataDir: owned });
-    const said: Child[] = [];
-    // A few at a time: each is a process.
-    for (let at = 0; at < cases.length; at += 6)
-      said.push(...(await Promise.all(cases.slice(at, at + 6).map(async ([, , args]) => run(...args())))));
+    await owner();
+    const said = await refusals(cases.map(([, , args]) => args()));
     const sentences = cases.map(([what, text], i) => [
       what,
       text.test(said[i]?.errors ?? ''),
       said[i]?.errors.trim().split('\n').length,
-      said[i]?.ending?.code,
+      said[i]?.code,
     ]);
     expect(sentences).toEqual(cases.map(([what]) => [what, true, 1, 2]));
+  });
+
+  it('ends its process with 2, also if its executors have started by then', async () => {
+    const { address } = await owner();
+    const { errors, ending } = await run(...base(), '--listen', address);
+    expect([errors, ending?.code]).toEqual([
+      expect.stringMatching(/^muster-worker: --listen: Cannot listen at.*\n$/),
+      2,
+    ]);
   });
 
   it('that is a jobs file which cannot be loaded says why and at which line, and exits with 1', async () => {
@@ -287,17 +311,20 @@ describe('muster-worker', () => {
     );
   });
 
-  it.each([
-    ['no job', 'export const x = 1;', 'exports no jobs; export async functions or async generators by name'],
-    ['a default export', 'export default 1;', 'has a default export; export jobs by name'],
-    ['a job that no caller could use', 'export async function inspect() {}', '"inspect" cannot be the name of a job'],
-  ])('does not start for a module with %s', async (_what, source, says) => {
-    const jobs = join(lab.dir, 'refused.mjs');
-    writeFileSync(jobs, source);
-    const all = [command, ...base(), '--jobs', jobs];
-    const worker = new Child(spawn(process.execPath, all, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
-    expect((await worker.ended).code).toBe(1);
-    expect(worker.errors).toContain(says);
+  it('does not start for a module with no job, a default export, or a job that no caller could use', async () => {
+    const cases = [
+      ['export const x = 1;', 'exports no jobs; export async functions or async generators by name'],
+      ['export default 1;', 'has a default export; export jobs by name'],
+      ['export async function inspect() {}', '"inspect" cannot be the name of a job'],
+    ] as const;
+    const lines = cases.map(([source], at) => {
+      const jobs = join(lab.dir, `refused-${at}.mjs`);
+      writeFileSync(jobs, source);
+      return [...base(), '--jobs', jobs];
+    });
+    expect(await refusals(lines)).toEqual(
+      cases.map(([, says]) => ({ errors: expect.stringContaining(says) as string, code: 1 })),
+    );
   });
 
   it('takes its secret from standard input', async () => {

@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { Debugger } from '../harness/debugger.ts';
@@ -249,8 +250,10 @@ describe('muster dev', () => {
 
   it('ends with code 2 when its port is in use', async () => {
     const project = new Project('taken', { 'jobs.mjs': 'export const one = async () => 1;' });
-    const { address } = await lab.node('taken');
-    const { port } = new URL(address);
+    const server = createServer().listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const port = String((server.address() as AddressInfo).port);
     const dev = project.start(['jobs.mjs', '--port', port]);
     expect((await dev.gone('muster dev', 30_000)).code).toBe(2);
     expect(dev.errors).toContain(`--port ${port}: `);

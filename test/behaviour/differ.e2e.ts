@@ -9,8 +9,8 @@ import { expect, it } from 'vitest';
 const time = 12_000;
 
 it.each([
-  ['on a cluster', rounds(10), false],
-  ['on a cluster in one process', rounds(20), true],
+  ['on a cluster', rounds(10, 4), false],
+  ['on a cluster in one process', rounds(20, 10), true],
 ])(
   'Ordinary programs come to the same %s as in plain JavaScript, and leave nothing over',
   { timeout: 120_000 },

@@ -230,8 +230,10 @@ describe('A run', () => {
       const engine = new Engine(cluster, { run: `killed-${step}` });
       for (const name of ['one', 'two', 'three']) engine.register(name, { job: 'mark', args: { name } });
       await engine.execute({ pauseBefore: 'two' }).done;
-      for (const node of ['a', 'b']) writeFileSync(join(lab.dir, `data-${node}`, 'die-at'), step);
+      const file = join(lab.dir, `data-${String(await cluster.actor('runs', engine.run).call('where'))}`, 'die-at');
+      writeFileSync(file, step);
       expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
+      expect(existsSync(file)).toBe(false);
       expect(await marks(engine)).toEqual(['one 1', 'two 1', 'three 1']);
       expect((await engine.overview()).completed.map(({ name }) => name)).toEqual(['one', 'two', 'three']);
     },

@@ -1,15 +1,31 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { groupOf, parentOfGroups, parentOfMemoryGroups } from '../../packages/worker/dist/reaper/group-parents.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
 import { codec, DataDir, eventually, isAlive, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
 import { skipsFor } from '../harness/skips.ts';
 
+/** For tests that need no pool of their own. */
+let common: Rig;
+beforeAll(async () => void (common = await Rig.start()));
+afterAll(() => common[Symbol.asyncDispose]());
+
+/** Runs a job in the common pool. At the end of the test its executor is free for the next one, unless the job has spoiled it. */
+async function borrow(...what: Parameters<Rig['run']>): Promise<Run> {
+  const run = await common.run(...what);
+  onTestFinished(() => {
+    common.pool.release(run.executor);
+    return new Promise((clean) => (common.pool.whenClean ? common.pool.whenClean(run.executor, clean) : clean()));
+  });
+  return run;
+}
+
 describe('an executor', () => {
   it('runs a job in a process of its own, in a scratch directory and without the secrets of its node', async () => {
-    process.env['MUSTER_TEST_SECRET'] = 'not for jobs';
+    vi.stubEnv('MUSTER_TEST_SECRET', 'not for jobs');
+    onTestFinished(() => void vi.unstubAllEnvs());
     await using rig = await Rig.start({ secrets: ['not for jobs'] });
     const run = await rig.run('where');
     const end = await run.end();
@@ -31,23 +47,21 @@ describe('an executor', () => {
   });
 
   it('tells the pool which jobs there are', async () => {
-    await using rig = await Rig.start();
     const undeclared = { isolation: 'shared', lane: 'default', idempotent: false, resumable: false, ranged: false };
-    expect(rig.pool.jobs.get('rows')).toEqual({ name: 'rows', stream: true, ...undeclared });
-    expect(rig.pool.jobs.get('constructor')).toBeUndefined();
-    expect(await (await rig.run('constructor')).end()).toMatchObject({ type: 'failed', code: 'unknown_job' });
+    expect(common.pool.jobs.get('rows')).toEqual({ name: 'rows', stream: true, ...undeclared });
+    expect(common.pool.jobs.get('constructor')).toBeUndefined();
+    expect(await (await borrow('constructor')).end()).toMatchObject({ type: 'failed', code: 'unknown_job' });
   });
 
   it('checks arguments before it takes a job', async () => {
-    await using rig = await Rig.start();
-    const wrong = await rig.run('checked', { land: 5 });
+    const wrong = await borrow('checked', { land: 5 });
     expect(await wrong.end()).toMatchObject({
       type: 'failed',
       code: 'invalid_args',
       detail: '$.land: expected a string',
     });
     expect(wrong.taken).toBe(0);
-    expect(await (await rig.run('checked', { land: 'CH' })).end()).toMatchObject({ type: 'reply', value: 'CH' });
+    expect(await (await borrow('checked', { land: 'CH' })).end()).toMatchObject({ type: 'reply', value: 'CH' });
   });
 
   it.each([
@@ -57,22 +71,19 @@ describe('an executor', () => {
     ['leaksException', 'thrown later'],
     ['leaksRejection', 'nobody cares'],
   ])('ends the job in job_failed when it %s', async (job, message) => {
-    await using rig = await Rig.start();
-    const end = await (await rig.run(job)).end();
+    const end = await (await borrow(job)).end();
     expect(end).toMatchObject({ type: 'failed', code: 'job_failed', message });
     expect(codec.unpack((end as { error: Uint8Array }).error)).toBeInstanceOf(Error);
   });
 
   it('rebuilds the error of a job with its code and cause', async () => {
-    await using rig = await Rig.start();
-    const end = await (await rig.run('throwsError')).end();
+    const end = await (await borrow('throwsError')).end();
     const error = codec.unpack((end as { error: Uint8Array }).error) as Error & { code: string; cause: Error };
     expect([error instanceof TypeError, error.code, error.cause.message]).toEqual([true, 'E_TOLD', 'deeper']);
   });
 
   it('says where in a value that is which cannot travel', async () => {
-    await using rig = await Rig.start();
-    const end = await (await rig.run('givesFunction')).end();
+    const end = await (await borrow('givesFunction')).end();
     expect(end).toMatchObject({
       type: 'failed',
       code: 'not_serializable',
@@ -81,8 +92,7 @@ describe('an executor', () => {
   });
 
   it('names the exit code when a job exits', async () => {
-    await using rig = await Rig.start();
-    expect(await (await rig.run('exits')).end()).toMatchObject({ type: 'exited', cause: 'it exited with code 3' });
+    expect(await (await borrow('exits')).end()).toMatchObject({ type: 'exited', cause: 'it exited with code 3' });
   });
 
   it('is told of in one line when it is replaced, whatever its job has said', async () => {
@@ -101,14 +111,12 @@ describe('an executor', () => {
   });
 
   it('reaches the store through its agent', async () => {
-    await using rig = await Rig.start();
-    const end = await (await rig.run('keeps', { deep: [1, 2] })).end();
+    const end = await (await borrow('keeps', { deep: [1, 2] })).end();
     expect(end).toMatchObject({ type: 'reply', keys: [objectKey], value: { value: { deep: [1, 2] } } });
   });
 
   it('keeps the value and replies with its key when that is what is wanted', async () => {
-    await using rig = await Rig.start();
-    const end = await (await rig.run('echo', 'large', 'exclusive', { inlineUpTo: 0 })).end();
+    const end = await (await borrow('echo', 'large', 'exclusive', { inlineUpTo: 0 })).end();
     expect(end).toEqual({ type: 'reply', keys: [objectKey], value: { key: objectKey } });
   });
 
@@ -221,8 +229,7 @@ describe('a job that takes memory while nobody looks', () => {
 
 describe('a stream', () => {
   it('delivers ten thousand rows through a small window, never beyond it', async () => {
-    await using rig = await Rig.start();
-    const run = await rig.run('rows', 10_000, 'shared');
+    const run = await borrow('rows', 10_000, 'shared');
     const window = { rows: 7, bytes: 1_000 };
     let acked = { rows: 0, bytes: 0 };
     let beyond = 0;
@@ -240,8 +247,7 @@ describe('a stream', () => {
   });
 
   it('hears an abort while it yields without a pause', async () => {
-    await using rig = await Rig.start();
-    const run = await rig.run('endless', undefined, 'shared');
+    const run = await borrow('endless', undefined, 'shared');
     run.onRows = () => run.executor.credit(run.task, run.sent);
     run.executor.start(run.task, { rows: 4_096, bytes: 1_048_576 });
     await eventually('rows come', () => run.rows.length > 1_000);

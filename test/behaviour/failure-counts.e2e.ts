@@ -40,7 +40,7 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) =>
 
 it('Commands, dashboard and metrics agree with each other, and with what the jobs of random programs did', async () => {
   let seen = 0;
-  for (let seed = 1; seed <= rounds(40); seed += 1) {
+  for (let seed = 1; seed <= rounds(40, 20); seed += 1) {
     const program = drawProgram(new Random(seed), jobActions);
     const threw: string[] = [];
     await using stage = await MemoryStage.open(watchedJobs(threw));

@@ -46,7 +46,10 @@ describe('the log of a node', () => {
     const start = (id: string, ...args: string[]): Child => {
       const own = ['--id', id, '--jobs', jobsFile, '--secret', lab.secretFile, '--data-dir', join(lab.dir, id)];
       return new Child(
-        spawn(process.execPath, [command, ...own, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }),
+        spawn(process.execPath, [command, ...own, '--spares', '0', ...args], {
+          stdio: ['ignore', 'pipe', 'pipe'],
+          env: lab.env,
+        }),
       );
     };
     const end = async (node: Child): Promise<string> => {

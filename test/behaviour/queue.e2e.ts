@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
 import { moduleWith, peerArgs } from '../harness/queues.ts';
@@ -166,16 +167,20 @@ describe('A wrong name', { timeout: 120_000 }, () => {
 describe('A queued job in a cluster with a stored shard map', { timeout: 120_000 }, () => {
   it('asks each shard once, and not each of its replicas, as does one of muster call', async () => {
     // Nor has a job of `muster call` a service that could give it a map.
-    const muster = join(root, 'packages/muster/dist/bin/muster.js');
-    const words = [muster, 'call', 'asksAll', '--nodes', addresses.join(), '--secret', lab.secretFile];
-    const call = (): Promise<{ stdout: string; stderr: string }> =>
-      promisify(execFile)(process.execPath, words, { env: lab.env });
-    expect((await call()).stderr).toContain('so echo goes to nodes, not to shards');
+    const words = ['call', 'asksAll', '--nodes', addresses.join(), '--secret', lab.secretFile];
+    expect(await muster(...words)).toMatchObject({
+      errors: expect.stringContaining('so echo goes to nodes, not to shards') as string,
+      ending: { code: 0 },
+    });
     await expect(resultOf(work, 'asksAll')).rejects.toThrow('no node that is up has one');
 
     const map = ring({ shards: 1, replicas: 2, nodes: ['a', 'b'] });
     await cluster.moveShards(rebalance(map, ['a', 'b']), { export: 'letters', import: 'echo', drop: 'echo' });
     expect(await resultOf(work, 'asksAll')).toEqual([map.shards[0]?.id]);
-    expect(await call()).toEqual({ stdout: `${JSON.stringify([map.shards[0]?.id])}\n`, stderr: '' });
+    const program = join(root, 'packages/muster/dist/bin/muster.js');
+    expect(await promisify(execFile)(process.execPath, [program, ...words], { env: lab.env })).toEqual({
+      stdout: `${JSON.stringify([map.shards[0]?.id])}\n`,
+      stderr: '',
+    });
   });
 });

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { Engine } from '@muster/engine';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
@@ -77,7 +78,7 @@ describe('An attempt on a node with one executor', () => {
     const engine = new Engine(cluster, { run: 'rejecting', command: ['/other.mjs'] });
     await engine.register('other', { job: 'nothing' }).markDone('other');
     const words = ['run', jobs, '--define', 'rejecting', '--nodes', address, '--secret', lab.secretFile];
-    expect(await start(lab.dir, words).ended).toMatch(/^2 .*is that of \/other.mjs, and this module would undo other/);
+    expect(await codeAndText(...words)).toMatch(/^2 .*is that of \/other.mjs, and this module would undo other/);
   });
 
   it('runs a script that an earlier one has loaded', async () => {
@@ -199,22 +200,22 @@ describe('An attempt on a node with one executor', () => {
   });
 
   const slowBack = (...words: string[]) =>
-    start(lab.dir, ['run', jobs, '--define', 'slowBack', '--nodes', address, '--secret', lab.secretFile, ...words]);
+    codeAndText('run', jobs, '--define', 'slowBack', '--nodes', address, '--secret', lab.secretFile, ...words);
 
   it('does not go back in another directory than that of its run', async () => {
     const dir = project('first');
     const engine = new Engine(cluster, { run: 'moved', command: [jobs, '--directory', dir] });
     await engine.register('nothing').markDone('nothing');
-    expect(await slowBack('--run', 'moved', '--back-to', 'nothing').ended).toContain(`Add --directory ${dir},`);
+    expect(await slowBack('--run', 'moved', '--back-to', 'nothing')).toContain(`Add --directory ${dir},`);
   });
 
   it('is not told to resume when its way back was cancelled', async () => {
     const engine = new Engine(cluster, { run: 'slowBack' }).register('nothing', { compensate: 'waits' });
     await engine.markDone('nothing');
     const command = slowBack('--back-to', 'nothing');
-    await command.says('waiting');
+    await until('it waits', async () => (await messages(engine)).includes('waiting'), 60_000);
     await engine.cancel();
-    expect(await command.ended).toMatch(/cancelled\nTo finish going back, repeat this command.\n$/);
+    expect(await command).toMatch(/cancelled\nTo finish going back, repeat this command.\n$/);
   });
 });
 
@@ -256,7 +257,9 @@ describe('muster run', () => {
     await second.says('waiting');
     const watcher = start(dir, ['runs', 'watch', 'blocking']);
     const follower = start(dir, ['runs', 'log', 'blocking', '--follow']);
-    expect(await start(dir, ['run', jobs, '--define', 'blocking']).ended).toMatch(/^2 .*another command/);
+    expect(await codeAndText('run', jobs, '--define', 'blocking', '--data', join(dir, '.muster'))).toMatch(
+      /^2 .*another command/,
+    );
     await watcher.says('running');
     await follower.says('waiting');
     writeFileSync(join(dir, 'finish'), '');
@@ -276,7 +279,9 @@ describe('muster run', () => {
     ]);
     const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
     expect(files.filter(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes('sesame'))).toEqual([]);
-    expect(await start(dir, words).ended).toMatch(/^2 .*set TOKEN/);
+    vi.stubEnv('TOKEN', undefined);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await codeAndText(...words, '--data', join(dir, '.muster'))).toMatch(/^2 .*set TOKEN/);
   }, 180_000);
 
   it('hides a secret that nobody catches, says how to continue, and names the module that a removal lacks', async () => {
@@ -288,7 +293,9 @@ describe('muster run', () => {
     expect(said).not.toContain('sesame');
     expect(said).toContain(`To continue: muster runs resume rejecting --data '${join(dir, 'my runs')}'\n`);
     rmSync(module);
-    expect(await start(dir, ['runs', 'remove', 'rejecting', '--data', 'my runs']).ended).toContain(`${module} is gone`);
+    expect(await codeAndText('runs', 'remove', 'rejecting', '--data', join(dir, 'my runs'))).toContain(
+      `${module} is gone`,
+    );
   }, 180_000);
 
   it.skipIf(lacks('script', 'apt-get install bsdutils'))(

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { Child } from '../harness/child.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
@@ -31,7 +32,8 @@ describe('A process lives as long as it waits for something of ours, and no long
 
   it('whenUp, of a node that comes later', async () => {
     const proxy = await lab.proxy();
-    proxy.target = 1;
+    using nobody = await holdPort();
+    proxy.target = nobody.port;
     const child = start('whenUp', [first, `ws://${proxy.authority}`]);
     await until('it is connected', () => guardiansOf(child.pid).length > 0);
     await lab.node('late', { proxy });
