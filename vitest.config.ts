@@ -45,6 +45,9 @@ export const unitTests = (options: ProjectConfig) => ({
 
 const folder = (name: string) => ({ ...endToEnd, name, include: [`test/${name}/*.e2e.ts`] });
 
+/** For many short files, each of which would load Muster anew. A file fails if it leaves something for the next one. */
+const sharingProcesses = { isolate: false, setupFiles: [...endToEnd.setupFiles, 'test/harness/same-process.ts'] };
+
 /** Folders whose files run side by side. Those with long files come first, so that no processor is idle at the end. */
 const sideBySide = ['packaging', 'browser', 'faults', 'behaviour'];
 
@@ -71,7 +74,13 @@ export default defineConfig({
       // They wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
       // more of those at once would starve the other files.
       ...sideBySide.map((name) => ({
-        test: { ...folder(name), maxWorkers: processors + 2, maxConcurrency: processors, sequence: { groupOrder: 1 } },
+        test: {
+          ...folder(name),
+          ...(name === 'behaviour' && sharingProcesses),
+          maxWorkers: processors + 2,
+          maxConcurrency: processors,
+          sequence: { groupOrder: 1 },
+        },
       })),
       // One for each processor, and nothing beside them.
       { test: { ...folder('timing'), maxWorkers: processors, sequence: { groupOrder: 2 } } },

@@ -30,6 +30,12 @@ beforeAll(async () => {
 });
 afterAll(() => lab.close());
 
+// Hono's server puts classes of its own in their place.
+const { Request, Response } = globalThis;
+afterAll(
+  () => void Object.defineProperties(globalThis, { Request: { value: Request }, Response: { value: Response } }),
+);
+
 /** What a service does with the signal of its request. Nobody is left to be told how it has ended. */
 const call = (signal: AbortSignal): Promise<unknown> => cluster.call('spin', { beat }, { signal }).catch(() => null);
 const many = (signal: AbortSignal): RowStream<unknown> =>
