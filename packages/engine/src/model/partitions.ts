@@ -53,6 +53,8 @@ class Scene implements Net {
   #count: number = 0;
   #hits: number = 0;
   #isCalm: boolean = false;
+  /** A checkpoint may be completed with whatever its attempts have left. */
+  #isMarked: boolean = false;
   /** Faults that come with a message, and the number of messages until then. */
   #ambush: { left: number; readonly strike: () => void } | undefined;
 
@@ -157,14 +159,16 @@ class Scene implements Net {
     await this.clock.pass(longest + 2_000);
     await this.#untilIdle();
     const last = this.#engine();
-    let names: string[] = [];
+    const end: { names?: string[] } = {};
     this.#call(last, 'executes at last', async (engine) => {
       if (this.logOf('r').events.some(({ is }) => is === 'removing')) await engine.remove();
       same((await engine.execute().done).status, 'completed');
-      names = (await engine.document.children()).map(({ name }) => name).filter((name) => name.includes('#'));
+      end.names = (await engine.document.children()).map(({ name }) => name).filter((name) => name.includes('#'));
     });
     await this.#untilIdle();
-    ok(names.length > 0, 'The run is stuck.');
+    const { names } = end;
+    ok(names !== undefined, 'The run is stuck.');
+    if (this.#isMarked) return;
     // Removing undoes nothing, so the rows of earlier runs stay.
     const id = names[0]?.split(' ')[0] ?? '';
     same(
@@ -236,7 +240,13 @@ class Scene implements Net {
     if (kind === 0) this.#call(user, 'removes', (engine) => engine.remove());
     else if (kind === 1) this.#call(user, 'cancels', (engine) => engine.cancel());
     else if (kind === 2) this.#call(user, `accepts ${step}`, (engine) => engine.accept(step ?? ''));
+    else if (kind === 3) this.#call(user, `marks ${step} as done`, (engine) => this.#markDone(engine, step ?? ''));
     else this.#call(user, `executes ${JSON.stringify(options)}`, (engine) => engine.execute(options).done);
+  }
+
+  #markDone(engine: Engine, step: string): Promise<void> {
+    this.#isMarked = true;
+    return engine.markDone(step);
   }
 
   /** A supervisor executes the run as soon as it is not busy. */

@@ -197,6 +197,9 @@ export class Engine extends Run {
     try {
       const { step, renewed, status } = await this.#amendment(taken, name, completes, signal);
       if (step !== undefined) {
+        // Later checkpoints would not know of its last attempt.
+        await owner.outlive(taken, signal);
+        if (signal?.aborted === true) throw new EngineError('cancelled', { todo: 'Nothing was changed.' });
         await owner.complete({ draft: { id: `done ${name}`, from: 0, operations: [] }, step, lines: [] });
         // The report of the last execution shows it as failed or waiting.
         await owner.report(undefined);

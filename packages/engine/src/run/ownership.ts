@@ -7,7 +7,7 @@ import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken, Title } from './live-run.ts';
 import { isPassing, OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
-import { cutOffMs, doubt, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
+import { cutOffMs, doubt, jobsEndAfter, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
 import { explained, valueOf } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
@@ -104,6 +104,15 @@ export class Ownership {
         await pause(50, { clock, signal, holdsProcess: true });
       }
     }
+  }
+
+  /** Waits until no job of an earlier process runs any more, or until the signal is aborted. */
+  async outlive(taken: Taken, signal: AbortSignal | undefined): Promise<void> {
+    const { clock, onWait } = this.#options;
+    const ms = jobsEndAfter(taken);
+    if (ms === 0) return;
+    onWait?.(waiting(ms));
+    await pause(ms, { clock, signal, holdsProcess: true });
   }
 
   #ask(signal: AbortSignal): Promise<unknown> {

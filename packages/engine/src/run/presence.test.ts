@@ -14,10 +14,12 @@ import { LiveRun } from './live-run.ts';
 import { Ownership } from './ownership.ts';
 import { cutOffMs, doubt, returnMs } from './presence.ts';
 import type { RunEvent } from './records.ts';
+import { removeRuns } from './run.ts';
 import { runs, type Holding } from './runs.ts';
 
 type Hold = (run: LiveRun, holding: Holding, ctx: object) => AsyncGenerator;
-const { hold } = (runs.options as unknown as { readonly handlers: { readonly hold: Hold } }).handlers;
+type Note = (run: LiveRun, args: object, ctx: object) => Promise<unknown>;
+const { hold, note } = (runs.options as unknown as { readonly handlers: { hold: Hold; note: Note } }).handlers;
 
 /** An owner that has just read from its log that this process executes the run. */
 function ownerAfter(by: string) {
@@ -111,6 +113,12 @@ it('An owner that has lost its log does not tell a later process that the run wa
   const { claim, saved } = ownerAfter('1@far');
   saved.mockRejectedValue(new ClusterError('unavailable', 'The actor has lost its log.'));
   await expect(claim({ by: '2@near', fence: 2 })()).rejects.toThrow('lost its log');
+});
+
+it('An owner that has lost its log does not tell its own process that it still has the run', async () => {
+  const { run, saved } = ownerAfter('1@far');
+  saved.mockRejectedValue(new ClusterError('unavailable', 'The actor has lost its log.'));
+  await expect(note(run, { fence: 1, events: [] }, { saved })).rejects.toThrow('lost its log');
 });
 
 it('A run is busy if each owner that this process starts loses its log while it waits', async () => {
@@ -260,7 +268,7 @@ describe('The jobs of a lost process', () => {
       expect(undo).toHaveBeenCalledOnce();
       return Math.ceil(ms / 1_000);
     };
-    return { engine, state, clock, wait };
+    return { engine, cluster: here, state, clock, wait };
   }
 
   it('get 6 s if it has ended on this machine', async () => {
@@ -285,6 +293,26 @@ describe('The jobs of a lost process', () => {
     await clock.pass(1_000);
     await removed;
     expect((await engine.overview()).status).toBe('unknown');
+  });
+
+  it('get 12 s before their checkpoint is marked as done', async () => {
+    const { engine, clock } = await lost();
+    const onWait = vi.fn();
+    const marked = engine.markDone('work', { onWait });
+    await vi.waitFor(() => expect(onWait).toHaveBeenCalledWith(expect.stringContaining('12 s')), { interval: 5 });
+    await clock.pass(11_000);
+    expect((await engine.overview()).status).toBe('running');
+    await clock.pass(1_000);
+    await marked;
+    expect((await engine.overview()).status).toBe('completed');
+  });
+
+  it('keep removal by age waiting until its signal ends that', async () => {
+    const { engine, cluster } = await lost();
+    const end = new AbortController();
+    const removed = removeRuns(cluster, { olderThan: 0, signal: end.signal, onWait: () => end.abort() });
+    await expect(removed).rejects.toMatchObject({ code: 'cancelled' });
+    expect((await engine.overview()).status).toBe('running');
   });
 
   it('get 12 s also after a process on this machine was killed while it waited for them', async () => {

@@ -1,5 +1,5 @@
 /** Removes a run with its snapshots. */
-import { onAbort, pause, type Clock } from '@muster/base';
+import { onAbort, type Clock } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { RunOrder } from './attempt.ts';
 import type { EngineCluster } from './job-calls.ts';
@@ -7,7 +7,6 @@ import { JobCalls } from './job-calls.ts';
 import { OwnerClient } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
-import { jobsEndAfter, waiting } from './presence.ts';
 import type { Resources, Snapshot } from './records.ts';
 import { argsFor } from './records.ts';
 import { describe } from './describe.ts';
@@ -61,11 +60,7 @@ export async function remove(removal: Removal): Promise<void> {
       facts: { completed: [], node: taken.node },
     });
     // They may be restoring a snapshot, and a new run of this name would not know of them.
-    const ms = jobsEndAfter(taken);
-    if (ms > 0) {
-      onWait?.(waiting(ms));
-      await pause(ms, { clock, signal, holdsProcess: true });
-    }
+    await owner.outlive(taken, signal);
     signal.throwIfAborted();
     if (discards.length > 0) await owner.note([{ is: 'removing' }]);
     const jobs = new JobCalls(cluster, () => undefined);

@@ -38,7 +38,7 @@ export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
  */
 export async function removeRuns(
   cluster: EngineCluster,
-  { olderThan, secrets }: { readonly olderThan: number } & Pick<RunOptions, 'secrets'>,
+  { olderThan, secrets, ...waits }: { readonly olderThan: number } & Pick<RunOptions, 'secrets'> & WaitOptions,
 ): Promise<string[]> {
   if (typeof olderThan !== 'number' || !(olderThan >= 0))
     throw bad(`\`olderThan\` must be 0 or more milliseconds; got ${String(olderThan)}`);
@@ -51,9 +51,10 @@ export async function removeRuns(
       // It may have been executed while others were removed, or while the list was away.
       const last = (await run.overview()).listed ?? (await listRuns(cluster)).find((each) => each.name === name);
       if (last !== undefined && last.time > wallClock() - olderThan) continue;
-      await run.remove();
+      await run.remove(waits);
       removed.push(name);
     } catch (error) {
+      if (waits.signal?.aborted === true) throw error;
       if (!(error instanceof EngineError && ['busy', 'unknown_run'].includes(error.code))) errors.push(error);
     }
   }

@@ -39,9 +39,17 @@ export interface Holding {
 
 type Context = MessageContext<RunEvent>;
 
-/** An owner that has lost its log lives until it notices that, and takes each later process for one that has lost the run. */
-async function confirmed<T>(ctx: Context, answer: Reply<T>): Promise<Reply<T>> {
-  if (answer.is === 'error' && answer.code === 'taken_over') await ctx.saved();
+/**
+ * An owner that has lost its log lives until it notices that. It takes each later process for one that has lost the run, and its own for
+ * the one that has it. So an answer that no event backs waits until the log is known to be this owner's.
+ */
+async function recorded(ctx: Context, decide: () => readonly RunEvent[]): Promise<Reply> {
+  const answer = reply(() => {
+    const events = decide();
+    if (events.length > 0) ctx.record(...events);
+    return events.length;
+  });
+  if (answer.is !== 'value' || answer.value === 0) await ctx.saved();
   return answer;
 }
 
@@ -122,24 +130,17 @@ export const runs: Actor = actor({
     },
 
     complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
-      confirmed(
-        ctx,
-        reply(() => {
-          const events = state.complete(fence, draft, step, id);
-          if (events.length > 0) ctx.record(...events, { is: 'lines', lines });
-        }),
-      ),
+      recorded(ctx, () => {
+        const events = state.complete(fence, draft, step, id);
+        return events.length > 0 ? [...events, { is: 'lines', lines }] : [];
+      }),
 
     /** Records events for the process that executes the run. */
     note: async ({ state }: LiveRun, { fence, id, events }: Title & { events: RunEvent[] }, ctx: Context) =>
-      confirmed(
-        ctx,
-        reply(() => {
-          state.check(fence, id);
-          const noted = events.flatMap((event) => state.noted(event));
-          if (noted.length > 0) ctx.record(...noted);
-        }),
-      ),
+      recorded(ctx, () => {
+        state.check(fence, id);
+        return events.flatMap((event) => state.noted(event));
+      }),
 
     async *hold(
       run: LiveRun,
@@ -155,7 +156,7 @@ export const runs: Actor = actor({
               'a later version of Muster has taken the snapshots of this run; upgrade the process that executes it',
           });
       });
-      if (checked.is !== 'value') return void (yield await confirmed(ctx, checked));
+      if (checked.is !== 'value') return void (yield await ctx.saved().then(() => checked));
       const over = new AbortController();
       checkLog(() => ctx.saved(), over.signal).catch(() => undefined);
       let forget: (() => void) | undefined;
