@@ -1,7 +1,10 @@
 import * as base from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
+import { tmpdir } from 'node:os';
 import { expect, it, vi } from 'vitest';
-import { OwnerClient } from './owner-client.ts';
+import { clusterHere } from '../testing/cluster-here.ts';
+import { OwnerClient, type WithActors } from './owner-client.ts';
+import { Run } from './run.ts';
 
 const tooLarge = new base.ClusterError('not_serializable', 'The result is too large.');
 const lost = new base.ClusterError('executor_lost', 'The owner was lost.');
@@ -30,6 +33,31 @@ it('A watcher gets each change once if an earlier build takes over in the middle
   const step = { revision: 1, changes: [{ id: 'a' }, { id: 'b' }] };
   const steps = ownerWith([{ id: 'a' }, lost], [step]).watch(0, new AbortController().signal);
   expect((await steps.next()).value).toEqual(step);
+});
+
+it('A watcher that has seen no change yet gets those that were made while it had lost the owner', async () => {
+  const cluster = clusterHere({}, tmpdir());
+  const { document } = new Run(cluster, { run: 'watched' });
+  const cut = new AbortController();
+  const flaky: WithActors = {
+    actor: (kind, key) => ({
+      ...cluster.actor(kind, key),
+      async *stream(handler, args, options) {
+        if (cut.signal.aborted) return yield* cluster.actor(kind, key).stream(handler, args, options);
+        yield* cluster.actor(kind, key).stream(handler, args, { signal: cut.signal });
+        throw new base.ClusterError('down', 'The node is lost.');
+      },
+    }),
+  };
+  const clock = virtualClock();
+  const first = new Run(flaky, { run: 'watched', clock }).document.watch()[Symbol.asyncIterator]().next();
+  await clock.pass(1);
+  cut.abort();
+  await clock.pass(1);
+  await document.update((change) => change.ensure('/approved'));
+  await clock.pass(50);
+  await document.update((change) => change.ensure('/later'));
+  expect((await first).value).toMatchObject({ changes: [{ path: '/approved' }] });
 });
 
 it('A process stays alive while it waits to ask a lost owner again', async () => {

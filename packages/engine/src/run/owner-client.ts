@@ -167,8 +167,9 @@ export class OwnerClient implements DocumentPort {
         for await (const row of this.stream('watch', { after: seen, inRows: true }, signal)) {
           const change = valueOf(row);
           if ('again' in change) continue;
-          const told = change.value as DocumentChange | NodeChange;
-          if ('changes' in told) {
+          const told = change.value as DocumentChange | NodeChange | number;
+          if (typeof told === 'number') seen = told;
+          else if ('changes' in told) {
             seen = told.revision;
             yield { revision: seen, changes: [...ahead.splice(0), ...told.changes] };
           } else ahead.push(told);

@@ -105,13 +105,18 @@ export const runs: Actor = actor({
 
     abort: async ({ state }: LiveRun, draft: string) => reply(() => state.document.abort(draft)),
 
-    /** `inRows`: each change of a step has a row of its own, before the step. Earlier builds neither ask for that nor do it. */
+    /**
+     * `inRows`: each change of a step has a row of its own, before the step. Without `after`, the first row is the present revision, where
+     * the caller goes on if he loses the stream. Earlier builds neither ask for that nor do it.
+     */
     async *watch(
       { state }: LiveRun,
       { after, inRows = false }: { after?: number; inRows?: boolean },
       { signal }: Context,
     ) {
-      const changes = state.document.watch(after, signal);
+      const { revision } = state.document;
+      const changes = state.document.watch(after ?? revision, signal);
+      if (inRows && after === undefined) yield { is: 'value', value: revision };
       for (;;) {
         // Errors of the generator are errors of the caller.
         const next = await changes.next().then(
