@@ -193,7 +193,8 @@ export class LiveRun {
     begin: () => void,
   ): AsyncGenerator<Reply<Order | Taken>> {
     if (signal.aborted) return;
-    const holder: Holder = { orders: [], isDryRun };
+    const { stop } = this.state;
+    const holder: Holder = { orders: isBack && stop !== undefined ? [{ is: stop }] : [], isDryRun };
     if (isBack && this.#holder !== undefined) this.#release(this.#holder);
     const begun = reply(() => {
       if (this.#holder !== undefined && !isForced)

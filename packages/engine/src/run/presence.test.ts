@@ -486,3 +486,36 @@ it('A pause keeps back an attempt that waits for the owner', async () => {
   expect((await handle.done).status).toBe('paused');
   expect(work).toHaveBeenCalledOnce();
 });
+
+describe('An order that a process has missed', () => {
+  type Ordering = (run: LiveRun, order: object, ctx: object) => Promise<unknown>;
+  const { order } = (runs.options as unknown as { readonly handlers: { readonly order: Ordering } }).handlers;
+
+  /** Resolves with the first order that a process gets from the next owner. `level`: none was kept. */
+  async function ordersFor(holding: Holding, ...given: string[]): Promise<unknown> {
+    const { run, claim } = ownerAfter('1@far');
+    await claim({ by: '1@far', fence: 1 })();
+    for (const is of given) await order(run, { is }, { record: (event: RunEvent) => run.apply(event) });
+    const next = new LiveRun('r', run.state.keep());
+    const end = new AbortController();
+    const ctx = { signal: end.signal, record: (event: RunEvent) => next.apply(event) };
+    const rows = hold(next, { isDryRun: false, ...holding }, ctx);
+    await rows.next();
+    next.order({ is: 'level', checkpoint: undefined, level: 'info' });
+    const { value } = await rows.next();
+    end.abort();
+    return value.value.is;
+  }
+
+  it.each([
+    [['cancel'], 'cancel'],
+    [['pause'], 'pause'],
+    [['cancel', 'pause'], 'cancel'],
+  ])('reaches it when it is back: %j', async (given, first) => {
+    expect(await ordersFor({ by: '1@far', fence: 1 }, ...given)).toBe(first);
+  });
+
+  it('does not stop the next execution', async () => {
+    expect(await ordersFor({ by: '2@near', isForced: true }, 'cancel')).toBe('level');
+  });
+});

@@ -81,8 +81,8 @@ export type RunEvent =
   | { readonly is: 'tokens'; readonly tokens: Tokens }
   /** A resource is as its token says. */
   | { readonly is: 'restored'; readonly resource: string }
-  /** `batch`: counted by the owner of the run, whose message may come twice. */
-  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number }
+  /** `batch`: counted by the owner of the run, whose message may come twice. `stop` is here since earlier releases refuse a new event. */
+  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number; readonly stop?: Stop }
   | {
       readonly is: 'status';
       readonly status: RunStatus;
@@ -97,6 +97,9 @@ export type RunEvent =
   | { readonly is: 'removing' }
   /** For the run that lists the others. */
   | { readonly is: 'listed'; readonly run: ListedRun; readonly isRemoved?: boolean };
+
+/** What another process has asked of an execution. */
+export type Stop = 'cancel' | 'pause';
 
 export interface ListedRun {
   readonly name: string;

@@ -20,6 +20,7 @@ import type {
   Resources,
   RunEvent,
   Snapshot,
+  Stop,
   Tokens,
 } from './records.ts';
 
@@ -32,6 +33,7 @@ export class RunState {
   /** `undefined`: no execution has begun. */
   #status: RunStatus | undefined;
   #mayRun: boolean;
+  #stop: Stop | undefined;
   #listed: ListedRun | undefined;
   #isRemoved: boolean;
   /** The document before the last event, if that has changed it. */
@@ -60,6 +62,7 @@ export class RunState {
     this.#by = kept?.by ?? '';
     this.#status = (kept?.hasStatus ?? this.#fence > 0) ? kept?.status : undefined;
     this.#mayRun = kept?.mayRun ?? false;
+    this.#stop = kept?.stop;
     this.#listed = kept?.listed;
     this.#isRemoved = kept?.isRemoved ?? false;
     this.#tokens = kept?.tokens ?? {};
@@ -99,6 +102,11 @@ export class RunState {
   /** The process of those attempts. `undefined`: it may also be one before the last. */
   get ranBy(): string | undefined {
     return this.#mayRun ? undefined : this.#listed?.by;
+  }
+
+  /** What the present execution was asked to do. Its process may have missed that. */
+  get stop(): Stop | undefined {
+    return this.#stop;
   }
 
   get listed(): ListedRun | undefined {
@@ -201,6 +209,7 @@ export class RunState {
         this.#fence += 1;
         this.#id ??= event.id;
         this.#batch = 0;
+        this.#stop = undefined;
         this.#by = event.by;
         return;
       case 'begun':
@@ -224,6 +233,7 @@ export class RunState {
         this.#dirty.delete(event.resource);
         return;
       case 'lines':
+        if (event.stop !== undefined && this.#stop !== 'cancel') this.#stop = event.stop;
         if (event.batch !== undefined && event.batch <= this.#batch) return;
         this.#batch = event.batch ?? this.#batch;
         return this.lines.add(event.lines);
@@ -290,6 +300,7 @@ export class RunState {
       status: this.#status ?? 'paused',
       hasStatus: this.#status !== undefined,
       mayRun: this.#mayRun,
+      stop: this.#stop,
       listed: this.#listed,
       isRemoved: this.#isRemoved,
       ...this.#history.keep(this.document.tree),

@@ -195,7 +195,12 @@ export const runs: Actor = actor({
     report: async (run: LiveRun, { view, ...title }: Title & { view: RunView | undefined }) =>
       reply(() => run.report(title, view)),
 
-    order: async (run: LiveRun, order: Order) => reply(() => run.order(order)),
+    order: async (run: LiveRun, order: Order, ctx: Context) =>
+      reply(() => {
+        run.order(order);
+        // The stream to the process that executes the run may be lost with the order in it.
+        if (order.is !== 'level') ctx.record({ is: 'lines', lines: [], stop: order.is });
+      }),
 
     overview: async (run: LiveRun) => reply(() => run.overview()),
 
