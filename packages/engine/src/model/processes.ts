@@ -3,6 +3,7 @@ import { ClusterError, pause, type Clock } from '@muster/base';
 import type { CallOptions, RequestPlan } from '@muster/coordinator';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { EngineCluster } from '../run/job-calls.ts';
+import { thisProcess } from '../run/presence.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { Machine, Net } from './machines.ts';
 import { whenAborted } from './machines.ts';
@@ -218,8 +219,8 @@ export class Process {
       return up.find((each) => each.node === node);
     }, signal);
     // All of them are one process for the system.
-    const own = handler === 'hold' ? { ...(args as object), by: this.name } : args;
-    yield* this.#request(link, signal, (stop) => link.node.message(key, handler, structuredClone(own), stop));
+    const own: unknown = JSON.parse(JSON.stringify(args ?? null).replaceAll(thisProcess(), this.name)) ?? undefined;
+    yield* this.#request(link, signal, (stop) => link.node.message(key, handler, own, stop));
   }
 
   async #call(job: string, args: unknown, options: CallOptions = {}): Promise<unknown> {

@@ -17,12 +17,12 @@ import type { Ended, EngineCluster, JobCall } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
 import { repeated } from './lines.ts';
-import type { Order, RunView, StepView, Taken } from './live-run.ts';
+import type { RunView, StepView, Taken } from './live-run.ts';
 import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
 import { jobsEndAfter } from './presence.ts';
 import { RunLog } from './run-log.ts';
-import type { ListedRun, ResourceOptions } from './records.ts';
+import type { ListedRun, Order, ResourceOptions } from './records.ts';
 import { WayBack } from './way-back.ts';
 
 export interface ConductorOptions {

@@ -26,7 +26,7 @@ import { Conductor } from './conductor.ts';
 import type { Described } from './describe.ts';
 import { checkAgreement, checkRecord, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
-import type { Facts, Order, Taken } from './live-run.ts';
+import type { Facts, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
@@ -34,7 +34,7 @@ import { jobsEndAfter, thisProcess, waiting } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
-import type { ListedRun, ResourceOptions, Resources } from './records.ts';
+import type { ListedRun, Order, ResourceOptions, Resources } from './records.ts';
 
 export interface EngineOptions extends RunOptions {
   /** Words with which `muster runs resume` continues the run. Default: none. */

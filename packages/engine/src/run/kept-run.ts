@@ -4,7 +4,7 @@ import type { NodeRecord, Tree } from '../document/tree.ts';
 import { differences, treeOf, withRecords } from '../document/tree.ts';
 import type { RunStatus } from '../plan/execution.ts';
 import type { LogLine } from './lines.ts';
-import type { Begun, CompletedStep, ListedRun, Resources, Snapshot, Stop, Tokens } from './records.ts';
+import type { Begun, CompletedStep, ListedRun, Order, Resources, Snapshot, Tokens } from './records.ts';
 
 /** A tree as its differences from another one. */
 export interface KeptTree {
@@ -22,7 +22,7 @@ export interface KeptRun {
   readonly status: RunStatus;
   readonly hasStatus?: boolean;
   readonly mayRun?: boolean;
-  readonly stop?: Stop | undefined;
+  readonly orders?: readonly Order[];
   readonly listed?: ListedRun | undefined;
   readonly isRemoved?: boolean;
   /** The document after each completed checkpoint, and as it is. Each tree differs from the one before. */

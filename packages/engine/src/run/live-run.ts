@@ -4,17 +4,11 @@ import type { DocumentOwner, Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import type { RunStatus, StepState } from '../plan/execution.ts';
 import { WakeUp } from '../wake-up.ts';
-import type { Level } from './lines.ts';
 import type { KeptRun } from './kept-run.ts';
-import type { CompletedStep, Leftovers, ListedRun, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
+import type { CompletedStep, Leftovers, ListedRun, Order, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { RunState } from './run-state.ts';
-
-/** An order to the process that executes a run. */
-export type Order =
-  | { readonly is: 'cancel' | 'pause' }
-  | { readonly is: 'level'; readonly checkpoint: string | undefined; readonly level: Level };
 
 export interface StepView {
   readonly name: string;
@@ -97,6 +91,8 @@ export class LiveRun {
   readonly wakeUp: WakeUp = new WakeUp();
   /** Until when a process that had the run and has fallen silent may hang, by the clock of the owner. */
   silentUntil: number = -Infinity;
+  /** The owner's last question whether it has its log. */
+  check: { readonly at: number; readonly done: Promise<void> } | undefined;
   #holder: Holder | undefined;
   /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
   readonly #holders: Set<Holder> = new Set();
@@ -121,6 +117,11 @@ export class LiveRun {
   /** The run was being executed when this owner started, and its process has not come here. */
   get mayBeHeldElsewhere(): boolean {
     return this.state.status === 'running' && !this.#wasHeld;
+  }
+
+  /** A process has the run, or may come back to it. */
+  get mayBeExecuted(): boolean {
+    return this.#holder !== undefined || this.state.status === 'running';
   }
 
   overview(): Overview {
@@ -175,7 +176,9 @@ export class LiveRun {
 
   /** @throws EngineError `bad_options` if nobody executes the run */
   order(order: Order): void {
-    const why = this.state.status === undefined ? ', and no run of this name is known' : '';
+    const { status } = this.state;
+    const later = status === 'running' ? '; if the last one comes back, it gets this order' : '';
+    const why = status === undefined ? ', and no run of this name is known' : later;
     if (this.#holder === undefined)
       throw new EngineError('bad_options', { detail: `no process executes the run "${this.name}" now${why}` });
     this.#holder.orders.push(order);
@@ -193,8 +196,7 @@ export class LiveRun {
     begin: () => void,
   ): AsyncGenerator<Reply<Order | Taken>> {
     if (signal.aborted) return;
-    const { stop } = this.state;
-    const holder: Holder = { orders: isBack && stop !== undefined ? [{ is: stop }] : [], isDryRun };
+    const holder: Holder = { orders: isBack ? this.state.orders : [], isDryRun };
     if (isBack && this.#holder !== undefined) this.#release(this.#holder);
     const begun = reply(() => {
       if (this.#holder !== undefined && !isForced)

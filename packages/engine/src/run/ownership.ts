@@ -4,13 +4,13 @@ import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { LogLine } from './lines.ts';
-import type { Order, RunView, Taken, Title } from './live-run.ts';
+import type { RunView, Taken, Title } from './live-run.ts';
 import { isPassing, OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, jobsEndAfter, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
 import { explained, valueOf } from './reply.ts';
 import { valuesIn } from './rows.ts';
-import type { RunEvent } from './records.ts';
+import type { Order, RunEvent } from './records.ts';
 import type { Completion, Holding } from './runs.ts';
 
 /** For calls that may have to wait for the process that last executed a run. */

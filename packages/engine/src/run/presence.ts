@@ -5,7 +5,7 @@
 import { pause, systemClock } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
-import type { Taken } from './live-run.ts';
+import type { LiveRun, Taken } from './live-run.ts';
 
 /** Milliseconds between two questions for the log. */
 const checkMs = 1_000;
@@ -66,11 +66,28 @@ export function hasEnded(by: string): boolean {
   }
 }
 
-/** Asks until the signal is aborted. An actor that has lost its log ends, and its messages fail. */
-export async function checkLog(saved: () => Promise<void>, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    await pause(checkMs, { clock: systemClock, signal });
-    if (signal.aborted) return;
-    await saved();
-  }
+interface Saving {
+  saved(): Promise<void>;
+}
+
+/** Resolves if the owner had its log within the last second. If not, it ends, and its messages fail. All callers share one question. */
+export function hadLog(run: LiveRun, ctx: Saving): Promise<void> {
+  const now = systemClock.now();
+  if (run.check === undefined || now - run.check.at >= checkMs / 2) run.check = { at: now, done: ctx.saved() };
+  return run.check.done;
+}
+
+/** Keeps asking that, until the result is called. Streams would otherwise never hear of what the next owner records. */
+export function checkLog(run: LiveRun, ctx: Saving): () => void {
+  const over = new AbortController();
+  const { signal } = over;
+  const ask = async (): Promise<void> => {
+    for (;;) {
+      await pause(checkMs, { clock: systemClock, signal });
+      if (signal.aborted) return;
+      await hadLog(run, ctx);
+    }
+  };
+  ask().catch(() => undefined);
+  return () => over.abort();
 }

@@ -2,7 +2,7 @@
 import type { DocumentEvent } from '../document/owner.ts';
 import type { Completed } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
-import type { LogLine } from './lines.ts';
+import type { Level, LogLine } from './lines.ts';
 
 /** Something outside of the document that a run changes: a directory, a dataset, a database. */
 export interface ResourceOptions {
@@ -81,8 +81,8 @@ export type RunEvent =
   | { readonly is: 'tokens'; readonly tokens: Tokens }
   /** A resource is as its token says. */
   | { readonly is: 'restored'; readonly resource: string }
-  /** `batch`: counted by the owner of the run, whose message may come twice. `stop` is here since earlier releases refuse a new event. */
-  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number; readonly stop?: Stop }
+  /** `batch`: counted by the owner of the run, whose message may come twice. `order` is here since earlier releases refuse a new event. */
+  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number; readonly order?: Order }
   | {
       readonly is: 'status';
       readonly status: RunStatus;
@@ -98,8 +98,10 @@ export type RunEvent =
   /** For the run that lists the others. */
   | { readonly is: 'listed'; readonly run: ListedRun; readonly isRemoved?: boolean };
 
-/** What another process has asked of an execution. */
-export type Stop = 'cancel' | 'pause';
+/** An order to the process that executes a run. */
+export type Order =
+  | { readonly is: 'cancel' | 'pause' }
+  | { readonly is: 'level'; readonly checkpoint: string | undefined; readonly level: Level };
 
 export interface ListedRun {
   readonly name: string;

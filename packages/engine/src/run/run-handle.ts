@@ -2,7 +2,8 @@ import { EventEmitter } from 'node:events';
 import { EngineError } from '../errors.ts';
 import type { RunResult } from './conductor.ts';
 import type { Level, LogLine } from './lines.ts';
-import type { Order, RunView, StepView } from './live-run.ts';
+import type { RunView, StepView } from './live-run.ts';
+import type { Order } from './records.ts';
 
 interface RunEvents {
   /** Percent of the whole run; never goes back. */

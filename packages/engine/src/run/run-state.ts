@@ -16,11 +16,11 @@ import type {
   CompletedStep,
   Leftovers,
   ListedRun,
+  Order,
   ResourceOptions,
   Resources,
   RunEvent,
   Snapshot,
-  Stop,
   Tokens,
 } from './records.ts';
 
@@ -33,7 +33,7 @@ export class RunState {
   /** `undefined`: no execution has begun. */
   #status: RunStatus | undefined;
   #mayRun: boolean;
-  #stop: Stop | undefined;
+  #orders: readonly Order[];
   #listed: ListedRun | undefined;
   #isRemoved: boolean;
   /** The document before the last event, if that has changed it. */
@@ -62,7 +62,7 @@ export class RunState {
     this.#by = kept?.by ?? '';
     this.#status = (kept?.hasStatus ?? this.#fence > 0) ? kept?.status : undefined;
     this.#mayRun = kept?.mayRun ?? false;
-    this.#stop = kept?.stop;
+    this.#orders = kept?.orders ?? [];
     this.#listed = kept?.listed;
     this.#isRemoved = kept?.isRemoved ?? false;
     this.#tokens = kept?.tokens ?? {};
@@ -105,8 +105,8 @@ export class RunState {
   }
 
   /** What the present execution was asked to do. Its process may have missed that. */
-  get stop(): Stop | undefined {
-    return this.#stop;
+  get orders(): Order[] {
+    return [...this.#orders];
   }
 
   get listed(): ListedRun | undefined {
@@ -209,7 +209,7 @@ export class RunState {
         this.#fence += 1;
         this.#id ??= event.id;
         this.#batch = 0;
-        this.#stop = undefined;
+        this.#orders = [];
         this.#by = event.by;
         return;
       case 'begun':
@@ -233,7 +233,7 @@ export class RunState {
         this.#dirty.delete(event.resource);
         return;
       case 'lines':
-        if (event.stop !== undefined && this.#stop !== 'cancel') this.#stop = event.stop;
+        if (event.order !== undefined) this.#ordered(event.order);
         if (event.batch !== undefined && event.batch <= this.#batch) return;
         this.#batch = event.batch ?? this.#batch;
         return this.lines.add(event.lines);
@@ -254,6 +254,11 @@ export class RunState {
         // Leaving one out would change all that follows.
         throw new EngineError('newer_format', { detail: `the event ${String((event as { is: unknown }).is)}` });
     }
+  }
+
+  #ordered(order: Order): void {
+    const aim = (each: Order): string => (each.is === 'level' ? `level ${each.checkpoint ?? ''}` : each.is);
+    this.#orders = [...this.#orders.filter((each) => aim(each) !== aim(order)), order];
   }
 
   #completed(step: Omit<CompletedStep, 'revision'>, before: Tree | undefined): void {
@@ -300,7 +305,7 @@ export class RunState {
       status: this.#status ?? 'paused',
       hasStatus: this.#status !== undefined,
       mayRun: this.#mayRun,
-      stop: this.#stop,
+      orders: this.#orders,
       listed: this.#listed,
       isRemoved: this.#isRemoved,
       ...this.#history.keep(this.document.tree),

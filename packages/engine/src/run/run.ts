@@ -4,13 +4,13 @@ import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
-import type { Facts, Order, Overview } from './live-run.ts';
+import type { Facts, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { remove } from './removal.ts';
 import { valuesIn } from './rows.ts';
-import type { ListedRun, Resources } from './records.ts';
+import type { ListedRun, Order, Resources } from './records.ts';
 
 export interface RunOptions {
   /** The name of the run. Another process continues a run by its name. */

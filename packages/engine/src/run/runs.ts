@@ -7,13 +7,13 @@ import { EngineError } from '../errors.ts';
 import type { KeptRun } from './kept-run.ts';
 import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
-import type { Order, RunView, Taken, Title } from './live-run.ts';
+import type { RunView, Taken, Title } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
-import { checkLog, doubt, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
+import { checkLog, doubt, hadLog, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
-import type { CompletedStep, ListedRun, RunEvent } from './records.ts';
+import type { CompletedStep, ListedRun, Order, RunEvent } from './records.ts';
 
 /** The arguments of `complete`. */
 export interface Completion extends Title {
@@ -53,12 +53,67 @@ async function recorded(ctx: Context, decide: () => readonly RunEvent[]): Promis
   return answer;
 }
 
+/** It reads first, so that the messages of a transaction keep their order. */
+function read<T>(run: LiveRun, ctx: Context, look: () => T): Promise<Reply<T>> {
+  const answer = reply(look);
+  return hadLog(run, ctx).then(() => answer);
+}
+
 /** Gives the process that had the run time to come to this owner. */
 async function untilBack(run: LiveRun, signal: AbortSignal): Promise<void> {
   const wait = { isOver: false };
   const timer = systemClock.after(returnMs, () => ((wait.isOver = true), run.wakeUp.all()));
   while (run.mayBeHeldElsewhere && !wait.isOver && !signal.aborted) await run.wakeUp.next(signal);
   timer.cancel();
+}
+
+interface Watching {
+  readonly after?: number;
+  readonly inRows?: boolean;
+}
+
+async function* changesOf(
+  { state }: LiveRun,
+  { after, inRows = false }: Watching,
+  signal: AbortSignal,
+): AsyncGenerator {
+  const { revision } = state.document;
+  const changes = state.document.watch(after ?? revision, signal);
+  if (inRows && after === undefined) yield { is: 'value', value: revision };
+  for (;;) {
+    // Errors of the generator are errors of the caller.
+    const next = await changes.next().then(
+      (step) => reply(() => step),
+      (error: unknown) =>
+        reply((): never => {
+          throw error;
+        }),
+    );
+    if (next.is !== 'value') return void (yield next);
+    if (next.value.done === true) return;
+    const step = next.value.value;
+    if (inRows) for (const value of step.changes) yield { is: 'value', value };
+    yield { is: 'value', value: inRows ? { ...step, changes: [] } : step };
+  }
+}
+
+async function* overviewsOf(run: LiveRun, inRows: boolean, ctx: Context): AsyncGenerator {
+  await hadLog(run, ctx);
+  while (!ctx.signal.aborted) {
+    const { count } = run.wakeUp;
+    yield* inRows ? rowsOf(run.overview()) : [reply(() => run.overview())];
+    if (count === run.wakeUp.count) await run.wakeUp.next(ctx.signal);
+  }
+}
+
+/** Rows of a stream that ends if this owner loses its log. */
+async function* checked(run: LiveRun, ctx: Context, rows: AsyncIterable<unknown>): AsyncGenerator {
+  const stop = checkLog(run, ctx);
+  try {
+    yield* rows;
+  } finally {
+    stop();
+  }
 }
 
 /**
@@ -80,8 +135,8 @@ export const runs: Actor = actor({
   snapshot: (run) => run.state.keep(),
   restore: (key, kept: KeptRun) => new LiveRun(key, kept),
   handlers: {
-    ask: async (run: LiveRun, { question, draft }: { question: Question; draft?: Draft }) =>
-      reply(() => run.documentOf(draft).ask(question, draft)),
+    ask: (run: LiveRun, { question, draft }: { question: Question; draft?: Draft }, ctx: Context) =>
+      read(run, ctx, () => run.documentOf(draft).ask(question, draft)),
 
     /** For a list that no message can carry. The first row has the revision, and each further one an item. */
     async *askInRows(run: LiveRun, { question, draft }: { question: Question; draft?: Draft }) {
@@ -109,29 +164,8 @@ export const runs: Actor = actor({
      * `inRows`: each change of a step has a row of its own, before the step. Without `after`, the first row is the present revision, where
      * the caller goes on if he loses the stream. Earlier builds neither ask for that nor do it.
      */
-    async *watch(
-      { state }: LiveRun,
-      { after, inRows = false }: { after?: number; inRows?: boolean },
-      { signal }: Context,
-    ) {
-      const { revision } = state.document;
-      const changes = state.document.watch(after ?? revision, signal);
-      if (inRows && after === undefined) yield { is: 'value', value: revision };
-      for (;;) {
-        // Errors of the generator are errors of the caller.
-        const next = await changes.next().then(
-          (step) => reply(() => step),
-          (error: unknown) =>
-            reply((): never => {
-              throw error;
-            }),
-        );
-        if (next.is !== 'value') return void (yield next);
-        if (next.value.done === true) return;
-        const step = next.value.value;
-        if (inRows) for (const value of step.changes) yield { is: 'value', value };
-        yield { is: 'value', value: inRows ? { ...step, changes: [] } : step };
-      }
+    async *watch(run: LiveRun, args: Watching, ctx: Context) {
+      yield* checked(run, ctx, changesOf(run, args, ctx.signal));
     },
 
     complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
@@ -153,7 +187,7 @@ export const runs: Actor = actor({
       ctx: Context,
     ) {
       const isBack = fence !== undefined && fence === run.state.fence;
-      const checked = reply(() => {
+      const allowed = reply(() => {
         if (fence !== undefined) run.state.check(fence, id);
         if (isDryRun === undefined && run.state.hasFreshSnapshots)
           throw new EngineError('bad_options', {
@@ -161,15 +195,16 @@ export const runs: Actor = actor({
               'a later version of Muster has taken the snapshots of this run; upgrade the process that executes it',
           });
       });
-      if (checked.is !== 'value') return void (yield await ctx.saved().then(() => checked));
-      const over = new AbortController();
-      checkLog(() => ctx.saved(), over.signal).catch(() => undefined);
+      if (allowed.is !== 'value') return void (yield await ctx.saved().then(() => allowed));
+      const stopChecking = checkLog(run, ctx);
       let forget: (() => void) | undefined;
       const noteSilence = (): void => {
         if (hasFallenSilent(ctx.signal)) run.silentUntil = systemClock.now() + returnMs;
       };
       try {
-        if (run.mayBeHeldElsewhere && !isBack && waits && by !== run.state.by && !hasEnded(run.state.by)) {
+        // One that has only taken the run may still have been waiting for this one.
+        const last = run.state.listed?.by ?? run.state.by;
+        if (run.mayBeHeldElsewhere && !isBack && waits && by !== last && !hasEnded(last)) {
           if (inRows === true) yield doubt;
           await untilBack(run, ctx.signal);
         }
@@ -188,7 +223,7 @@ export const runs: Actor = actor({
         }
       } finally {
         forget?.();
-        over.abort();
+        stopChecking();
       }
     },
 
@@ -197,14 +232,14 @@ export const runs: Actor = actor({
 
     order: async (run: LiveRun, order: Order, ctx: Context) =>
       reply(() => {
+        // The stream to the process that executes the run may be lost, before or with the order.
+        if (run.mayBeExecuted) ctx.record({ is: 'lines', lines: [], order });
         run.order(order);
-        // The stream to the process that executes the run may be lost with the order in it.
-        if (order.is !== 'level') ctx.record({ is: 'lines', lines: [], stop: order.is });
       }),
 
-    overview: async (run: LiveRun) => reply(() => run.overview()),
+    overview: (run: LiveRun, _: undefined, ctx: Context) => read(run, ctx, () => run.overview()),
 
-    facts: async (run: LiveRun, _: undefined, ctx: Context) => reply(() => run.facts(ctx.node)),
+    facts: (run: LiveRun, _: undefined, ctx: Context) => read(run, ctx, () => run.facts(ctx.node)),
 
     snapshots: async (run: LiveRun) => reply(() => run.snapshots()),
 
@@ -221,15 +256,11 @@ export const runs: Actor = actor({
         ctx.delete();
       }),
 
-    async *follow(run: LiveRun, inRows: true | undefined, { signal }: Context) {
-      while (!signal.aborted) {
-        const { count } = run.wakeUp;
-        yield* inRows ? rowsOf(run.overview()) : [reply(() => run.overview())];
-        if (count === run.wakeUp.count) await run.wakeUp.next(signal);
-      }
+    async *follow(run: LiveRun, inRows: true | undefined, ctx: Context) {
+      yield* checked(run, ctx, overviewsOf(run, inRows === true, ctx));
     },
 
-    lines: async ({ state }: LiveRun, filter: LineFilter) => reply(() => state.lines.read(filter)),
+    lines: (run: LiveRun, filter: LineFilter, ctx: Context) => read(run, ctx, () => run.state.lines.read(filter)),
 
     async *tail({ state, wakeUp }: LiveRun, filter: LineFilter, { signal }: Context) {
       let { after = 0 } = filter;
@@ -250,6 +281,6 @@ export const runs: Actor = actor({
         if (run !== undefined) ctx.record({ is: 'listed', run, isRemoved: true });
         return run !== undefined;
       }),
-    runs: async ({ state }: LiveRun) => reply(() => [...state.runs.values()]),
+    runs: (run: LiveRun, _: undefined, ctx: Context) => read(run, ctx, () => [...run.state.runs.values()]),
   },
 }) as unknown as Actor; // its messages are the engine's own
