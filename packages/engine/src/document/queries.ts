@@ -48,7 +48,7 @@ export type Question =
       readonly filter: Filter;
       /** No `count` means all. Earlier builds answer with one `page`. */
       readonly isWhole?: true;
-      /** In the place of an empty list, answer with the id for a new child of that name. Earlier builds do not. */
+      /** Leave out the fields, and in the place of an empty list, answer with the id for a new child of that name. Earlier builds do not. */
       readonly orId?: true;
     }
   | { readonly is: 'find'; readonly path: string }
@@ -86,7 +86,8 @@ export function answer(tree: Tree, question: Question, mayRead: MayRead): unknow
     case 'descendants': {
       const { id, filter, isWhole, orId } = question;
       const list = seen(below(tree, id, question.is === 'children' ? 1 : Infinity, filter, isWhole ? Infinity : page));
-      return orId && list.length === 0 ? freeId(tree, id, filter.name ?? '') : list;
+      if (!orId) return list;
+      return list.length === 0 ? freeId(tree, id, filter.name ?? '') : list.map((node) => ({ ...node, fields: {} }));
     }
     case 'find':
       return seen(bounded(found(tree, parsePath(question.path)), question.path));

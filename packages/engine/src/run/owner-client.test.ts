@@ -29,6 +29,10 @@ it('A large list fails for its size if an earlier build owns the document', asyn
   await expect(ownerWith([new base.ClusterError('unknown_job', 'No such job.')]).ask(question)).rejects.toBe(tooLarge);
 });
 
+it('No node is blamed if the question is what is too large', async () => {
+  await expect(ownerWith([tooLarge]).ask(question)).rejects.toBe(tooLarge);
+});
+
 it('A watcher gets each change once if an earlier build takes over in the middle of a step', async () => {
   const step = { revision: 1, changes: [{ id: 'a' }, { id: 'b' }] };
   const steps = ownerWith([{ id: 'a' }, lost], [step]).watch(0, new AbortController().signal);
@@ -94,3 +98,28 @@ it.each([
     expect(sent).toEqual(['facts', 'hold']);
   },
 );
+
+it('A node that has outgrown a message says so, and can be found and made smaller', async () => {
+  const cluster = clusterHere({}, tmpdir());
+  const small = (answer: unknown): unknown => {
+    if (JSON.stringify(answer).length > 1_500)
+      throw new base.ClusterError('not_serializable', 'row.value.fields is not serializable');
+    return answer;
+  };
+  const actor: WithActors['actor'] = (kind, key) => ({
+    call: async (...call) => small(await cluster.actor(kind, key).call(...call)),
+    async *stream(...call) {
+      for await (const row of cluster.actor(kind, key).stream(...call)) yield small(row);
+    },
+  });
+  const { document } = new Run({ actor }, { run: 'large' });
+  const set = (fields: Record<string, unknown>) =>
+    document.update(async (change) => change.set(await change.ensure('/outputs'), fields));
+  await set({ a: 'x'.repeat(1_000) });
+  const changes = document.watch({ after: 1 })[Symbol.asyncIterator]();
+  await set({ b: 'x'.repeat(1_000) });
+  for (const read of [() => document.one('/outputs'), () => document.export(), () => changes.next()])
+    await expect(read()).rejects.toThrow(/^The fields of one node have more than 16711680 bytes/);
+  await set({ a: undefined });
+  expect(Object.keys((await document.one('/outputs')).fields)).toEqual(['b']);
+});

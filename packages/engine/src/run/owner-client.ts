@@ -1,9 +1,10 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
 import type { NodeInfo } from '@muster/coordinator';
-import { defaults } from '@muster/rexi';
+import { defaults, valueLimits } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
 import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
+import { EngineError } from '../errors.ts';
 import { readPage } from '../pages.ts';
 import type { LineFilter, RunLine } from './lines.ts';
 import { explained, valueOf } from './reply.ts';
@@ -135,7 +136,7 @@ export class OwnerClient implements DocumentPort {
       if (codeOf(error) !== 'not_serializable' || !lists.has(question.is)) throw error;
       return this.#repeated(() => this.#askInRows(question, draft)).catch((second: unknown) => {
         // An owner of an earlier build has no such handler.
-        throw codeOf(second) === 'unknown_job' ? error : second;
+        throw codeOf(second) === 'unknown_job' ? error : ofOneNode(second);
       });
     }
   }
@@ -177,7 +178,7 @@ export class OwnerClient implements DocumentPort {
         return;
       } catch (error) {
         if (signal.aborted) return;
-        if (!isPassing(error)) throw explained(error);
+        if (!isPassing(error)) throw explained(ofOneNode(error));
         await pause(pauseMs, { clock: this.#clock, signal, holdsProcess: true });
       }
     }
@@ -204,6 +205,17 @@ function whenDialled(cluster: WithActors): Promise<void> | undefined {
   };
   dials.set(cluster, isDialling() ? wait().finally(() => dials.set(cluster, undefined)) : undefined);
   return dials.get(cluster);
+}
+
+/** Explains why a row did not fit into a message: several transactions can fill a node with more than one of them could. */
+function ofOneNode(error: unknown): unknown {
+  // The question may be too large as well, and so may a whole step of an earlier build.
+  const isOfFields = error instanceof ClusterError && /^row\.value\.(?:node\.)?fields\b/.test(error.text);
+  if (!isOfFields || error.code !== 'not_serializable') return error;
+  return new EngineError('bad_options', {
+    detail: `the fields of one node have more than ${valueLimits.bytes} bytes or ${valueLimits.items} items together; read them with \`values\`, and give large ones nodes of their own`,
+    cause: error,
+  });
 }
 
 function codeOf(error: unknown): ClusterError['code'] | undefined {
