@@ -2,7 +2,10 @@ import { ownBuild } from '@muster/rexi';
 import { build as esbuild } from 'esbuild';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { build as vite } from 'vite';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { StatsCompilation } from 'webpack';
+import webpack from 'webpack';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { packageOf } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
@@ -133,10 +136,36 @@ describe('A service that a bundler has joined, where nothing else is installed',
       return outfile;
     };
 
-  // Other bundlers: test/long/bundlers.long.ts.
+  const withWebpack = async (path: string): Promise<string> => {
+    const output = { path, filename: 'service.cjs' };
+    const optimization = { minimize: false };
+    const config = { mode: 'production', target: 'node', entry: source, output, optimization } as const;
+    const { errors = [] } = await new Promise<StatsCompilation>((resolve, reject) => {
+      webpack(config, (error, stats) =>
+        stats === undefined ? reject(error) : resolve(stats.toJson({ errors: true })),
+      );
+    });
+    expect(errors).toEqual([]);
+    return join(path, output.filename);
+  };
+
+  const withVite = async (outDir: string): Promise<string> => {
+    const rollupOptions = { output: { entryFileNames: 'service.mjs' } };
+    await vite({
+      root: project,
+      configFile: false,
+      logLevel: 'silent',
+      build: { ssr: source, outDir, rollupOptions, emptyOutDir: false },
+      ssr: { noExternal: true },
+    });
+    return join(outDir, 'service.mjs');
+  };
+
   it.each([
     ['esbuild as CommonJS', withEsbuild('cjs')],
     ['esbuild as an ES module that has a require', withEsbuild('esm', moduleWithRequire)],
+    ['webpack', withWebpack],
+    ['Vite for SSR', withVite],
   ])('reaches its cluster: %s', async (_who, bundle) => {
     expect(await run(bundle)).toBe('3\n');
   });
