@@ -9,6 +9,7 @@ import * as filling from './filling.ts';
 
 const { contains, overlap } = filling;
 const gone = new ClusterError('down', 'gone');
+const late = new ClusterError('deadline', 'late');
 const end = 15;
 
 /** A ring of 16 hashes, with its effects as text. */
@@ -171,8 +172,8 @@ describe('A range without replicas', () => {
     for (const id of [0, 99]) cover.ready(id);
     const search = vi.spyOn(filling, 'fill');
     onTestFinished(() => search.mockRestore());
-    const late = { error: new ClusterError('deadline', 'late'), isFinal: true, begun: new Set<number>() };
-    const effects = shards.slice(1, -1).flatMap(([id]) => cover.failed(id, late));
+    const ending = { error: late, isFinal: true, begun: new Set<number>() };
+    const effects = shards.slice(1, -1).flatMap(([id]) => cover.failed(id, ending));
     expect(effects.filter((effect) => effect.do === 'miss')).toHaveLength(98);
     expect(effects.flatMap((effect) => (effect.do === 'start' ? [effect.strand] : []))).toEqual([0, 99]);
     // One for each strand that starts.
@@ -339,11 +340,15 @@ function places(sum: number, { range: [first, last] }: Asked): number {
   return sum + last - first + 1;
 }
 
+function seededRandom(seed: string): () => number {
+  const bytes = Buffer.from(seededEntropy(seed).bytes(2 ** 20));
+  let at = 0;
+  return () => bytes.readUInt32BE((at = (at + 4) % bytes.length)) / 2 ** 32;
+}
+
 describe('Random rings whose replicas fail at random steps', () => {
   it.each(modes)('are covered exactly if that is possible, and no hash twice: %j', (mode) => {
-    const bytes = Buffer.from(seededEntropy(`rings ${JSON.stringify(mode)}`).bytes(2 ** 20));
-    let at = 0;
-    const random = (): number => bytes.readUInt32BE((at = (at + 4) % bytes.length)) / 2 ** 32;
+    const random = seededRandom(`rings ${JSON.stringify(mode)}`);
     let missed = 0;
     for (let i = 0; i < rounds(1_000); i += 1) {
       const trial = new Trial(random, mode);
@@ -352,5 +357,52 @@ describe('Random rings whose replicas fail at random steps', () => {
     }
     expect(missed).toBeGreaterThan(rounds(100));
     expect(missed).toBeLessThan(rounds(980));
+  });
+});
+
+describe('A failed shard whose hashes no other shard has', () => {
+  /** Shards side by side, and some that overlap them. */
+  function ringOf(below: (n: number) => number): Range[] {
+    const cuts = (): Range[] => filling.cutAt(whole, [below(size), below(size), below(size), below(size)]);
+    return [...cuts(), ...cuts().filter(() => below(4) === 0)];
+  }
+
+  /** Tells two covers the same random events. One of them always searches, because a lost shard overlaps all others. */
+  function expectSame(below: (n: number) => number, options: Omit<CoverOptions, 'whole' | 'shards'>): void {
+    const shards = ringOf(below);
+    const quick = new Cover({ whole, shards, ...options });
+    const searching = new Cover({ whole, shards: [...shards, whole], ...options });
+    searching.exclude(shards.length, gone);
+    const [live, started, begun] = [new Set<number>(), new Set<number>(), new Set<number>()];
+    const textOf = (effects: CoverEffect[]): string[] =>
+      effects.map((effect) => JSON.stringify({ ...effect, error: undefined })).toSorted();
+    const tell = (event: (cover: Cover) => CoverEffect[]): void => {
+      const effects = event(quick);
+      assert.deepEqual(textOf(effects), textOf(event(searching)));
+      for (const effect of effects) {
+        if (effect.do === 'ask') live.add(effect.strand);
+        else if (effect.do === 'drop') live.delete(effect.strand);
+        else if (effect.do === 'start') started.add(effect.strand);
+        else if (!options.partial) return live.clear();
+      }
+    };
+    tell((cover) => cover.begin());
+    const timeout = below(24);
+    for (let step = 0; step < 24 && live.size > 0; step += 1) {
+      const id = [...live][below(live.size)] as number;
+      const isLate = step >= timeout;
+      if (isLate || below(3) === 0) {
+        const ending = { error: isLate ? late : gone, isFinal: isLate || below(5) === 0, begun };
+        live.delete(id);
+        tell((cover) => cover.failed(id, ending));
+      } else if (started.has(id)) begun.add(id);
+      else tell((cover) => cover.ready(id));
+    }
+  }
+
+  it.each(modes)('has the same effects as after a search among all shards: %j', (mode) => {
+    const random = seededRandom(`alone ${JSON.stringify(mode)}`);
+    const below = (n: number): number => Math.floor(random() * n);
+    for (let i = 0; i < rounds(200); i += 1) expectSame(below, { ...mode, partial: i % 4 > 0 });
   });
 });
