@@ -5,24 +5,17 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 
-/** Programs that are run, and milliseconds after which a busy machine runs no more of them. */
-const time = 12_000;
-
 it.each([
-  ['on a cluster', rounds(10, 4), false],
+  // More programs on a cluster: test/long/differ.long.ts.
+  ['on a cluster', 4, false],
   ['on a cluster in one process', rounds(20, 10), true],
-])(
-  'Ordinary programs come to the same %s as in plain JavaScript, and leave nothing over',
-  { timeout: 120_000 },
-  async (_, most, memory) => {
-    await using differ = new Differ({ memory });
-    const end = performance.now() + time;
-    for (let seed = 1; seed <= most && performance.now() < end; seed += 1) {
-      // To reduce a program takes minutes: `npm run differ -- --seed N` does it, with --memory for one process.
-      expect(await differ.compare(differ.programOf(seed)), `seed ${seed}`).toBeUndefined();
-    }
-  },
-);
+])('Ordinary programs come to the same %s as in plain JavaScript, and leave nothing over', async (_, count, memory) => {
+  await using differ = new Differ({ memory });
+  for (let seed = 1; seed <= count; seed += 1) {
+    // To reduce a program takes minutes: `npm run differ -- --seed N` does it, with --memory for one process.
+    expect(await differ.compare(differ.programOf(seed)), `seed ${seed}`).toBeUndefined();
+  }
+});
 
 it('muster-differ runs a program on processes of its own, and ends with them', { timeout: 120_000 }, async () => {
   const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-differ.js', import.meta.url));
