@@ -7,7 +7,7 @@
 // come, first served: to find and open a file costs a process that starts more than to read some code that it does not need.
 //
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
-// --flat-core saves the file that only forwards to the group `core`. It works only where the bundler can merge the two.
+// --flat names an entry that no user sees, and makes one file of it and all that it needs.
 // --inline names an entry of another package that becomes a part of this one. No other package may depend on its state.
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { isAbsolute, posix, relative, sep } from 'node:path';
@@ -18,7 +18,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     together: { type: 'string', multiple: true, default: [] },
-    'flat-core': { type: 'boolean' },
+    flat: { type: 'string' },
     inline: { type: 'string' },
   },
 });
@@ -47,6 +47,7 @@ function* started() {
 
 /** Paths become parts of URLs, also on Windows. */
 const slashed = (path) => path.replaceAll(sep, '/');
+const isSource = (id, module) => slashed(relative('src', id)) === `${module}.ts`;
 const beside = (file, other) => posix.join(posix.dirname(slashed(file)), other);
 
 /** Whatever file a module has become a part of, it finds what it starts. */
@@ -111,22 +112,24 @@ function requiring(id, from) {
 }
 
 const entries = new Set([...built({ bin, exports, imports }), ...started(), ...positionals]);
-const isFlat = values['flat-core'] && entries.delete('core');
+const { flat } = values;
+entries.delete(flat);
 
-/** No user sees the entry `core`, so it may be the file of its group, which exports more than its source does. */
-const flatCore = {
-  name: 'flat-core',
+/** The entry is the file of its group, which exports more than its source does. That saves a file that only forwards. */
+const flatEntry = {
+  name: 'flat-entry',
   buildStart() {
-    if (isFlat) this.emitFile({ type: 'chunk', id: 'src/core.ts', preserveSignature: 'allow-extension' });
+    if (flat) this.emitFile({ type: 'chunk', id: `src/${flat}.ts`, preserveSignature: 'allow-extension' });
   },
 };
 
-const groups = values.together.map((list, at) => {
+const together = flat ? [flat, ...values.together] : values.together;
+const groups = together.map((list, at) => {
   const names = list.split(',');
   return {
     name: posix.basename(names[0]),
-    priority: values.together.length - at,
-    test: (id) => names.some((name) => slashed(relative('src', id)) === `${name}.ts`),
+    priority: together.length - at,
+    test: (id) => names.some((name) => isSource(id, name)),
   };
 });
 const bundle = await rolldown({
@@ -139,14 +142,16 @@ const bundle = await rolldown({
   resolve: { conditionNames: ['@muster/source'] },
   platform: 'node',
   transform: { target: 'es2022' },
-  plugins: [flatCore, places, shortcuts],
+  plugins: [flatEntry, places, shortcuts],
 });
-await bundle.write({
+const { output } = await bundle.write({
   dir: 'dist',
   sourcemap: true,
   // They are a fifth of what each process reads at its start, and editors take them from the types.
   comments: { jsdoc: false },
   entryFileNames: '[name].js',
-  chunkFileNames: ({ name }) => (isFlat && name === 'core' ? 'core.js' : 'shared/[name].js'),
+  chunkFileNames: ({ moduleIds }) => (moduleIds.some((id) => isSource(id, flat)) ? `${flat}.js` : 'shared/[name].js'),
   codeSplitting: { groups },
 });
+if (output.some(({ facadeModuleId: id, fileName }) => id && isSource(id, flat) && fileName !== `${flat}.js`))
+  throw new Error(`The bundler cannot make one file of the entry ${flat}. Use --together in place of --flat.`);
