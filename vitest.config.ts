@@ -43,10 +43,15 @@ export const unitTests = (options: ProjectConfig) => ({
   },
 });
 
-const folder = (name: string) => ({ ...endToEnd, name, include: [`test/${name}/*.e2e.ts`] });
-
-/** For many short files, each of which would load Muster anew. A file fails if it leaves something for the next one. */
+/** Each file would load Muster anew, so they share their processes. A file fails if it leaves something for the next one. */
 const sharingProcesses = { isolate: false, setupFiles: [...endToEnd.setupFiles, 'test/harness/same-process.ts'] };
+
+const folder = (name: string) => ({
+  ...endToEnd,
+  ...(name !== 'browser' && sharingProcesses),
+  name,
+  include: [`test/${name}/*.e2e.ts`],
+});
 
 /** Folders whose files run side by side. Those with long files come first, so that no processor is idle at the end. */
 const sideBySide = ['packaging', 'browser', 'faults', 'behaviour'];
@@ -76,8 +81,7 @@ export default defineConfig({
       ...sideBySide.map((name) => ({
         test: {
           ...folder(name),
-          ...(name === 'behaviour' && sharingProcesses),
-          maxWorkers: processors + 2,
+          maxWorkers: processors + 3,
           maxConcurrency: processors,
           sequence: { groupOrder: 1 },
         },

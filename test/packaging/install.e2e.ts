@@ -1,5 +1,5 @@
 import { ownBuild } from '@muster/rexi';
-import { build as esbuild } from 'esbuild';
+import { build as esbuild, stop as stopEsbuild } from 'esbuild';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build as vite } from 'vite';
@@ -125,6 +125,7 @@ it('The package runs the first job of the README where pnpm has installed it, be
 describe('A service that a bundler has joined, where nothing else is installed', () => {
   const { source, startNode, run } = bundling;
   beforeAll(startNode, 60_000);
+  afterAll(() => stopEsbuild());
   const moduleWithRequire = `import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);`;
   const withEsbuild =
     (format: 'cjs' | 'esm', banner = '') =>
