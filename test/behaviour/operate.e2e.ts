@@ -1,3 +1,4 @@
+import { inLongRun } from '@muster/rexi/testing';
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -198,7 +199,7 @@ describe('muster looks', () => {
 });
 
 describe('muster kills', () => {
-  it.each(['spin', 'block', 'fork'])(
+  it.each(['spin', ...inLongRun('block', 'fork')])(
     'a job by its reference (%s): its caller hears who and why, and nothing of it is left',
     async (job) => {
       const beat = lab.beat();

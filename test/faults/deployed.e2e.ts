@@ -1,3 +1,4 @@
+import { inLongRun } from '@muster/rexi/testing';
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +33,7 @@ let nodes = 0;
 function launch({ within = [], args = [], env, ...files }: Surroundings = {}): Child {
   nodes += 1;
   const { secretFile = lab.secretFile, dataDir = join(lab.dir, `data-${nodes}`) } = files;
-  const own = ['--id', `n${nodes}`, '--jobs', jobs, '--secret', secretFile, '--data-dir', dataDir];
+  const own = ['--id', `n${nodes}`, '--jobs', jobs, '--secret', secretFile, '--data-dir', dataDir, '--spares', '0'];
   const [program = '', ...words] = [...within, process.execPath, command, ...own, ...args];
   const child = spawn(program, words, { cwd: lab.dir, env: { ...lab.env, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
   child.stdin.on('error', () => undefined).end('\n');
@@ -96,9 +97,9 @@ describe('The environment of jobs', () => {
     expect(Object.values(seen as object)).not.toContain(lab.secret);
   });
 
-  it.each([
+  it.each<readonly [string, readonly string[]]>([
     ['DATABASE_URL,PATH', ['DATABASE_URL', 'MUSTER_EXECUTOR', 'PATH']],
-    ['none', ['MUSTER_EXECUTOR']],
+    ...inLongRun(['none', ['MUSTER_EXECUTOR']]),
   ])('has with --env %s only the variables that are named', async (names, expected) => {
     const seen = await withNode({ env, args: ['--env', names] }, (cluster) => cluster.call('variables'));
     expect(Object.keys(seen as object).toSorted()).toEqual(expected);
@@ -149,16 +150,19 @@ describe('A signal', () => {
   /** A process and all its descendants. */
   const tree = (pid: number): number[] => [pid, ...childrenOf(pid).flatMap((child) => tree(Number(child)))];
 
-  it.each(['SIGINT', 'SIGTERM'] as const)('%s to all processes of a node lets its jobs finish', async (signal) => {
-    const node = launch();
-    const cluster = await lab.cluster([await addressOf(node)]);
-    const onProgress = (): void => {
-      for (const pid of tree(node.pid)) process.kill(pid, signal);
-    };
-    expect(await cluster.call('nap', { ms: 500 }, { onProgress })).toBe('rested');
-    expect((await node.gone('the node', 25_000)).code).toBe(0);
-    await cluster.close();
-  });
+  it.each(['SIGTERM', ...inLongRun('SIGINT')] as const)(
+    '%s to all processes of a node lets its jobs finish',
+    async (signal) => {
+      const node = launch();
+      const cluster = await lab.cluster([await addressOf(node)]);
+      const onProgress = (): void => {
+        for (const pid of tree(node.pid)) process.kill(pid, signal);
+      };
+      expect(await cluster.call('nap', { ms: 500 }, { onProgress })).toBe('rested');
+      expect((await node.gone('the node', 25_000)).code).toBe(0);
+      await cluster.close();
+    },
+  );
 
   it('SIGHUP that comes while a node starts makes it load its jobs once more', async () => {
     const node = launch({ args: ['--json'] });

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import assert from 'node:assert';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
@@ -9,7 +10,7 @@ afterAll(() => lab.close());
 const jobs = fileURLToPath(new URL('../fixtures/jobs/groups.mjs', import.meta.url));
 
 it('A stream of groups continues when a node is killed, has each group once, and leaves no object', async () => {
-  const customers = 40_000;
+  const customers = rounds(8_000, 16_000);
   const nodes = await lab.nodes(['a', 'b'], { jobs });
   const shards = [0, 1].map((id) => ({ id, nodes: ['a', 'b'] }));
   const addresses = nodes.map(({ address }) => address);

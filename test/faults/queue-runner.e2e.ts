@@ -1,4 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
+import { inLongRun, repeats } from '@muster/rexi/testing';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -99,12 +100,14 @@ describe('a runner', { timeout: 120_000 }, () => {
     expect(own).not.toBe(neighbour);
   });
 
-  it.each([
+  it.each<readonly [string, string, object]>([
     ['has timed out', 'hangs', { timeout: 2_000, attempts: 20 }],
     ['has thrown and left a program', 'leaves', {}],
-    ['has done so in a shared process', 'leavesShared', {}],
     ['has thrown before its grandchild has ended', 'throwsBeforeChild', {}],
-    ['has thrown while it read a shared child with a program', 'throwsWhileReading', {}],
+    ...inLongRun(
+      ['has done so in a shared process', 'leavesShared', {}],
+      ['has thrown while it read a shared child with a program', 'throwsWhileReading', {}],
+    ),
   ])('retries a job that %s only when all of that is dead', async (_, job, options) => {
     expect(await resultOf(job, { file: newFile(), throws: true }, options)).toMatchObject({ living: [] });
   });
@@ -141,16 +144,18 @@ describe('the next attempt meets nothing of the one before', { timeout: 120_000 
     expect(await outcomesOf('patient', id)).toContain('crashed');
   });
 
-  it('if the runner is stopped, which works again afterwards', async () => {
-    const id = await hang('brief', b);
-    const runner = runnerOf(b) as number;
-    process.kill(runner, 'SIGSTOP');
-    try {
-      expect(await cluster.queue('brief').result(id)).toMatchObject({ living: [] });
-    } finally {
-      if (isAlive(runner)) process.kill(runner, 'SIGCONT');
-    }
-    expect(await resultOf('waits', { file: newFile(), until: jobs, on: 'b' })).toBe('b');
+  repeats('returns the job of a silent runner when it is surely dead, and refuses its late result', () => {
+    it('if the runner is stopped, which works again afterwards', async () => {
+      const id = await hang('brief', b);
+      const runner = runnerOf(b) as number;
+      process.kill(runner, 'SIGSTOP');
+      try {
+        expect(await cluster.queue('brief').result(id)).toMatchObject({ living: [] });
+      } finally {
+        if (isAlive(runner)) process.kill(runner, 'SIGCONT');
+      }
+      expect(await resultOf('waits', { file: newFile(), until: jobs, on: 'b' })).toBe('b');
+    });
   });
 
   it('if the agent is stopped', async () => {

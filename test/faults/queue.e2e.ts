@@ -1,4 +1,5 @@
 import type { Queue, QueueOptions } from '@muster/queue';
+import { rounds } from '@muster/rexi/testing';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -132,7 +133,7 @@ describe('A queue', { timeout: 300_000 }, () => {
     }
   });
 
-  it('has thousands of jobs as they were after a power cut, and runs each one that had not finished', async () => {
+  it('has its jobs as they were after a power cut, and runs each one that had not finished', async () => {
     const file = join(lab.dir, 'done');
     const { nodes, queue, start } = await startQueue(['a'], { lease: 4_000, perNode: 64, perKey: { concurrency: 1 } });
     const addMany = (from: number, length: number) =>
@@ -141,14 +142,15 @@ describe('A queue', { timeout: 300_000 }, () => {
       const { waiting, running } = await queue.stats();
       return waiting + running === 0 || pause(250, false);
     };
-    const [first] = await addMany(0, 1_500);
+    const half = rounds(300);
+    const [first] = await addMany(0, half);
     await until('the first jobs have finished', isIdle, timeout);
     const stuck = await addStuck(queue, { key: 'ada' });
     const behind = await queue.add('stuck', { file: stuck.file }, { key: 'ada' });
     const tomorrow = await queue.add('echo', 'x'.repeat(100_000), { delay: 86_400_000, unique: 'tomorrow' });
     await queue.pause();
     await until('the log has a snapshot', () => hasSnapshot(nodes[0] as Worker), timeout);
-    await addMany(1_500, 1_500);
+    await addMany(half, half);
     const before = linesOf(file).length;
 
     await cutPower(nodes[0] as Worker);
@@ -160,11 +162,11 @@ describe('A queue', { timeout: 300_000 }, () => {
     await queue.resume();
     await until('all jobs have finished', isIdle, timeout);
     expect([await queue.result(stuck.id), await behind.result()]).toMatchObject([{ living: [] }, { living: [] }]);
-    expect(new Set(linesOf(file)).size).toBe(3_000);
+    expect(new Set(linesOf(file)).size).toBe(2 * half);
     expect(
       linesOf(file)
         .slice(before)
-        .filter((line) => Number(line) < 1_500),
+        .filter((line) => Number(line) < half),
     ).toEqual([]);
   });
 

@@ -1,3 +1,4 @@
+import { inLongRun, repeats } from '@muster/rexi/testing';
 import { equal } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -54,7 +55,7 @@ async function killed(
 describe('A node that dials a service', () => {
   it('has no job of a service 1 s after that was killed: its guardian has a connection of its own', async () => {
     const { lab, port, accept } = await place(labs);
-    await killed(lab, await edge(lab, port, ['a', 'b']), { accept }, { busy: 'spin' });
+    await killed(lab, await edge(lab, port, ['a', ...inLongRun('b')]), { accept }, { busy: 'spin' });
   });
 
   it('has none 2 s after the service and its guardian were killed at once: both links are closed', async () => {
@@ -62,27 +63,29 @@ describe('A node that dials a service', () => {
     await killed(lab, await edge(lab, port, ['a']), { accept }, { both: true });
   });
 
-  it('has none either if all connections were reset before, and the guardian was killed', async () => {
-    const { lab, port, accept } = await place(labs);
-    const proxy = await lab.proxy();
-    proxy.target = port;
-    const [node] = await lab.nodes(['a'], { args: ['--dial', proxy.authority] });
-    if (node === undefined) throw new Error('There is no node.');
-    const observer = await lab.cluster([node.address]);
-    /** With that of the observer. */
-    const hasGuardian = async (): Promise<boolean> => {
-      const { links } = (await observer.request('a', 'stats')) as { links: { guardian?: number } };
-      return links.guardian === 2;
-    };
-    const before = async (coordinator: Coordinator): Promise<void> => {
-      proxy.cut();
-      await until('the session was resumed', () => node.lines('session-resumed').length > 0);
-      await until('the guardian has another connection', hasGuardian);
-      process.kill(await coordinator.guardian(), 'SIGKILL');
-      await until('its connection is closed', async () => !(await hasGuardian()));
-      await until('the next guardian has one', hasGuardian);
-    };
-    await killed(lab, [node], { accept }, { before });
+  repeats('Nodes that dial run no orphans', () => {
+    it('has none either if all connections were reset before, and the guardian was killed', async () => {
+      const { lab, port, accept } = await place(labs);
+      const proxy = await lab.proxy();
+      proxy.target = port;
+      const [node] = await lab.nodes(['a'], { args: ['--dial', proxy.authority] });
+      if (node === undefined) throw new Error('There is no node.');
+      const observer = await lab.cluster([node.address]);
+      /** With that of the observer. */
+      const hasGuardian = async (): Promise<boolean> => {
+        const { links } = (await observer.request('a', 'stats')) as { links: { guardian?: number } };
+        return links.guardian === 2;
+      };
+      const before = async (coordinator: Coordinator): Promise<void> => {
+        proxy.cut();
+        await until('the session was resumed', () => node.lines('session-resumed').length > 0);
+        await until('the guardian has another connection', hasGuardian);
+        process.kill(await coordinator.guardian(), 'SIGKILL');
+        await until('its connection is closed', async () => !(await hasGuardian()));
+        await until('the next guardian has one', hasGuardian);
+      };
+      await killed(lab, [node], { accept }, { before });
+    });
   });
 
   it('has none over TLS either, with a certificate that names no host', async () => {
@@ -129,9 +132,9 @@ describe('A session of a node that dials through a network', () => {
     return Math.round(longest);
   }
 
-  it.each<[string, (proxy: Proxy) => void]>([
+  it.each<readonly [string, (proxy: Proxy) => void]>([
     ['reset, and do not come back for a second', resetFor(1_000)],
-    ['cut without a word', ({ wires }) => wires.forEach((wire) => wire.blackHole())],
+    ...inLongRun(['cut without a word', ({ wires }: Proxy) => wires.forEach((wire) => wire.blackHole())]),
   ])('goes on without a lost row when all connections are %s', async (_what, act) => {
     const { proxy, cluster, node } = await scene();
     const pause = await readAcross(cluster, () => act(proxy));

@@ -1,3 +1,4 @@
+import { inLongRun } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulationResult } from './simulate.ts';
@@ -14,9 +15,9 @@ describe('A node with more actors than executors', () => {
     expect(new Set(begun.map(({ ref }) => ref)).size).toBeGreaterThan(24);
   });
 
-  it.each([
+  it.each<readonly [string, string]>([
     ['idle-actors-keep-executors', 'idleActorsMakeRoom'],
-    ['callbacks-lose-their-context', 'callbacksKeepTheirContext'],
+    ...inLongRun(['callbacks-lose-their-context', 'callbacksKeepTheirContext']),
   ])('shows %s by %s', async (bug, rule) => {
     const unplant = plantedBug(bug).plant();
     const { violations } = await run();

@@ -1,4 +1,4 @@
-import { rounds } from '@muster/rexi/testing';
+import { inLongRun, rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulateOptions, SimulationResult } from './simulate.ts';
@@ -22,10 +22,12 @@ describe('A cluster whose lists of nodes are late, partial, empty, stale or reor
     );
   });
 
-  it.each([
+  it.each<readonly [string, string]>([
     ['absent-means-gone', 'answeringNodesStay'],
-    ['new-nodes-are-ignored', 'listedNodesWork'],
-    ['guardian-forgets-node-at-once', 'guardiansKeepForgottenNodes'],
+    ...inLongRun(
+      ['new-nodes-are-ignored', 'listedNodesWork'],
+      ['guardian-forgets-node-at-once', 'guardiansKeepForgottenNodes'],
+    ),
   ])('detects the planted bug %s with the rule %s', async (name, rule) => {
     const rules = new Set<string>();
     const undo = plantedBug(name).plant();

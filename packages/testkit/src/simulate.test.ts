@@ -1,4 +1,4 @@
-import { rounds } from '@muster/rexi/testing';
+import { inLongRun, rounds } from '@muster/rexi/testing';
 import type { Failpoint } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { failpointNames, Failpoints } from './faults/failpoints.ts';
@@ -139,7 +139,7 @@ describe('Planted bugs', () => {
     ['range-counts-twice', 'hashesAnsweredOnce', 12],
   ] as const;
 
-  it.each(caught.slice(0, rounds(3)))('are caught, such as %s by %s', async (planted, rule, from) => {
+  it.each(caught.slice(0, rounds(3, 1)))('are caught, such as %s by %s', async (planted, rule, from) => {
     const rules = new Set<string>();
     for (let seed = from; seed < from + 60 && !rules.has(rule); seed += 1) {
       const { violations } = await runSeed({ seed, mode: 'safety', duration: 60_000, planted });
@@ -148,7 +148,7 @@ describe('Planted bugs', () => {
     expect([...rules]).toContain(rule);
   });
 
-  it.each(['acks-in-quarters-only', 'delayed-ack-never-leaves'])(
+  it.each(['delayed-ack-never-leaves', ...inLongRun('acks-in-quarters-only')])(
     'are caught, such as %s in streams with rows of many sizes',
     async (bug) => {
       const rules = new Set<string>();

@@ -47,7 +47,7 @@ describe('On an S3 server that checks signatures and parts', () => {
 
   it('agrees with a plain Map after any sequence of operations', async () => {
     const connector = new Owned(await open());
-    await agreesWithMap(connector, 1, 20);
+    await agreesWithMap(connector, 1, rounds(4, 6));
     expect(server.objects.size).toBe(connector.objects.size);
     await Promise.all([...connector.objects.keys()].map((key) => connector.evict(key)));
   });

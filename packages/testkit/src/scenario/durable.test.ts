@@ -1,3 +1,4 @@
+import { inLongRun } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { plantedBug } from '../planted/planted.ts';
 import { simulate } from '../simulate.ts';
@@ -9,14 +10,14 @@ it('Durable actors keep everything that they have acknowledged exactly once, wha
   expect(await rulesBroken()).toEqual([]);
 });
 
-it.each([
-  ['append-not-fenced', 'recordedOnce'],
-  ['reply-before-the-log', 'acknowledgedIsRecorded'],
-])('A simulation detects the planted bug %s', async (name, rule) => {
-  const undo = plantedBug(name).plant();
-  try {
-    expect(await rulesBroken()).toContain(rule);
-  } finally {
-    undo();
-  }
-});
+it.each([...inLongRun(['append-not-fenced', 'recordedOnce']), ['reply-before-the-log', 'acknowledgedIsRecorded']])(
+  'A simulation detects the planted bug %s',
+  async (name, rule) => {
+    const undo = plantedBug(name).plant();
+    try {
+      expect(await rulesBroken()).toContain(rule);
+    } finally {
+      undo();
+    }
+  },
+);
