@@ -10,14 +10,14 @@ it('Durable actors keep everything that they have acknowledged exactly once, wha
   expect(await rulesBroken()).toEqual([]);
 });
 
-it.each([...inLongRun(['append-not-fenced', 'recordedOnce']), ['reply-before-the-log', 'acknowledgedIsRecorded']])(
-  'A simulation detects the planted bug %s',
-  async (name, rule) => {
-    const undo = plantedBug(name).plant();
-    try {
-      expect(await rulesBroken()).toContain(rule);
-    } finally {
-      undo();
-    }
-  },
-);
+it.each<readonly [string, string]>([
+  ['reply-before-the-log', 'acknowledgedIsRecorded'],
+  ...inLongRun(['append-not-fenced', 'recordedOnce']),
+])('A simulation detects the planted bug %s', async (name, rule) => {
+  const undo = plantedBug(name).plant();
+  try {
+    expect(await rulesBroken()).toContain(rule);
+  } finally {
+    undo();
+  }
+});
