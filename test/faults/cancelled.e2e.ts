@@ -52,7 +52,7 @@ describe('A shared process with a cancelled job', () => {
     expect(new Set(await Promise.all(stay)).size).toBe(1);
   });
 
-  it.concurrent.for(['a kept client', ...inLongRun('timers after many rows', 'a slow reader')])(
+  it.concurrent.for(['a kept client', 'timers after many rows', 'a slow reader'])(
     'lives while another job works through %s',
     async (kind, test) => {
       const { cluster } = await nodes.borrow(test);

@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -97,9 +96,9 @@ describe('The environment of jobs', () => {
     expect(Object.values(seen as object)).not.toContain(lab.secret);
   });
 
-  it.each<readonly [string, readonly string[]]>([
+  it.each([
     ['DATABASE_URL,PATH', ['DATABASE_URL', 'MUSTER_EXECUTOR', 'PATH']],
-    ...inLongRun(['none', ['MUSTER_EXECUTOR']]),
+    ['none', ['MUSTER_EXECUTOR']],
   ])('has with --env %s only the variables that are named', async (names, expected) => {
     const seen = await withNode({ env, args: ['--env', names] }, (cluster) => cluster.call('variables'));
     expect(Object.keys(seen as object).toSorted()).toEqual(expected);
@@ -150,19 +149,16 @@ describe('A signal', () => {
   /** A process and all its descendants. */
   const tree = (pid: number): number[] => [pid, ...childrenOf(pid).flatMap((child) => tree(Number(child)))];
 
-  it.each(['SIGTERM', ...inLongRun('SIGINT')] as const)(
-    '%s to all processes of a node lets its jobs finish',
-    async (signal) => {
-      const node = launch();
-      const cluster = await lab.cluster([await addressOf(node)]);
-      const onProgress = (): void => {
-        for (const pid of tree(node.pid)) process.kill(pid, signal);
-      };
-      expect(await cluster.call('nap', { ms: 500 }, { onProgress })).toBe('rested');
-      expect((await node.gone('the node', 25_000)).code).toBe(0);
-      await cluster.close();
-    },
-  );
+  it.each(['SIGINT', 'SIGTERM'] as const)('%s to all processes of a node lets its jobs finish', async (signal) => {
+    const node = launch();
+    const cluster = await lab.cluster([await addressOf(node)]);
+    const onProgress = (): void => {
+      for (const pid of tree(node.pid)) process.kill(pid, signal);
+    };
+    expect(await cluster.call('nap', { ms: 500 }, { onProgress })).toBe('rested');
+    expect((await node.gone('the node', 25_000)).code).toBe(0);
+    await cluster.close();
+  });
 
   it('SIGHUP that comes while a node starts makes it load its jobs once more', async () => {
     const node = launch({ args: ['--json'] });

@@ -111,10 +111,10 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it.for([
-    ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'a directory beside a load'],
+    ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'fs.watch beside a load'],
     ...inLongRun([
       'a timer that refreshes itself beside a connection',
-      'fs.watch beside a load',
+      'a directory beside a load',
       'fs.watchFile beside a load',
     ]),
   ])('is not taken for a part of a pool or of a loaded value (%s, %s, %s)', async (all, test) => {
@@ -158,13 +158,11 @@ describe.concurrent('Work that goes on after its job', () => {
       'a blocking command that a kept client will repeat',
       'a UDP server',
       'a load that was dropped before it ended',
-      ...inLongRun(
-        'queries in the queue of a kept client',
-        'a blocking command that a loading client sends',
-        'a stream on a kept session of HTTP/2',
-        'a connection that its closed server has accepted',
-        'a download that an accepted connection has started',
-      ),
+      'queries in the queue of a kept client',
+      'a blocking command that a loading client sends',
+      'a stream on a kept session of HTTP/2',
+      'a connection that its closed server has accepted',
+      ...inLongRun('a download that an accepted connection has started'),
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };
@@ -210,7 +208,8 @@ describe.concurrent('Work that goes on after its job', () => {
     const { cluster } = await nodes.borrow(test);
     for (const way of [
       'queries between timers',
-      ...inLongRun('a download over a plain socket', 'answers to what a connection brings'),
+      'a download over a plain socket',
+      ...inLongRun('answers to what a connection brings'),
     ]) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} is replaced`, async () => (await cluster.call('pid')) !== pid);

@@ -1,5 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
-import { inLongRun, repeats } from '@muster/rexi/testing';
+import { inLongRun } from '@muster/rexi/testing';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -144,18 +144,16 @@ describe('the next attempt meets nothing of the one before', { timeout: 120_000 
     expect(await outcomesOf('patient', id)).toContain('crashed');
   });
 
-  repeats('returns the job of a silent runner when it is surely dead, and refuses its late result', () => {
-    it('if the runner is stopped, which works again afterwards', async () => {
-      const id = await hang('brief', b);
-      const runner = runnerOf(b) as number;
-      process.kill(runner, 'SIGSTOP');
-      try {
-        expect(await cluster.queue('brief').result(id)).toMatchObject({ living: [] });
-      } finally {
-        if (isAlive(runner)) process.kill(runner, 'SIGCONT');
-      }
-      expect(await resultOf('waits', { file: newFile(), until: jobs, on: 'b' })).toBe('b');
-    });
+  it('if the runner is stopped, which works again afterwards', async () => {
+    const id = await hang('brief', b);
+    const runner = runnerOf(b) as number;
+    process.kill(runner, 'SIGSTOP');
+    try {
+      expect(await cluster.queue('brief').result(id)).toMatchObject({ living: [] });
+    } finally {
+      if (isAlive(runner)) process.kill(runner, 'SIGCONT');
+    }
+    expect(await resultOf('waits', { file: newFile(), until: jobs, on: 'b' })).toBe('b');
   });
 
   it('if the agent is stopped', async () => {

@@ -132,9 +132,9 @@ describe('A session of a node that dials through a network', () => {
     return Math.round(longest);
   }
 
-  it.each<readonly [string, (proxy: Proxy) => void]>([
+  it.each<[string, (proxy: Proxy) => void]>([
     ['reset, and do not come back for a second', resetFor(1_000)],
-    ...inLongRun(['cut without a word', ({ wires }: Proxy) => wires.forEach((wire) => wire.blackHole())]),
+    ['cut without a word', ({ wires }) => wires.forEach((wire) => wire.blackHole())],
   ])('goes on without a lost row when all connections are %s', async (_what, act) => {
     const { proxy, cluster, node } = await scene();
     const pause = await readAcross(cluster, () => act(proxy));

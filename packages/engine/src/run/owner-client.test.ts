@@ -3,6 +3,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { tmpdir } from 'node:os';
 import { expect, it, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
+import { documentSuite } from '../testing/document-suite.ts';
 import { OwnerClient, type WithActors } from './owner-client.ts';
 import { Run } from './run.ts';
 
@@ -20,6 +21,11 @@ function ownerWith(...streams: unknown[][]): OwnerClient {
   }
   return new OwnerClient({ actor: () => ({ call: () => Promise.reject(tooLarge), stream }) }, 'r');
 }
+
+documentSuite('behind the messages of its owner', () => {
+  const cluster = clusterHere({}, tmpdir());
+  return { open: (run) => new Run(cluster, { run }).document };
+});
 
 it('A large list is read from its start again if its owner is lost halfway', async () => {
   expect(await ownerWith([1, 'a', lost], [2, 'a', 'b']).ask(question)).toEqual({ revision: 2, value: ['a', 'b'] });
