@@ -111,12 +111,8 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it.for([
-    ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'fs.watch beside a load'],
-    ...inLongRun([
-      'a timer that refreshes itself beside a connection',
-      'a directory beside a load',
-      'fs.watchFile beside a load',
-    ]),
+    ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'a directory beside a load'],
+    ['a timer that refreshes itself beside a connection', 'fs.watch beside a load', 'fs.watchFile beside a load'],
   ])('is not taken for a part of a pool or of a loaded value (%s, %s, %s)', async (all, test) => {
     const { cluster } = await nodes.borrow(test);
     for (const way of all) {
