@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
-import { asksForMore } from './test/harness/repetition.ts';
 import { root } from './test/harness/root.ts';
 import { endToEnd, isLinux, reporters, unitTests } from './vitest.config.ts';
 
@@ -15,11 +14,11 @@ class PlantedFirst extends BaseSequencer {
   }
 }
 
-/** The files below a folder that `npm test` runs with fewer rounds, cases or tests. */
-function thatRepeat(folder: string): string[] {
+/** The files below a folder that `npm test` runs with few rounds. */
+function withRounds(folder: string): string[] {
   const files = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
   const tests = files.filter((file) => /\.(test|e2e)\.ts$/.test(file)).map((file) => join(folder, file));
-  return tests.filter((file) => asksForMore.test(readFileSync(join(root, file), 'utf8')));
+  return tests.filter((file) => /\brounds\(/.test(readFileSync(join(root, file), 'utf8')));
 }
 
 const sources = readdirSync(join(root, 'packages')).map((name) => `packages/${name}/src`);
@@ -35,7 +34,7 @@ export default defineConfig({
     sequence: { sequencer: PlantedFirst },
     projects: [
       // Last and alone: on a busy machine Wine stalls a node for longer than its reaper waits.
-      { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 2 } } },
+      { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 1 } } },
       {
         test: {
           ...endToEnd,
@@ -45,11 +44,10 @@ export default defineConfig({
           testTimeout: 3_600_000,
         },
       },
-      ...['behaviour', 'faults', 'packaging', 'timing'].map((name) => {
-        const sequence = { groupOrder: name === 'timing' ? 1 : 0 };
-        return { test: { ...endToEnd, ...again, name, include: thatRepeat(`test/${name}`), sequence } };
-      }),
-      unitTests({ ...again, name: 'unit', include: sources.flatMap(thatRepeat) }),
+      ...['behaviour', 'faults'].map((name) => ({
+        test: { ...endToEnd, ...again, name, include: withRounds(`test/${name}`) },
+      })),
+      unitTests({ ...again, name: 'unit', include: sources.flatMap(withRounds) }),
     ].slice(0, isLinux ? undefined : 1),
   },
 });

@@ -1,4 +1,3 @@
-import { inLongRun, repeats } from '@muster/rexi/testing';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -219,19 +218,17 @@ describe('an actor', () => {
     await until('it hears of it', async () => isDeepStrictEqual(await widow.call('heard'), [await trap.down]));
   });
 
-  repeats('ends when the coordinator that holds the link is lost', () => {
-    it('ends with the other one when the process is lost that has linked them', async () => {
-      const [here, there] = await apart('orphaned');
-      const coordinator = lab.coordinator();
-      await coordinator.connect({ ...lab.options(addresses) });
-      const monitors = [here, there].map((key) => cluster.actor('counter', key).monitor());
-      await coordinator.tell('link', ['counter', here], ['counter', there]);
-      const isLinked = async (node: string): Promise<boolean> =>
-        ((await coordinator.tell('request', node, 'jobs')) as unknown[]).length === 1;
-      await until('both nodes know of it', async () => (await isLinked('a')) && isLinked('b'));
-      coordinator.signal('SIGKILL');
-      expect(await Promise.all(monitors.map(({ down }) => down))).toEqual([{ reason: 'linked' }, { reason: 'linked' }]);
-    });
+  it('ends with the other one when the process is lost that has linked them', async () => {
+    const [here, there] = await apart('orphaned');
+    const coordinator = lab.coordinator();
+    await coordinator.connect({ ...lab.options(addresses) });
+    const monitors = [here, there].map((key) => cluster.actor('counter', key).monitor());
+    await coordinator.tell('link', ['counter', here], ['counter', there]);
+    const isLinked = async (node: string): Promise<boolean> =>
+      ((await coordinator.tell('request', node, 'jobs')) as unknown[]).length === 1;
+    await until('both nodes know of it', async () => (await isLinked('a')) && isLinked('b'));
+    coordinator.signal('SIGKILL');
+    expect(await Promise.all(monitors.map(({ down }) => down))).toEqual([{ reason: 'linked' }, { reason: 'linked' }]);
   });
 
   it('that misbehaves when it begins fails its message, with the cause', async () => {
@@ -250,28 +247,22 @@ describe('an actor', () => {
     expect(await cluster.call('plain')).toBe('a job beside actors');
   });
 
-  it.each(['blocks', ...inLongRun('hangs')])(
-    'that %s in what it does by itself has crashed when its time is over',
-    async (how) => {
-      const actor = cluster.actor('busy', how);
-      const pid = await actor.call('pid');
-      const { down } = actor.monitor();
-      await actor.call('begins');
-      const { reason, cause } = await down;
-      expect([reason, cause]).toEqual(['crashed', 'its own work took more than 4000 ms']);
-      expect(await actor.call('pid')).not.toBe(pid);
-    },
-  );
+  it.each(['hangs', 'blocks'])('that %s in what it does by itself has crashed when its time is over', async (how) => {
+    const actor = cluster.actor('busy', how);
+    const pid = await actor.call('pid');
+    const { down } = actor.monitor();
+    await actor.call('begins');
+    const { reason, cause } = await down;
+    expect([reason, cause]).toEqual(['crashed', 'its own work took more than 4000 ms']);
+    expect(await actor.call('pid')).not.toBe(pid);
+  });
 
-  it.each(['throws', 'blocks', ...inLongRun('exits', 'hangs')])(
-    'that %s when it ends is gone, and begins anew',
-    async (how) => {
-      const actor = cluster.actor('misbehaving', `ends ${how}`);
-      const pid = (await actor.call('pid')) as number;
-      await until('its process has gone', () => !isAlive(pid));
-      expect(await actor.call('pid')).not.toBe(pid);
-    },
-  );
+  it.each(['throws', 'exits', 'hangs', 'blocks'])('that %s when it ends is gone, and begins anew', async (how) => {
+    const actor = cluster.actor('misbehaving', `ends ${how}`);
+    const pid = (await actor.call('pid')) as number;
+    await until('its process has gone', () => !isAlive(pid));
+    expect(await actor.call('pid')).not.toBe(pid);
+  });
 
   it('refuses what has no room in its mailbox, and handles concurrent messages beside the others', async () => {
     const actor = cluster.actor('small', 'full');

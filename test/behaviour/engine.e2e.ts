@@ -1,4 +1,3 @@
-import { inLongRun, repeats } from '@muster/rexi/testing';
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,11 +25,9 @@ async function marks(engine: Engine): Promise<string[]> {
   return nodes.map(({ name, fields }) => `${name} ${String(fields['attempt'])}`);
 }
 
-repeats('counts correctly if many change one field at the same time', () => {
-  documentSuite('on a cluster', () => ({
-    open: (name) => new Engine(cluster, { run: `document-${name}` }).document,
-  }));
-});
+documentSuite('on a cluster', () => ({
+  open: (name) => new Engine(cluster, { run: `document-${name}` }).document,
+}));
 
 describe('Nodes of a document that are larger than a message together', () => {
   const names = ['a', 'b', 'c'];
@@ -76,15 +73,13 @@ describe('A run', () => {
     expect(await marks(engine)).toEqual(['one 1', 'two 1']);
   });
 
-  repeats('A run goes on although no message can carry all of its arguments and tokens', () => {
-    it('takes checkpoints whose arguments are larger than a message together, and checks each', async () => {
-      const engine = new Engine(cluster, { run: 'large-arguments' });
-      const load = 'x'.repeat(6e6);
-      for (const name of ['one', 'two', 'three']) engine.register(name, { job: 'mark', args: { name, load } });
-      expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
-      engine.register('four', { job: 'mark', args: { load } });
-      await expect(engine.plan()).rejects.toThrow('The arguments of "four": name is missing');
-    });
+  it('takes checkpoints whose arguments are larger than a message together, and checks each', async () => {
+    const engine = new Engine(cluster, { run: 'large-arguments' });
+    const load = 'x'.repeat(6e6);
+    for (const name of ['one', 'two', 'three']) engine.register(name, { job: 'mark', args: { name, load } });
+    expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
+    engine.register('four', { job: 'mark', args: { load } });
+    await expect(engine.plan()).rejects.toThrow('The arguments of "four": name is missing');
   });
 
   it('rejects wrong arguments before anything runs', async () => {
@@ -144,41 +139,37 @@ describe('A run', () => {
     expect(await marks(second)).toEqual(['one 1', 'two 1', 'three 1']);
   });
 
-  repeats('brings each resource back to where it was at the checkpoint from which it starts', () => {
-    it('brings document, resources and the outside back when it starts again from an earlier checkpoint', async () => {
-      const engine = new Engine(cluster, { run: 'returns' });
-      const [file, news, ready] = ['data', 'news', 'repaired'].map((name) => join(lab.dir, name)) as [
-        string,
-        string,
-        string,
-      ];
-      writeFileSync(file, 'begin ');
-      const args = { file, copies: join(lab.dir, 'copies') };
-      engine.resource('data', { snapshot: 'keepFile', restore: 'restoreFile', args });
-      const data = { resources: ['data'] };
-      engine.register('one', { job: 'append', args: { file, text: 'one ' }, ...data });
-      engine.register('say', { job: 'announce', args: { file: news, text: 'done' }, compensate: 'takeBack' });
-      engine.register('two', { job: 'mark', args: { name: 'two' } });
-      engine.register('breaks', { job: 'fails', args: { until: ready, file }, ...data });
-      expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['breaks'] });
-      expect(readFileSync(file, 'utf8')).toBe('begin one ');
-      writeFileSync(ready, '');
-      expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
-      expect([readFileSync(file, 'utf8'), await marks(engine)]).toEqual(['begin one ', ['two 1']]);
-      expect(await engine.execute({ from: 'one', pauseBefore: 'say' }).done).toEqual({ status: 'paused', failed: [] });
-      expect(readFileSync(file, 'utf8')).toBe('begin one ');
-      expect(readFileSync(news, 'utf8')).toBe('done\nnot done\n');
-      expect(await marks(engine)).toEqual([]);
-    });
+  it('brings document, resources and the outside back when it starts again from an earlier checkpoint', async () => {
+    const engine = new Engine(cluster, { run: 'returns' });
+    const [file, news, ready] = ['data', 'news', 'repaired'].map((name) => join(lab.dir, name)) as [
+      string,
+      string,
+      string,
+    ];
+    writeFileSync(file, 'begin ');
+    const args = { file, copies: join(lab.dir, 'copies') };
+    engine.resource('data', { snapshot: 'keepFile', restore: 'restoreFile', args });
+    const data = { resources: ['data'] };
+    engine.register('one', { job: 'append', args: { file, text: 'one ' }, ...data });
+    engine.register('say', { job: 'announce', args: { file: news, text: 'done' }, compensate: 'takeBack' });
+    engine.register('two', { job: 'mark', args: { name: 'two' } });
+    engine.register('breaks', { job: 'fails', args: { until: ready, file }, ...data });
+    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['breaks'] });
+    expect(readFileSync(file, 'utf8')).toBe('begin one ');
+    writeFileSync(ready, '');
+    expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
+    expect([readFileSync(file, 'utf8'), await marks(engine)]).toEqual(['begin one ', ['two 1']]);
+    expect(await engine.execute({ from: 'one', pauseBefore: 'say' }).done).toEqual({ status: 'paused', failed: [] });
+    expect(readFileSync(file, 'utf8')).toBe('begin one ');
+    expect(readFileSync(news, 'utf8')).toBe('done\nnot done\n');
+    expect(await marks(engine)).toEqual([]);
   });
 
-  repeats('shows checkpoints of a dry run what those before them have done, and keeps nothing of it', () => {
-    it('shows what a dry run would do, and keeps nothing of it', async () => {
-      const engine = new Engine(cluster, { run: 'dry' });
-      for (const name of ['one', 'two']) engine.register(name, { job: 'mark', args: { name } });
-      expect(await engine.execute({ dryRun: true }).done).toEqual({ status: 'completed', failed: [] });
-      expect([await marks(engine), (await engine.overview()).completed]).toEqual([[], []]);
-    });
+  it('shows what a dry run would do, and keeps nothing of it', async () => {
+    const engine = new Engine(cluster, { run: 'dry' });
+    for (const name of ['one', 'two']) engine.register(name, { job: 'mark', args: { name } });
+    expect(await engine.execute({ dryRun: true }).done).toEqual({ status: 'completed', failed: [] });
+    expect([await marks(engine), (await engine.overview()).completed]).toEqual([[], []]);
   });
 
   it('keeps the lines of four jobs that write at the same time, in the order of each, as their levels say', async () => {
@@ -233,7 +224,7 @@ describe('A run', () => {
     expect(await marks(next)).toEqual(['one 1']);
   });
 
-  it.each(['merged', 'recorded', ...inLongRun('before', 'answered')])(
+  it.each(['before', 'merged', 'recorded', 'answered'])(
     'has each change once if the owner of its document is killed in a commit: %s',
     async (step) => {
       const engine = new Engine(cluster, { run: `killed-${step}` });

@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { readFileSync, rmSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
@@ -134,7 +133,7 @@ describe('an executor', () => {
 });
 
 describe('a kill', () => {
-  it.each(['deaf', ...inLongRun('spin', 'block')])('ends a job that does nothing but %s', async (job) => {
+  it.each(['spin', 'block', 'deaf'])('ends a job that does nothing but %s', async (job) => {
     await using rig = await Rig.start();
     const run = await rig.run(job);
     await eventually('it runs', () => run.pings > 0);

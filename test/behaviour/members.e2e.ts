@@ -1,4 +1,3 @@
-import { repeats } from '@muster/rexi/testing';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '@muster/coordinator';
@@ -51,14 +50,12 @@ it('A service finds nodes that join and leave, through a file and through DNS', 
   expect(up(byFile)).toEqual(['a']);
 });
 
-repeats('is opened again by a request that may use the node', () => {
-  it('A service disconnects from nodes that it does not use, and calls them all the same', async () => {
-    const [a, b] = await lab.nodes(['idle-a', 'idle-b']);
-    const cluster = await lab.cluster([a?.address ?? '', b?.address ?? ''], { rest: 1_000 });
-    const states = (): string[] => cluster.nodes().map(({ state }) => state);
-    for (const node of ['idle-a', 'idle-b']) {
-      await until('nobody is connected', () => states().every((state) => state === 'resting'));
-      expect(await cluster.call('where', {}, { node })).toMatchObject({ node });
-    }
-  });
+it('A service disconnects from nodes that it does not use, and calls them all the same', async () => {
+  const [a, b] = await lab.nodes(['idle-a', 'idle-b']);
+  const cluster = await lab.cluster([a?.address ?? '', b?.address ?? ''], { rest: 1_000 });
+  const states = (): string[] => cluster.nodes().map(({ state }) => state);
+  for (const node of ['idle-a', 'idle-b']) {
+    await until('nobody is connected', () => states().every((state) => state === 'resting'));
+    expect(await cluster.call('where', {}, { node })).toMatchObject({ node });
+  }
 });

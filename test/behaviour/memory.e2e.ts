@@ -1,4 +1,3 @@
-import { repeats } from '@muster/rexi/testing';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { quiet, tell } from '../harness/evidence.ts';
@@ -62,25 +61,23 @@ it('A stream that is not read for seconds costs neither its coordinator nor its 
   await coordinator.tell('close');
 });
 
-repeats('use less than 64 MiB and have one row each', () => {
-  it('512 streams that are read slowly leave the coordinator below 256 MiB', async () => {
-    const coordinator = await connected();
-    const names = Array.from({ length: 512 }, (_, i) => `stream ${i}`);
-    const slow = { n: 1_000_000, size: 1_000 };
-    await Promise.all(
-      names.map((name, i) => coordinator.tell('slowly', name, 'count', slow, { node: i % 2 === 0 ? 'a' : 'b' }, 100)),
-    );
-    const progress = async (): Promise<number> => (await coordinator.tell('least', names)) as number;
-    const peaks = [coordinator.pid, ...lab.workers.map(({ pid }) => pid)].map((pid) => new Peak(pid));
-    const look = (): boolean => peaks.every((peak) => peak.look());
-    await until('each stream has rows', async () => look() && (await progress()) > 2, 60_000);
-    await throughout('memory is looked at', 3_000, look);
-    const least = await progress();
-    await until('each stream goes on', async () => look() && (await progress()) > least + 5);
-    const [own = 0, ...agents] = peaks.map(({ mebibytes }) => mebibytes);
-    tell('512 streams', { 'coordinator MiB': own, 'agents MiB': agents.join(' and ') });
-    expect(own).toBeLessThan(256);
-    expect(Math.max(...agents)).toBeLessThan(256);
-    await coordinator.tell('close');
-  });
+it('512 streams that are read slowly leave the coordinator below 256 MiB', async () => {
+  const coordinator = await connected();
+  const names = Array.from({ length: 512 }, (_, i) => `stream ${i}`);
+  const slow = { n: 1_000_000, size: 1_000 };
+  await Promise.all(
+    names.map((name, i) => coordinator.tell('slowly', name, 'count', slow, { node: i % 2 === 0 ? 'a' : 'b' }, 100)),
+  );
+  const progress = async (): Promise<number> => (await coordinator.tell('least', names)) as number;
+  const peaks = [coordinator.pid, ...lab.workers.map(({ pid }) => pid)].map((pid) => new Peak(pid));
+  const look = (): boolean => peaks.every((peak) => peak.look());
+  await until('each stream has rows', async () => look() && (await progress()) > 2, 60_000);
+  await throughout('memory is looked at', 3_000, look);
+  const least = await progress();
+  await until('each stream goes on', async () => look() && (await progress()) > least + 5);
+  const [own = 0, ...agents] = peaks.map(({ mebibytes }) => mebibytes);
+  tell('512 streams', { 'coordinator MiB': own, 'agents MiB': agents.join(' and ') });
+  expect(own).toBeLessThan(256);
+  expect(Math.max(...agents)).toBeLessThan(256);
+  await coordinator.tell('close');
 });

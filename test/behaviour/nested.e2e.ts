@@ -1,4 +1,3 @@
-import { repeats } from '@muster/rexi/testing';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import type { ClusterError } from '@muster/rexi';
@@ -41,13 +40,11 @@ describe('a job that asks for jobs, where a node has one executor,', () => {
     expect(await cluster.call('inline', { n: 1 })).toBe(2);
   });
 
-  repeats('reads rows of all sizes in one stream', () => {
-    it('reads rows of every size', async () => {
-      for (const size of [1, 70_000, 3_000_000]) {
-        const rows = await cluster.stream('doubled', { count: 4, size }).toArray();
-        expect(rows.map((row) => (row as number[])[1])).toEqual(Array.from({ length: 8 }, () => size));
-      }
-    });
+  it('reads rows of every size', async () => {
+    for (const size of [1, 70_000, 3_000_000]) {
+      const rows = await cluster.stream('doubled', { count: 4, size }).toArray();
+      expect(rows.map((row) => (row as number[])[1])).toEqual(Array.from({ length: 8 }, () => size));
+    }
   });
 
   it('is answered although it has connected by itself', async () => {

@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -199,7 +198,7 @@ describe('muster looks', () => {
 });
 
 describe('muster kills', () => {
-  it.each(['spin', ...inLongRun('block', 'fork')])(
+  it.each(['spin', 'block', 'fork'])(
     'a job by its reference (%s): its caller hears who and why, and nothing of it is left',
     async (job) => {
       const beat = lab.beat();

@@ -1,4 +1,4 @@
-import { inLongRun, rounds } from '@muster/rexi/testing';
+import { rounds } from '@muster/rexi/testing';
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { expect, it, onTestFinished } from 'vitest';
 const program = fileURLToPath(new URL('../fixtures/cluster/keeps-rows.mjs', import.meta.url));
 
 // A node without inline jobs sends rows from where it has read them.
-it.each(['no inline', ...inLongRun('inline')])(
+it.each(['inline', 'no inline'])(
   'Rows and values of all sizes stay whole over links that are cut, in a build that overwrites memory when it is returned (%s jobs)',
   async (kind) => {
     const dir = await mkdtemp(join(tmpdir(), 'muster-memory-'));

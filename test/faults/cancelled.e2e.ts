@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
@@ -10,7 +9,7 @@ const nodes = new OneExecutorNodes(lab);
 afterAll(() => lab.close());
 
 describe('A shared process with a cancelled job', () => {
-  it.for([false, ...inLongRun(true)])(
+  it.for([false, true])(
     'is not killed while it is only busy (with files and without rows: %s)',
     async (isQuiet, test) => {
       const { cluster } = await nodes.borrow(test);
@@ -22,7 +21,7 @@ describe('A shared process with a cancelled job', () => {
     },
   );
 
-  it.for(['promise', ...inLongRun('microtask', 'tick'), 'timeout'])(
+  it.for(['promise', 'microtask', 'tick', 'timeout'])(
     'is killed if that job loops for ever, each time with a %s',
     async (kind, test) => {
       const { cluster } = await nodes.borrow(test);
@@ -42,7 +41,8 @@ describe('A shared process with a cancelled job', () => {
 
   it.for([
     { jobs: 60, steps: 1, ms: 20 },
-    ...inLongRun({ jobs: 7, steps: 1, ms: 100 }, { jobs: 4, steps: 100, ms: 2 }),
+    { jobs: 7, steps: 1, ms: 100 },
+    { jobs: 4, steps: 100, ms: 2 },
   ])('is not killed while one event wakes $jobs jobs for $steps steps of $ms ms', async (work, test) => {
     const { cluster } = await nodes.borrow(test);
     const leaving = new AbortController();

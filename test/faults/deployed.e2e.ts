@@ -32,7 +32,7 @@ let nodes = 0;
 function launch({ within = [], args = [], env, ...files }: Surroundings = {}): Child {
   nodes += 1;
   const { secretFile = lab.secretFile, dataDir = join(lab.dir, `data-${nodes}`) } = files;
-  const own = ['--id', `n${nodes}`, '--jobs', jobs, '--secret', secretFile, '--data-dir', dataDir, '--spares', '0'];
+  const own = ['--id', `n${nodes}`, '--jobs', jobs, '--secret', secretFile, '--data-dir', dataDir];
   const [program = '', ...words] = [...within, process.execPath, command, ...own, ...args];
   const child = spawn(program, words, { cwd: lab.dir, env: { ...lab.env, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
   child.stdin.on('error', () => undefined).end('\n');

@@ -1,4 +1,3 @@
-import { repeats } from '@muster/rexi/testing';
 import { equal } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -30,21 +29,19 @@ describe('A node that dials a service', () => {
     expect(next).toBe(20_000);
   });
 
-  repeats('refuses a node with another secret, and both say so', () => {
-    it('is refused with another secret, and both sides say so', async () => {
-      const { lab, port, accept } = await place(labs);
-      const other = join(lab.dir, 'other-secret');
-      writeFileSync(other, 'the secret of another cluster', { mode: 0o600 });
-      const [worker] = await edge(lab, port, ['a'], ['--secret', other]);
-      const error = await failureOf(lab.cluster([], { accept, minNodes: 1 }));
-      expect([error.code, error.message]).toEqual([
-        'unauthorized',
-        expect.stringContaining('use the same secret for both'),
-      ]);
-      await until('the node says so', () =>
-        /use the same secret for both.*a service cannot be reached/.test(worker?.errors ?? ''),
-      );
-    });
+  it('is refused with another secret, and both sides say so', async () => {
+    const { lab, port, accept } = await place(labs);
+    const other = join(lab.dir, 'other-secret');
+    writeFileSync(other, 'the secret of another cluster', { mode: 0o600 });
+    const [worker] = await edge(lab, port, ['a'], ['--secret', other]);
+    const error = await failureOf(lab.cluster([], { accept, minNodes: 1 }));
+    expect([error.code, error.message]).toEqual([
+      'unauthorized',
+      expect.stringContaining('use the same secret for both'),
+    ]);
+    await until('the node says so', () =>
+      /use the same secret for both.*a service cannot be reached/.test(worker?.errors ?? ''),
+    );
   });
 
   it('finishes its jobs when it drains, while others take the new ones', async () => {

@@ -1,4 +1,3 @@
-import { repeats } from '@muster/rexi/testing';
 import { deepEqual } from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
@@ -92,47 +91,41 @@ async function started(lease: number, jobs: readonly string[]): Promise<{ agent:
 }
 
 describe('a reaper', () => {
-  repeats('loses its spinning, blocked and forking jobs to the reaper within 1 s', () => {
-    it('ends executors and all they have started when their agent is killed', async () => {
-      const { agent, reaper } = await started(5_000, stubborn);
-      using _ = agent;
-      agent.signal('SIGKILL');
-      await agent.gone(reaper);
-    });
+  it('ends executors and all they have started when their agent is killed', async () => {
+    const { agent, reaper } = await started(5_000, stubborn);
+    using _ = agent;
+    agent.signal('SIGKILL');
+    await agent.gone(reaper);
   });
 
-  repeats('for longer than the lease loses its jobs to the reaper', () => {
-    it('ends them when the agent was stopped for longer than the lease; the agent then goes on with new ones', async () => {
-      const { agent, reaper } = await started(4_000, sleeping);
-      using _ = agent;
-      const before = marked(agent.node);
-      agent.signal('SIGSTOP');
-      await eventually('the jobs are gone', () => before.every((pid) => !isAlive(pid)));
-      expect(agent.exited).toEqual([]);
-      agent.signal('SIGCONT');
-      await eventually('the agent knows', () => agent.exited.length === sleeping.length);
-      agent.child.send('go on');
-      await eventually('it runs a new job', () => agent.running.at(-1) === 'deaf');
-      await eventually('it has a new reaper', () => agent.reaper !== undefined && agent.reaper !== reaper);
-      const next = agent.reaper as number;
-      agent.signal('SIGKILL');
-      await agent.gone(next);
-    });
+  it('ends them when the agent was stopped for longer than the lease; the agent then goes on with new ones', async () => {
+    const { agent, reaper } = await started(4_000, sleeping);
+    using _ = agent;
+    const before = marked(agent.node);
+    agent.signal('SIGSTOP');
+    await eventually('the jobs are gone', () => before.every((pid) => !isAlive(pid)));
+    expect(agent.exited).toEqual([]);
+    agent.signal('SIGCONT');
+    await eventually('the agent knows', () => agent.exited.length === sleeping.length);
+    agent.child.send('go on');
+    await eventually('it runs a new job', () => agent.running.at(-1) === 'deaf');
+    await eventually('it has a new reaper', () => agent.reaper !== undefined && agent.reaper !== reaper);
+    const next = agent.reaper as number;
+    agent.signal('SIGKILL');
+    await agent.gone(next);
   });
 
-  repeats('for less than the lease goes on where it was', () => {
-    it('leaves an agent alone that was stopped for less than the lease', async () => {
-      const { agent, reaper } = await started(10_000, ['deaf']);
-      using _ = agent;
-      agent.signal('SIGSTOP');
-      await eventually('it is stopped', () => readFileSync(`/proc/${agent.child.pid}/stat`, 'latin1').includes(') T '));
-      agent.signal('SIGCONT');
-      agent.child.send('go on');
-      await eventually('it runs a new job', () => agent.running.length === 2);
-      expect([agent.exited, isAlive(reaper)]).toEqual([[], true]);
-      agent.signal('SIGKILL');
-      await agent.gone(reaper);
-    });
+  it('leaves an agent alone that was stopped for less than the lease', async () => {
+    const { agent, reaper } = await started(10_000, ['deaf']);
+    using _ = agent;
+    agent.signal('SIGSTOP');
+    await eventually('it is stopped', () => readFileSync(`/proc/${agent.child.pid}/stat`, 'latin1').includes(') T '));
+    agent.signal('SIGCONT');
+    agent.child.send('go on');
+    await eventually('it runs a new job', () => agent.running.length === 2);
+    expect([agent.exited, isAlive(reaper)]).toEqual([[], true]);
+    agent.signal('SIGKILL');
+    await agent.gone(reaper);
   });
 
   it('ignores the signals that end an agent with its terminal', async () => {
@@ -143,20 +136,18 @@ describe('a reaper', () => {
     await agent.gone(reaper);
   });
 
-  repeats('starts another, which knows what runs', () => {
-    it('is replaced when it is killed, and the next one knows everything', async () => {
-      const { agent, reaper } = await started(5_000, stubborn);
-      using _ = agent;
-      process.kill(reaper, 'SIGKILL');
-      await eventually('there is another one', () => agent.reaper !== undefined && agent.reaper !== reaper);
-      const next = agent.reaper as number;
-      // A job that starts now has been registered with the new one, behind all that it was told again.
-      agent.child.send('go on');
-      await eventually('a new job runs', () => agent.running.at(-1) === 'deaf');
-      expect(agent.exited).toEqual([]);
-      agent.signal('SIGKILL');
-      await agent.gone(next);
-    });
+  it('is replaced when it is killed, and the next one knows everything', async () => {
+    const { agent, reaper } = await started(5_000, stubborn);
+    using _ = agent;
+    process.kill(reaper, 'SIGKILL');
+    await eventually('there is another one', () => agent.reaper !== undefined && agent.reaper !== reaper);
+    const next = agent.reaper as number;
+    // A job that starts now has been registered with the new one, behind all that it was told again.
+    agent.child.send('go on');
+    await eventually('a new job runs', () => agent.running.at(-1) === 'deaf');
+    expect(agent.exited).toEqual([]);
+    agent.signal('SIGKILL');
+    await agent.gone(next);
   });
 
   it('is replaced when it is stopped, and what waited for it goes on', async () => {

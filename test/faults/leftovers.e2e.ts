@@ -1,5 +1,4 @@
 import type { Cluster } from '@muster/coordinator';
-import { inLongRun } from '@muster/rexi/testing';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
@@ -74,31 +73,27 @@ const notYet = (): Promise<false> => pause(100, false);
 
 const inUse = [
   'a download',
+  'a download with node:http',
+  'a request without an answer',
+  'requests between unreferenced timers',
+  'a download over a plain socket',
+  'answers to what a connection brings',
   'a command without an answer',
+  'queries between timers',
   'queries over a connection of ctx.local',
   'a daemon beside a program of ctx.local',
-  ...inLongRun(
-    'a download with node:http',
-    'a request without an answer',
-    'requests between unreferenced timers',
-    'a download over a plain socket',
-    'answers to what a connection brings',
-    'queries between timers',
-  ),
 ];
 const standing = [
   'an interval',
+  'an interval of timers/promises',
+  'a chain of timers',
   'a late timer',
   'a server',
   'a thread',
   'a program',
   'a daemon',
-  ...inLongRun(
-    'an interval of timers/promises',
-    'a chain of timers',
-    'a daemon with more variables',
-    'an interval that is referenced later',
-  ),
+  'a daemon with more variables',
+  'an interval that is referenced later',
 ];
 
 describe.concurrent('Work that goes on after its job', () => {
@@ -130,7 +125,7 @@ describe.concurrent('Work that goes on after its job', () => {
     },
   );
 
-  it.for(['a timer that blocks', ...inLongRun('a sleep that blocks')])(
+  it.for(['a timer that blocks', 'a sleep that blocks'])(
     'ends if it never lets its process go on (%s)',
     async (way, test) => {
       const { cluster } = await nodes.borrow(test);
@@ -151,14 +146,14 @@ describe.concurrent('Work that goes on after its job', () => {
     const { cluster } = await nodes.borrow(test);
     for (const way of [
       'a loop of crypto',
-      'a blocking command that a kept client will repeat',
-      'a UDP server',
-      'a load that was dropped before it ended',
       'queries in the queue of a kept client',
       'a blocking command that a loading client sends',
+      'a blocking command that a kept client will repeat',
       'a stream on a kept session of HTTP/2',
+      'a UDP server',
       'a connection that its closed server has accepted',
-      ...inLongRun('a download that an accepted connection has started'),
+      'a download that an accepted connection has started',
+      'a load that was dropped before it ended',
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };
@@ -186,7 +181,7 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
-  it.for(['TCP', ...inLongRun('HTTP')])(
+  it.for(['TCP', 'HTTP'])(
     'ends if an unreferenced connection to its server brings messages of %s',
     async (kind, test) => {
       const { cluster } = await nodes.borrow(test);
@@ -205,7 +200,7 @@ describe.concurrent('Work that goes on after its job', () => {
     for (const way of [
       'queries between timers',
       'a download over a plain socket',
-      ...inLongRun('answers to what a connection brings'),
+      'answers to what a connection brings',
     ]) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} is replaced`, async () => (await cluster.call('pid')) !== pid);
@@ -214,7 +209,7 @@ describe.concurrent('Work that goes on after its job', () => {
 
   it('ends with a shared process that has no other job', async (test) => {
     const { cluster } = await nodes.borrow(test);
-    for (const way of ['an interval', ...inLongRun('a late timer', 'a daemon', 'a stream of HTTP/2')]) {
+    for (const way of ['an interval', 'a late timer', 'a daemon', 'a stream of HTTP/2']) {
       const pid = await cluster.call('leavesShared', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
@@ -222,10 +217,7 @@ describe.concurrent('Work that goes on after its job', () => {
 
   it('ends if a stream has started it after many rows', async (test) => {
     const { cluster } = await nodes.borrow(test);
-    for (const way of [
-      'a download',
-      ...inLongRun('queries between timers', 'queries over a connection of ctx.local'),
-    ]) {
+    for (const way of ['a download', 'queries between timers', 'queries over a connection of ctx.local']) {
       const pid = (await cluster.stream('leavesAfterRows', { way, ports }).toArray()).at(-1);
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
@@ -269,7 +261,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it.for<[string, string[]]>([
-    ['a connection', [...inUse.slice(0, 1), ...inLongRun(...inUse.slice(1))]],
+    ['a connection', inUse],
     ['anything else', standing],
   ])('with %s makes a shared process take no new job, and end with its last one', async ([, ways], test) => {
     const { cluster, node } = await nodes.borrow(test);
@@ -366,7 +358,7 @@ describe.concurrent('A timer of an actor', () => {
     expect((await look()).sum).toBe(100);
   });
 
-  it.for(['waitForEnd', ...inLongRun('waitInBackground')])(
+  it.for(['waitForEnd', 'waitInBackground'])(
     'does not cost the last snapshot if the end aborts work (%s)',
     async (how) => {
       const actor = await exclusiveActor('patient', how);

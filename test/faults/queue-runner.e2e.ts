@@ -1,5 +1,4 @@
 import type { Cluster } from '@muster/coordinator';
-import { inLongRun } from '@muster/rexi/testing';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -100,14 +99,12 @@ describe('a runner', { timeout: 120_000 }, () => {
     expect(own).not.toBe(neighbour);
   });
 
-  it.each<readonly [string, string, object]>([
+  it.each([
     ['has timed out', 'hangs', { timeout: 2_000, attempts: 20 }],
     ['has thrown and left a program', 'leaves', {}],
+    ['has done so in a shared process', 'leavesShared', {}],
     ['has thrown before its grandchild has ended', 'throwsBeforeChild', {}],
-    ...inLongRun(
-      ['has done so in a shared process', 'leavesShared', {}],
-      ['has thrown while it read a shared child with a program', 'throwsWhileReading', {}],
-    ),
+    ['has thrown while it read a shared child with a program', 'throwsWhileReading', {}],
   ])('retries a job that %s only when all of that is dead', async (_, job, options) => {
     expect(await resultOf(job, { file: newFile(), throws: true }, options)).toMatchObject({ living: [] });
   });

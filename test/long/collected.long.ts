@@ -2,13 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { asksForMore } from '../harness/repetition.ts';
 import { root } from '../harness/root.ts';
 
 const outputOf = (command: string, ...words: readonly string[]): string =>
   execFileSync(command, words, { cwd: root, encoding: 'utf8' });
-
-const textOf = (file: string): string => readFileSync(join(root, file), 'utf8');
 
 function filesOf(config: string): string[] {
   const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json', `--config=${config}`];
@@ -33,18 +30,9 @@ it('Each test file is in npm test or in the long run', () => {
   expect(tests).toEqual(expect.arrayContaining([...short, ...long]));
 });
 
-it('Each file that asks for more is in the long run', () => {
-  const asks = (file: string): boolean => asksForMore.test(textOf(file));
+it('Each file that asks for rounds is in the long run', () => {
+  const asks = (file: string): boolean => /(?<!function )\brounds\(/.test(readFileSync(join(root, file), 'utf8'));
   const asking = all.filter((file) => /\.(tsx?|mjs)$/.test(file) && asks(file));
   expect(asking.filter((file) => !long.includes(file))).toEqual([]);
   expect(asking).not.toEqual([]);
-});
-
-it('Each test that only the long run has names one that npm test has', () => {
-  const repeating = /^( *)repeats\('(.+)', \(\) => \{\n(?:\1 .*\n|\n)+/gm;
-  const texts = all.filter((file) => short.includes(file) || /\/src\/.*suite\.ts$/.test(file)).map(textOf);
-  const named = texts.flatMap((text) => Array.from(text.matchAll(repeating), ([, , name]) => name));
-  const staying = texts.map((text) => text.replace(repeating, '')).join('');
-  expect(named.filter((name) => !staying.includes(`'${name}`))).toEqual([]);
-  expect(named).toHaveLength(texts.join('').split(/^ *repeats\(/m).length - 1);
 });

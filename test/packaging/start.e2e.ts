@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,8 +18,8 @@ afterAll(() => {
 
 describe('The demo', () => {
   it.each([
-    ['npm start', 'SIGTERM', 1, ['npm', 'start', '--']],
-    ...inLongRun(['its script', 'SIGHUP', 2, [process.execPath, 'scripts/run.mjs', 'start']]),
+    ['npm start', 'SIGTERM', 2, ['npm', 'start', '--']],
+    ['its script', 'SIGHUP', 1, [process.execPath, 'scripts/run.mjs', 'start']],
   ] as const)(
     'that %s has started ends when that gets %s',
     { timeout: 180_000 },

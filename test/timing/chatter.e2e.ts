@@ -1,4 +1,3 @@
-import { rounds } from '@muster/rexi/testing';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Coordinator, RequestState } from '../harness/coordinator.ts';
 import { quiet, tell } from '../harness/evidence.ts';
@@ -78,7 +77,7 @@ it('Jobs that say more than anybody can read keep neither a call, nor rows, nor 
   const coordinator = await connected();
   const names = ['progress, exclusive', 'progress, shared', 'log, exclusive', 'ping, shared'];
   await chatter(coordinator, names, 60_000);
-  const growing = growth(rounds(800, 1_500));
+  const growing = growth(4_000);
   const took: number[] = [];
   // The first is not counted: it may wait for its executor to start, beside four that take all there is of the machine.
   for (let i = 0; i <= 20; i += 1) {

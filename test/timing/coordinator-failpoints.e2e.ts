@@ -1,5 +1,4 @@
 import type { Cluster } from '@muster/coordinator';
-import { inLongRun } from '@muster/rexi/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
@@ -9,18 +8,16 @@ import { until, within } from '../harness/wait.ts';
 
 /** Where it dies; the count lets jobs run before it does. */
 const points = [
+  'block-registered:3',
+  'before-cast:4',
   'after-cast:4',
+  'after-init:3',
+  'before-start:3',
+  'after-start:3',
   'mid-stream:20',
   'before-kill:2',
-  ...inLongRun(
-    'block-registered:3',
-    'before-cast:4',
-    'after-init:3',
-    'before-start:3',
-    'after-start:3',
-    'after-kill:2',
-    'before-release',
-  ),
+  'after-kill:2',
+  'before-release',
 ];
 
 const lab = new Lab();

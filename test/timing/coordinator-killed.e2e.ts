@@ -1,5 +1,4 @@
 import type { Cluster } from '@muster/coordinator';
-import { inLongRun } from '@muster/rexi/testing';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
@@ -88,20 +87,20 @@ describe('Nothing of a coordinator runs any more', () => {
     await quiet(lab);
   });
 
-  it.each([...inLongRun(['a short lease', short, 'spin']), ['the lease as it is by default', usual, 'hold']] as const)(
-    'one lease after both were killed behind links that stay open: %s',
-    async (_name, constants, job) => {
-      const scene = await busy(1, constants, job);
-      for (const { wires } of scene.proxies) for (const wire of wires) wire.hold();
-      const died = killBoth(scene.coordinator);
-      const { lease = 5_000 } = constants as { lease?: number };
-      const deaths = await deathsAfter(died, lease + 500, scene);
-      tell(`both killed, links held, lease ${lease}`, deaths);
-      expect(endedBy(scene.workers, scene.incarnation)).toEqual(['lease']);
-      for (const proxy of scene.proxies) proxy.cut();
-      await quiet(lab);
-    },
-  );
+  it.each([
+    ['a short lease', short, 'spin'],
+    ['the lease as it is by default', usual, 'hold'],
+  ] as const)('one lease after both were killed behind links that stay open: %s', async (_name, constants, job) => {
+    const scene = await busy(1, constants, job);
+    for (const { wires } of scene.proxies) for (const wire of wires) wire.hold();
+    const died = killBoth(scene.coordinator);
+    const { lease = 5_000 } = constants as { lease?: number };
+    const deaths = await deathsAfter(died, lease + 500, scene);
+    tell(`both killed, links held, lease ${lease}`, deaths);
+    expect(endedBy(scene.workers, scene.incarnation)).toEqual(['lease']);
+    for (const proxy of scene.proxies) proxy.cut();
+    await quiet(lab);
+  });
 });
 
 describe('A coordinator that ends by process.exit', () => {
@@ -119,7 +118,7 @@ describe('A coordinator that ends by process.exit', () => {
 
 describe('A coordinator that closes', () => {
   it('takes its jobs and its guardian with it, and its process ends by itself', async () => {
-    const { coordinator, ...scene } = await busy(1);
+    const { coordinator, ...scene } = await busy(2);
     const since = now();
     const closed = coordinator.tell('close');
     const deaths = await deathsAfter(since, 1_000, scene);

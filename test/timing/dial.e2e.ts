@@ -1,4 +1,3 @@
-import { inLongRun, repeats } from '@muster/rexi/testing';
 import { equal } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -55,7 +54,7 @@ async function killed(
 describe('A node that dials a service', () => {
   it('has no job of a service 1 s after that was killed: its guardian has a connection of its own', async () => {
     const { lab, port, accept } = await place(labs);
-    await killed(lab, await edge(lab, port, ['a', ...inLongRun('b')]), { accept }, { busy: 'spin' });
+    await killed(lab, await edge(lab, port, ['a', 'b']), { accept }, { busy: 'spin' });
   });
 
   it('has none 2 s after the service and its guardian were killed at once: both links are closed', async () => {
@@ -63,29 +62,27 @@ describe('A node that dials a service', () => {
     await killed(lab, await edge(lab, port, ['a']), { accept }, { both: true });
   });
 
-  repeats('Nodes that dial run no orphans', () => {
-    it('has none either if all connections were reset before, and the guardian was killed', async () => {
-      const { lab, port, accept } = await place(labs);
-      const proxy = await lab.proxy();
-      proxy.target = port;
-      const [node] = await lab.nodes(['a'], { args: ['--dial', proxy.authority] });
-      if (node === undefined) throw new Error('There is no node.');
-      const observer = await lab.cluster([node.address]);
-      /** With that of the observer. */
-      const hasGuardian = async (): Promise<boolean> => {
-        const { links } = (await observer.request('a', 'stats')) as { links: { guardian?: number } };
-        return links.guardian === 2;
-      };
-      const before = async (coordinator: Coordinator): Promise<void> => {
-        proxy.cut();
-        await until('the session was resumed', () => node.lines('session-resumed').length > 0);
-        await until('the guardian has another connection', hasGuardian);
-        process.kill(await coordinator.guardian(), 'SIGKILL');
-        await until('its connection is closed', async () => !(await hasGuardian()));
-        await until('the next guardian has one', hasGuardian);
-      };
-      await killed(lab, [node], { accept }, { before });
-    });
+  it('has none either if all connections were reset before, and the guardian was killed', async () => {
+    const { lab, port, accept } = await place(labs);
+    const proxy = await lab.proxy();
+    proxy.target = port;
+    const [node] = await lab.nodes(['a'], { args: ['--dial', proxy.authority] });
+    if (node === undefined) throw new Error('There is no node.');
+    const observer = await lab.cluster([node.address]);
+    /** With that of the observer. */
+    const hasGuardian = async (): Promise<boolean> => {
+      const { links } = (await observer.request('a', 'stats')) as { links: { guardian?: number } };
+      return links.guardian === 2;
+    };
+    const before = async (coordinator: Coordinator): Promise<void> => {
+      proxy.cut();
+      await until('the session was resumed', () => node.lines('session-resumed').length > 0);
+      await until('the guardian has another connection', hasGuardian);
+      process.kill(await coordinator.guardian(), 'SIGKILL');
+      await until('its connection is closed', async () => !(await hasGuardian()));
+      await until('the next guardian has one', hasGuardian);
+    };
+    await killed(lab, [node], { accept }, { before });
   });
 
   it('has none over TLS either, with a certificate that names no host', async () => {

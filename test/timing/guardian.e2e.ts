@@ -1,5 +1,4 @@
 import { operate, type Cluster } from '@muster/coordinator';
-import { repeats } from '@muster/rexi/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
@@ -93,20 +92,18 @@ describe('A guardian that is killed', () => {
     tell('guardian and coordinator killed one after the other', { ...deaths, guardian: Math.round(await gone) });
   });
 
-  repeats('again and again is replaced later each time, and ends nothing that runs', () => {
-    it('again and again ends nothing that runs', async () => {
-      const scene = await streaming();
-      const { coordinator, incarnation } = scene;
-      let guardian = 0;
-      for (let deaths = 0; deaths < 4; deaths += 1) {
-        guardian = await next(coordinator, guardian);
-        process.kill(guardian, 'SIGKILL');
-      }
-      await flows(coordinator);
-      expect(await coordinator.tell('call', 'add', { a: 1, b: 2 })).toBe(3);
-      expect(await coordinator.tell('incarnation')).toBe(incarnation);
-      await killAndLook(scene, 'coordinator killed after four guardians');
-    });
+  it('again and again ends nothing that runs', async () => {
+    const scene = await streaming();
+    const { coordinator, incarnation } = scene;
+    let guardian = 0;
+    for (let deaths = 0; deaths < 4; deaths += 1) {
+      guardian = await next(coordinator, guardian);
+      process.kill(guardian, 'SIGKILL');
+    }
+    await flows(coordinator);
+    expect(await coordinator.tell('call', 'add', { a: 1, b: 2 })).toBe(3);
+    expect(await coordinator.tell('incarnation')).toBe(incarnation);
+    await killAndLook(scene, 'coordinator killed after four guardians');
   });
 });
 

@@ -1,6 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
 import { operate } from '@muster/coordinator';
-import { repeats } from '@muster/rexi/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
 import { deathsAfter, lastBeat, quiet, runners, tell } from '../harness/evidence.ts';
@@ -167,23 +166,21 @@ describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s
     await Promise.all(read);
   });
 
-  repeats('Kills, heartbeats and acks arrive within a second', () => {
-    it('behind 64 MiB of casts, which never start', async () => {
-      const { cluster, states, kill } = await holding();
-      const bytes = new Uint8Array(11 << 20);
-      const casts = Array.from({ length: 6 }, () => failureOf(cluster.call('size', { bytes })));
-      const slow = wire();
-      const passed = slow.passed('up');
-      await throughout('the link is slow', 3_000, () => slow.passed('up') - passed < 4 * rate);
-      expect(slow.passed('up') - passed).toBeGreaterThan(rate);
-      const ms = await kill();
-      tell('kill behind 64 MiB of casts', { ms: Math.round(ms), states: states.join(' ') || 'up' });
-      expect(ms).toBeLessThan(1_000);
-      expect(states).toEqual([]);
-      expect(startOf('size', cluster.incarnation)).toBeUndefined();
-      await cluster.close();
-      slow.cut();
-      expect((await Promise.all(casts)).map(({ code }) => code)).toEqual(Array(6).fill('closed'));
-    });
+  it('behind 64 MiB of casts, which never start', async () => {
+    const { cluster, states, kill } = await holding();
+    const bytes = new Uint8Array(11 << 20);
+    const casts = Array.from({ length: 6 }, () => failureOf(cluster.call('size', { bytes })));
+    const slow = wire();
+    const passed = slow.passed('up');
+    await throughout('the link is slow', 3_000, () => slow.passed('up') - passed < 4 * rate);
+    expect(slow.passed('up') - passed).toBeGreaterThan(rate);
+    const ms = await kill();
+    tell('kill behind 64 MiB of casts', { ms: Math.round(ms), states: states.join(' ') || 'up' });
+    expect(ms).toBeLessThan(1_000);
+    expect(states).toEqual([]);
+    expect(startOf('size', cluster.incarnation)).toBeUndefined();
+    await cluster.close();
+    slow.cut();
+    expect((await Promise.all(casts)).map(({ code }) => code)).toEqual(Array(6).fill('closed'));
   });
 });

@@ -1,5 +1,4 @@
 import type { CallOptions, Cluster } from '@muster/coordinator';
-import { inLongRun } from '@muster/rexi/testing';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
@@ -97,12 +96,10 @@ describe('A job that', () => {
     expect(error.message).toContain('it exited with code 3');
   });
 
-  it.each<readonly [string, string]>([
+  it.each([
     ['a word that there is not', '00000001c8'],
-    ...inLongRun(
-      ['a frame without an end', 'ffffffff01'],
-      ['the end of a job that is not in it', '000000070800000000ffff'],
-    ),
+    ['a frame without an end', 'ffffffff01'],
+    ['the end of a job that is not in it', '000000070800000000ffff'],
   ])("writes to its agent's socket %s ends with its executor, and the session goes on", async (_what, hex) => {
     const other = cluster.stream('count', { n: 1_000_000 });
     expect((await other.next()).done).toBe(false);
@@ -146,16 +143,12 @@ describe('A job that', () => {
   it.each<Misdeed>([
     ['waits in Atomics.wait', 'waitsAtomically', 'deadline', /overall timeout/],
     ['never lets itself be started', 'neverTaken', 'deadline', /overall timeout/],
-    ...inLongRun(
-      ['stops itself', 'stopsItself', 'deadline', /overall timeout/],
-      ['gives a value that spins when it is read', 'givesTrap', 'deadline', /overall timeout/],
-      ['gives a promise that never comes', 'promisesForEver', 'deadline', /overall timeout/],
-    ),
+    ['stops itself', 'stopsItself', 'deadline', /overall timeout/],
+    ['gives a value that spins when it is read', 'givesTrap', 'deadline', /overall timeout/],
+    ['gives a promise that never comes', 'promisesForEver', 'deadline', /overall timeout/],
     ['leaks heap', 'leaksHeap', 'limit', /MiB of heap were used, and 24 MiB are allowed/],
-    ...inLongRun(
-      ['leaks Buffers', 'leaksBuffers', 'limit', /MiB of memory were used, and 160 MiB are allowed/],
-      ['takes memory as fast as it can', 'devours', 'limit', /MiB of memory were used, and 160 MiB are allowed/],
-    ),
+    ['leaks Buffers', 'leaksBuffers', 'limit', /MiB of memory were used, and 160 MiB are allowed/],
+    ['takes memory as fast as it can', 'devours', 'limit', /MiB of memory were used, and 160 MiB are allowed/],
     ['starts what does so', 'startsGlutton', 'limit', /MiB of memory were used, and 160 MiB are allowed/],
     ['leaks native memory', 'leaksNative', 'limit', /MiB of memory were used, and 160 MiB are allowed/],
     ['computes for too long', 'computes', 'limit', /s of processor time were used, and 0.2 s are allowed/],
@@ -180,12 +173,10 @@ describe('A job that', () => {
     ['throws later, where nobody catches', 'throwsLater', 'job_failed', /at once/],
     ['aborts its process', 'aborts', 'executor_lost', /SIGABRT/],
     ['ends its process group', 'killsItsGroup', 'executor_lost', /SIGKILL/],
-    ...inLongRun(
-      ["closes its agent's socket", 'closesSocket', 'executor_lost', /SIGKILL/],
-      ["closes its watchdog's pipe", 'closesPipe', 'executor_lost', /SIGKILL/],
-      ['breaks what everybody uses', 'patches', 'executor_lost', /exited with code/],
-      ['takes the listeners of its process away', 'listensNoMore', 'executor_lost', /exited with code 1/],
-    ),
+    ["closes its agent's socket", 'closesSocket', 'executor_lost', /SIGKILL/],
+    ["closes its watchdog's pipe", 'closesPipe', 'executor_lost', /SIGKILL/],
+    ['breaks what everybody uses', 'patches', 'executor_lost', /exited with code/],
+    ['takes the listeners of its process away', 'listensNoMore', 'executor_lost', /exited with code 1/],
   ])('%s ends alone', async (_what, name, code, said) => {
     const error = await failureOf(everythingOf(name, code === 'deadline' ? 250 : 40_000));
     expect(error).toMatchObject({ code, job: name });

@@ -1,5 +1,4 @@
 import type { Cluster } from '@muster/coordinator';
-import { inLongRun } from '@muster/rexi/testing';
 import { equal } from 'node:assert/strict';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
@@ -35,20 +34,20 @@ function sessionsOf(cluster: Cluster): { opened: number; resumed: number } {
 // These mostly wait. Their nodes are up before any of them begins, so that no start delays a heartbeat.
 describe.concurrent('A link that', () => {
   const [quick, brief] = [{ heartbeat: 300 }, { lease: 1_000, heartbeat: 200 }];
-  const ways = ['down', ...inLongRun('up')] as const;
-  const nodes: Record<string, { readonly own: Proxy; readonly b: Worker }> = {};
+  let nodes: Record<'up' | 'down' | 'away', { readonly own: Proxy; readonly b: Worker }>;
 
   beforeAll(async () => {
     const start = async (id: string, set: Record<string, number>) => {
       const own = await lab.proxy();
-      nodes[id] = { own, b: await lab.node(id, { proxy: own, set }) };
+      return { own, b: await lab.node(id, { proxy: own, set }) };
     };
-    await Promise.all([...ways.map((way) => start(way, quick)), start('away', brief)]);
+    const [up, down, away] = await Promise.all([start('up', quick), start('down', quick), start('away', brief)]);
+    nodes = { up, down, away };
   });
   afterAll(() => quiet(lab));
 
-  it.each(ways)('is half-open (%s) is found by silence and replaced', async (way) => {
-    const { own, b } = nodes[way]!;
+  it.each(['up', 'down'] as const)('is half-open (%s) is found by silence and replaced', async (way) => {
+    const { own, b } = nodes[way];
     const cluster = await lab.cluster([own.address], { constants: quick });
     const states: string[] = [];
     cluster.on('node', ({ state }) => states.push(state));
@@ -72,7 +71,7 @@ describe.concurrent('A link that', () => {
   });
 
   it('is away until the lease has ended: then there is a new session at once, under the same incarnation', async () => {
-    const { own, b } = nodes['away']!;
+    const { own, b } = nodes.away;
     const cluster = await lab.cluster([own.address], { constants: brief });
     const { incarnation } = cluster;
     const ended = failureOf(cluster.stream('tick', { beat: lab.beat() }).toArray());

@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulationResult } from './simulate.ts';
@@ -15,9 +14,9 @@ describe('A node with more actors than executors', () => {
     expect(new Set(begun.map(({ ref }) => ref)).size).toBeGreaterThan(24);
   });
 
-  it.each<readonly [string, string]>([
+  it.each([
     ['idle-actors-keep-executors', 'idleActorsMakeRoom'],
-    ...inLongRun(['callbacks-lose-their-context', 'callbacksKeepTheirContext']),
+    ['callbacks-lose-their-context', 'callbacksKeepTheirContext'],
   ])('shows %s by %s', async (bug, rule) => {
     const unplant = plantedBug(bug).plant();
     const { violations } = await run();

@@ -1,4 +1,4 @@
-import { inLongRun, rounds } from '@muster/rexi/testing';
+import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulateOptions, SimulationResult } from './simulate.ts';
@@ -22,12 +22,10 @@ describe('A cluster whose lists of nodes are late, partial, empty, stale or reor
     );
   });
 
-  it.each<readonly [string, string]>([
+  it.each([
     ['absent-means-gone', 'answeringNodesStay'],
-    ...inLongRun(
-      ['new-nodes-are-ignored', 'listedNodesWork'],
-      ['guardian-forgets-node-at-once', 'guardiansKeepForgottenNodes'],
-    ),
+    ['new-nodes-are-ignored', 'listedNodesWork'],
+    ['guardian-forgets-node-at-once', 'guardiansKeepForgottenNodes'],
   ])('detects the planted bug %s with the rule %s', async (name, rule) => {
     const rules = new Set<string>();
     const undo = plantedBug(name).plant();

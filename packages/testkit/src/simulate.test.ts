@@ -1,4 +1,4 @@
-import { inLongRun, rounds } from '@muster/rexi/testing';
+import { rounds } from '@muster/rexi/testing';
 import type { Failpoint } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { failpointNames, Failpoints } from './faults/failpoints.ts';
@@ -148,7 +148,7 @@ describe('Planted bugs', () => {
     expect([...rules]).toContain(rule);
   });
 
-  it.each(['delayed-ack-never-leaves', ...inLongRun('acks-in-quarters-only')])(
+  it.each(['acks-in-quarters-only', 'delayed-ack-never-leaves'])(
     'are caught, such as %s in streams with rows of many sizes',
     async (bug) => {
       const rules = new Set<string>();

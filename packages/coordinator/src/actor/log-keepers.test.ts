@@ -1,7 +1,6 @@
 import { queue } from '@muster/queue';
 import { actor } from '@muster/worker/jobs';
 import { FragileLogs, NodeDisk } from '@muster/worker/testing';
-import { inLongRun } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../test/disk-scene.ts';
 import { told } from '../../test/durable-scene.ts';
@@ -184,7 +183,7 @@ describe('A node that has drained', () => {
     expect(await scene.deposit(await scene.listing('a'))).toEqual(all(2));
   });
 
-  it.each([12_000, ...inLongRun(1_500)])('has waited for a node that took %i ms to store a log', async (ms) => {
+  it.each([1_500, 12_000])('has waited for a node that took %i ms to store a log', async (ms) => {
     const scene = new DiskScene();
     await scene.start('b');
     await scene.expectBalances('b', 1);

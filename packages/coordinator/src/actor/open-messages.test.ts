@@ -1,7 +1,6 @@
 import type { MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
-import { inLongRun } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { PlainActor } from './typed-actor.ts';
 import { all, DiskScene, keys } from '../../test/disk-scene.ts';
@@ -76,17 +75,14 @@ describe('A node that drains hands over the logs of actors', () => {
     expect(took).toBeLessThan(ms);
   });
 
-  it.each([4_000, 30_000, ...inLongRun(100_000)])(
-    'whose calls outlast a drain of %i ms, and repeats none of them',
-    async (ms) => {
-      const { scene, cluster, drain } = await beforeDrain();
-      const calls = keys.map((key) => cluster.actor('account', key).call('slow', 1e6, { timeout: 1e6 }).catch(told));
-      await scene.world.clock.pass(100);
-      await drain(ms);
-      expect(await scene.deposit(await scene.listing('a'))).toEqual(all(4));
-      for (const end of await Promise.all(calls)) expect(end).toMatch(/^maintenance: /);
-    },
-  );
+  it.each([4_000, 30_000, 100_000])('whose calls outlast a drain of %i ms, and repeats none of them', async (ms) => {
+    const { scene, cluster, drain } = await beforeDrain();
+    const calls = keys.map((key) => cluster.actor('account', key).call('slow', 1e6, { timeout: 1e6 }).catch(told));
+    await scene.world.clock.pass(100);
+    await drain(ms);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(4));
+    for (const end of await Promise.all(calls)) expect(end).toMatch(/^maintenance: /);
+  });
 
   it('whose handlers may finish without their callers', async () => {
     const { scene, cluster, drain } = await beforeDrain({ finishMs: 600_000 });

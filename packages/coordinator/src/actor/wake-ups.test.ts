@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { describe, expect, it, vi } from 'vitest';
 import { told } from '../../test/durable-scene.ts';
 import type { CartContext, Place } from '../../test/lives-scene.ts';
@@ -95,6 +94,20 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect([attempts, await scene.outcome(ada.call('items'))]).toEqual([[1, 2, 3], ['asked']]);
   });
 
+  it('can set itself again, and neither its log nor the index grows', async () => {
+    let rounds = 0;
+    const onReminder = (_: unknown, { name }: Due, ctx: CartContext): void => {
+      if ((rounds += 1) < 250) ctx.remind(name, 100);
+    };
+    const { scene, ada } = await reminded(place, { onReminder, ...snapshots, snapshotMs: 1_000 });
+    await scene.outcome(ada.call('remind', ['tick', 100]));
+    await scene.pass(24_000);
+    const lengths = Object.values(await scene.stored('')).map(({ length }) => length);
+    expect(Math.max(...lengths)).toBeLessThan(150);
+    await scene.pass(5_000);
+    expect(rounds).toBe(250);
+  });
+
   it.each(['returns', 'records'])('that sets itself again is repeated until its handler %s', async (how) => {
     const attempts: number[] = [];
     const onReminder = async (_: unknown, { name, attempt }: Due, ctx: CartContext): Promise<void> => {
@@ -114,6 +127,28 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(attempts).toEqual([1, 2, 1, 2]);
   });
 
+  it('reaches each of many actors', async () => {
+    const { scene, cluster, fired } = await reminded(place, { idleMs: 100 });
+    const all = Array.from({ length: 100 }, (_, n) => cluster.actor('cart', `${n}`).call('remind', ['a', 2_000]));
+    await scene.outcome(Promise.all(all));
+    await scene.pass(3_000);
+    expect(fired).toHaveLength(100);
+  });
+
+  it('is not kept waiting by many actors whose reminders are always due', async () => {
+    const rounds = new Map<unknown, number>();
+    const onReminder = async (_: unknown, { name, message }: Due, ctx: CartContext): Promise<void> => {
+      rounds.set(message, (rounds.get(message) ?? 0) + 1);
+      ctx.remind(name, 100, message);
+      await new Promise<void>((resolve) => void scene.world.clock.after(1_000, resolve));
+    };
+    const { scene, cluster } = await reminded(place, { onReminder });
+    const keys = Array.from({ length: 220 }, (_, n) => `${n}`);
+    await scene.outcome(Promise.all(keys.map((key) => cluster.actor('cart', key).call('remind', ['a', 1_000, key]))));
+    await scene.pass(10_000);
+    expect(keys.filter((key) => (rounds.get(key) ?? 0) < 2)).toEqual([]);
+  }, 60_000);
+
   it('goes with its deleted actor', async () => {
     const { scene, ada, fired } = await reminded(place);
     await scene.outcome(ada.call('remind', ['a', 5_000]));
@@ -123,47 +158,6 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(fired).toEqual([]);
   });
 });
-
-describe.each(['the nodes', ...inLongRun('a shared store')] as const)(
-  'Among many, with logs on %s, a reminder',
-  (place) => {
-    it('can set itself again, and neither its log nor the index grows', async () => {
-      let rounds = 0;
-      const onReminder = (_: unknown, { name }: Due, ctx: CartContext): void => {
-        if ((rounds += 1) < 250) ctx.remind(name, 100);
-      };
-      const { scene, ada } = await reminded(place, { onReminder, ...snapshots, snapshotMs: 1_000 });
-      await scene.outcome(ada.call('remind', ['tick', 100]));
-      await scene.pass(24_000);
-      const lengths = Object.values(await scene.stored('')).map(({ length }) => length);
-      expect(Math.max(...lengths)).toBeLessThan(150);
-      await scene.pass(5_000);
-      expect(rounds).toBe(250);
-    });
-
-    it('reaches each of many actors', async () => {
-      const { scene, cluster, fired } = await reminded(place, { idleMs: 100 });
-      const all = Array.from({ length: 100 }, (_, n) => cluster.actor('cart', `${n}`).call('remind', ['a', 2_000]));
-      await scene.outcome(Promise.all(all));
-      await scene.pass(3_000);
-      expect(fired).toHaveLength(100);
-    });
-
-    it('is not kept waiting by many actors whose reminders are always due', async () => {
-      const rounds = new Map<unknown, number>();
-      const onReminder = async (_: unknown, { name, message }: Due, ctx: CartContext): Promise<void> => {
-        rounds.set(message, (rounds.get(message) ?? 0) + 1);
-        ctx.remind(name, 100, message);
-        await new Promise<void>((resolve) => void scene.world.clock.after(1_000, resolve));
-      };
-      const { scene, cluster } = await reminded(place, { onReminder });
-      const keys = Array.from({ length: 220 }, (_, n) => `${n}`);
-      await scene.outcome(Promise.all(keys.map((key) => cluster.actor('cart', key).call('remind', ['a', 1_000, key]))));
-      await scene.pass(10_000);
-      expect(keys.filter((key) => (rounds.get(key) ?? 0) < 2)).toEqual([]);
-    }, 60_000);
-  },
-);
 
 describe.each(places)('With logs on %s, an actor with expireMs', (place) => {
   it.each(['running', 'sleeping'])('is deleted without a message while it is %s', async (state) => {

@@ -5,7 +5,7 @@ export { fairness } from '../channel/fair-queue.ts';
 export { resending } from '../channel/outbox.ts';
 export { linkSuite } from './link-suite.ts';
 export { Life } from './life.ts';
-export { inLongRun, repeats, rounds } from './rounds.ts';
+export { rounds } from './rounds.ts';
 export { seededEntropy } from './seeded-entropy.ts';
 export { Stoppable } from './stoppable.ts';
 export { virtualClock, type VirtualClock } from './virtual-clock.ts';

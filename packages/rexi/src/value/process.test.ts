@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { inLongRun } from '../testing/rounds.ts';
 
 let folder: string;
 
@@ -87,12 +86,9 @@ const binaries = (size: number): string => `
   console.log(full);
 `;
 
-test.each([10_000, ...inLongRun(1_500)])(
-  'frees a gigabyte of binaries of %i bytes in rows with few full collections',
-  (size) => {
-    // As little room as in the heap of a service that has been idle. Without ballast, there are 20 to 40.
-    const flags = ['--expose-gc', '--heap-growing-percent=10', '--max-semi-space-size=8', '--input-type=module'];
-    const { stdout } = spawnSync(process.execPath, [...flags, '-e', binaries(size)], { cwd: folder, encoding: 'utf8' });
-    expect(Number.parseInt(stdout, 10)).toBeLessThan(10);
-  },
-);
+test.each([1_500, 10_000])('frees a gigabyte of binaries of %i bytes in rows with few full collections', (size) => {
+  // As little room as in the heap of a service that has been idle. Without ballast, there are 20 to 40.
+  const flags = ['--expose-gc', '--heap-growing-percent=10', '--max-semi-space-size=8', '--input-type=module'];
+  const { stdout } = spawnSync(process.execPath, [...flags, '-e', binaries(size)], { cwd: folder, encoding: 'utf8' });
+  expect(Number.parseInt(stdout, 10)).toBeLessThan(10);
+});

@@ -1,5 +1,5 @@
 import { systemEntropy } from '@muster/base';
-import { inLongRun, rounds, virtualClock } from '@muster/rexi/testing';
+import { rounds, virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { SharedLogs } from '../machines/shared-logs.ts';
 import { plantedBug } from '../planted/planted.ts';
@@ -20,9 +20,9 @@ it.each([13, 17].slice(0, rounds(1)))(
 );
 
 // Each search starts at a seed that has shown the bug. `npm run sim -- --planted` has more.
-it.each<readonly [string, string, number]>([
+it.each([
   ['call-before-the-log', 'moneyIsConserved', 17],
-  ...inLongRun(['unlisted-node-has-no-logs', 'acknowledgedTransfersStay', 13]),
+  ['unlisted-node-has-no-logs', 'acknowledgedTransfersStay', 13],
 ])('The audit of a bank detects the planted bug %s by %s', { timeout: 300_000 }, async (name, rule, from) => {
   const rules = new Set<string>();
   const undo = plantedBug(name).plant();

@@ -1,4 +1,3 @@
-import { inLongRun } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { plantedBug } from '../planted/planted.ts';
 import { simulate } from '../simulate.ts';
@@ -10,9 +9,9 @@ it('Durable actors keep everything that they have acknowledged exactly once, wha
   expect(await rulesBroken()).toEqual([]);
 });
 
-it.each<readonly [string, string]>([
+it.each([
+  ['append-not-fenced', 'recordedOnce'],
   ['reply-before-the-log', 'acknowledgedIsRecorded'],
-  ...inLongRun(['append-not-fenced', 'recordedOnce']),
 ])('A simulation detects the planted bug %s', async (name, rule) => {
   const undo = plantedBug(name).plant();
   try {
