@@ -1,6 +1,6 @@
 import { connect } from '@muster/coordinator';
 import type { Connector } from '@muster/store';
-import { openConnector, registerSerializer, Store } from '@muster/store';
+import { openConnector, registerSerializer, Store, unregisterSerializer } from '@muster/store';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -45,6 +45,7 @@ const released = readdirSync(releases).filter((name) => existsSync(join(releases
 const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 beforeAll(() => registerSerializer('url', url as never));
+afterAll(() => void unregisterSerializer('url'));
 
 function fill(files: Files, ...names: string[]): string {
   const dir = join(lab.dir, ...names);
