@@ -3,24 +3,29 @@ import type { Coordinator, RequestState } from '../harness/coordinator.ts';
 import { quiet, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { residentOf } from '../harness/machine.ts';
+import type { Proxy } from '../harness/proxy.ts';
 import { throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const mebi = 1 << 20;
-/** What an agent may hold more while its jobs say what nobody reads: its queues, the kernel's apart, and the heap's slack. */
+/** What an agent may hold more while its jobs say more than is read: its queues, the kernel's apart, and the heap's slack. */
 const most = 96;
+/** While nothing is read, hardly any garbage is made. An agent that keeps each notice stays below `most` on a busy machine. */
+const mostWhileStopped = 48;
 const lab = new Lab();
+let proxy: Proxy;
 let node: Worker;
 
 beforeAll(async () => {
-  node = await lab.node('a');
+  proxy = await lab.proxy();
+  node = await lab.node('a', { proxy });
 });
 afterEach(() => quiet(lab));
 afterAll(() => lab.close());
 
-async function connected(): Promise<Coordinator> {
+async function connected(address: string): Promise<Coordinator> {
   const coordinator = lab.coordinator();
-  await coordinator.connect({ ...lab.options([node.address]) });
+  await coordinator.connect({ ...lab.options([address]) });
   return coordinator;
 }
 
@@ -52,7 +57,7 @@ async function states(coordinator: Coordinator): Promise<RequestState[]> {
 }
 
 it('Jobs that say more than a stopped coordinator reads cost their agent no memory, and the newest arrives', async () => {
-  const coordinator = await connected();
+  const coordinator = await connected(`ws://127.0.0.1:${node.port}`);
   await chatter(coordinator, all, 5_000);
   await until('the streams have begun', async () =>
     (await states(coordinator)).filter((_, i) => i % 2 === 1).every(({ rows }) => rows === 1),
@@ -61,7 +66,7 @@ it('Jobs that say more than a stopped coordinator reads cost their agent no memo
   const grown = await growth(7_000);
   tell('coordinator stopped', { 'agent MiB': grown });
   coordinator.signal('SIGCONT');
-  expect(grown).toBeLessThan(most);
+  expect(grown).toBeLessThan(mostWhileStopped);
 
   await until('the newest progress is there', async () =>
     (await states(coordinator)).every(({ progress }) => progress?.done === true),
@@ -74,7 +79,9 @@ it('Jobs that say more than a stopped coordinator reads cost their agent no memo
 });
 
 it('Jobs that say more than anybody can read keep neither a call, nor rows, nor a kill waiting', async () => {
-  const coordinator = await connected();
+  // On loopback the coordinator would read nearly all that they say, and nothing would wait.
+  proxy.fault({ kind: 'bandwidth', rate: 20_000_000 });
+  const coordinator = await connected(proxy.address);
   const names = ['progress, exclusive', 'progress, shared', 'log, exclusive', 'ping, shared'];
   await chatter(coordinator, names, 60_000);
   const growing = growth(4_000);
