@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 
 it.each([
   // More programs on a cluster: test/long/differ.long.ts.
-  ['on a cluster', 2, false],
+  ['on a cluster', 4, false],
   ['on a cluster in one process', rounds(20, 10), true],
 ])('Ordinary programs come to the same %s as in plain JavaScript, and leave nothing over', async (_, count, memory) => {
   await using differ = new Differ({ memory });

@@ -45,7 +45,7 @@ const released = readdirSync(releases).filter((name) => existsSync(join(releases
 const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 beforeAll(() => registerSerializer('url', url as never));
-afterAll(() => void unregisterSerializer('url'));
+afterAll(() => unregisterSerializer('url'));
 
 function fill(files: Files, ...names: string[]): string {
   const dir = join(lab.dir, ...names);
