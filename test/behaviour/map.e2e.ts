@@ -131,10 +131,18 @@ describe('a map', () => {
   );
 
   it('does the items of a lost node again', async () => {
-    const maps = [1, 5].map((batch) => cluster.map<Done>('work', itemsOf(20, { ms: 10 }), { batch }).toArray());
-    nodes[1]?.signal('SIGSTOP');
-    await until('the node has items', () => (cluster.nodes()[1]?.load ?? 0) > 0);
+    let isLost = false;
+    // A node that counts as slow or suspect gets no items for a while, so they go on until it has some.
+    const maps = [1, 5].map(async (batch) => {
+      let taken = 0;
+      function* items(): Generator<object> {
+        while (!isLost) yield { n: taken++, ms: 10 };
+      }
+      const results = cluster.map<Done>('work', items(), { batch });
+      expect((await results.toArray()).map(({ n }) => n)).toEqual(numbers(taken));
+    });
+    await until('the node has items', () => (cluster.nodes()[1]?.load ?? 0) > 8).finally(() => (isLost = true));
     nodes[1]?.signal('SIGKILL');
-    for (const all of await Promise.all(maps)) expect(all.map(({ n }) => n)).toEqual(numbers(20));
+    await Promise.all(maps);
   });
 });
