@@ -91,6 +91,8 @@ it.skipIf(lacks('redis-server'))(
     stop.abort();
     await Promise.all(adding);
     const [last] = clusters as [Cluster, Cluster];
+    // The calls that went on after the last fault may all have been those of the other service.
+    await until('the service reaches both nodes', () => last.nodes().every(({ state }) => state === 'up'));
     for (const key of keys) {
       // An old copy may still answer what only reads: it ends with its next event.
       await last.actor('account', key).call('add', {});

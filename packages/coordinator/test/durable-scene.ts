@@ -20,8 +20,8 @@ export class DurableScene {
     return { cluster, ada: cluster.actor('account', 'ada'), node };
   }
 
-  async connect({ address }: MemoryNode): Promise<Cluster> {
-    const cluster = await this.world.connect({ nodes: [address], minNodes: 1 });
+  async connect(...nodes: MemoryNode[]): Promise<Cluster> {
+    const cluster = await this.world.connect({ nodes: nodes.map(({ address }) => address), minNodes: nodes.length });
     onTestFinished(() => this.world.run(cluster.close()));
     return cluster;
   }

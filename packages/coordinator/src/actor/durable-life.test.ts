@@ -25,6 +25,7 @@ function bank(options: object = {}) {
     handlers: {
       deposit: async (state: Account, amount: number, ctx: Context) => (ctx.record(amount), state.balance),
       read: async (state: Account) => state,
+      node: async (_: Account, __: undefined, ctx: Context) => ctx.node,
       withdraw: (_: Account, amount: number, ctx: Context) => (ctx.record(-amount), pay(ctx, amount)),
       payAll: ({ balance }: Account, _: undefined, ctx: Context) => pay(ctx, balance),
       async payFirst(_: Account, amount: number, ctx: Context) {
@@ -77,6 +78,23 @@ describe('A life whose log another node has taken', () => {
     await scene.outcome(next.ada.call('deposit', -100));
     await scene.outcome(old.ada.call('payAll'));
     expect(effects).not.toContain(100);
+  });
+
+  it.each([
+    ['before', 3_600_000],
+    ['after', 100],
+  ])('sends its callers to that node %s a snapshot has trimmed the log', async (_, snapshotMs) => {
+    const [scene, { jobs }] = [new DurableScene(), bank({ snapshotMs })];
+    const lives = [await scene.start(jobs), await scene.start(jobs)] as const;
+    const both = await scene.connect(...lives.map(({ node }) => node));
+    const ada = both.actor('account', 'ada');
+    await scene.outcome(ada.call('deposit', 100));
+    await scene.world.clock.pass(1_000);
+    const [other, name] = (await scene.outcome(ada.call('node'))) === 'w1' ? [lives[1], 'w2'] : [lives[0], 'w1'];
+    await scene.outcome(other.ada.call('deposit', 1));
+    await scene.world.clock.pass(1_000);
+    expect(await scene.outcome(ada.call('deposit', 10))).toBe(111);
+    expect(await scene.outcome(ada.call('node'))).toBe(name);
   });
 
   it('does not let a message be repeated that has called out', async () => {

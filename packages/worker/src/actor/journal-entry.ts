@@ -8,7 +8,7 @@ export const entryKinds = {
   /** A list of packed events, or its last piece. They change the state together or not at all. */
   events: 1,
   eventsPiece: 2,
-  /** The start of a snapshot of the state at this position. */
+  /** The start of a snapshot of the state at this position: the node's ID, or nothing. */
   snapshotBegin: 3,
   snapshotPiece: 4,
   /** All pieces exist, so entries before the start of the snapshot can be removed. */
@@ -59,6 +59,18 @@ export function packEntry(kind: EntryKind, bytes: Uint8Array = new Uint8Array(0)
 /** The first entry of each run. */
 export function lifeEntry(node: string): Uint8Array {
   return packEntry(entryKinds.life, Buffer.from(JSON.stringify({ node, version: journalVersion })));
+}
+
+/** It names the node, because the entry of the run is trimmed with all else before the snapshot. */
+export function snapshotBeginEntry(node: string): Uint8Array {
+  return packEntry(entryKinds.snapshotBegin, Buffer.from(node));
+}
+
+/** The node that has written an entry, if that says so. */
+export function writerOf(value: Uint8Array): string | undefined {
+  const text = (): string => Buffer.from(value.subarray(1)).toString();
+  if (value[0] === entryKinds.life) return (JSON.parse(text()) as { node: string }).node;
+  return value[0] === entryKinds.snapshotBegin && value.length > 1 ? text() : undefined;
 }
 
 /** No packed value begins with this byte. */

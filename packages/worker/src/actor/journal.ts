@@ -5,7 +5,17 @@ import { InvalidMessage } from '../wire/inbox.ts';
 import type { AgendaChange } from './agenda.ts';
 import { Agenda, entryOf, readChange } from './agenda.ts';
 import type { EntryKind } from './journal-entry.ts';
-import { entriesOf, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
+import {
+  entriesOf,
+  entryKinds,
+  lifeEntry,
+  maxListBytes,
+  packPage,
+  pieceBytes,
+  readEntry,
+  snapshotBeginEntry,
+  writerOf,
+} from './journal-entry.ts';
 import type { TakeOptions } from './take-log.ts';
 import { eraseLog, takeLog } from './take-log.ts';
 
@@ -34,6 +44,8 @@ export interface JournalOptions extends TakeOptions {
 const maxWaiting = 64 * 1024 * 1024;
 /** Number of pieces per append. */
 const piecesPerAppend = 3;
+/** How often a log is read for its owner. */
+const maxReads = 4;
 const empty = new Uint8Array(0);
 const snapshotKinds: ReadonlySet<number> = new Set([
   entryKinds.snapshotBegin,
@@ -183,10 +195,11 @@ export class Journal {
     const kind = readEntry(entry)?.kind as EntryKind;
     if (!snapshotKinds.has(kind)) throw new InvalidMessage('an entry that is no part of a snapshot');
     if (this.isErased) return empty;
-    if (kind === entryKinds.snapshotBegin) this.#snapshotAt = this.#last + 1;
+    const isBegin = kind === entryKinds.snapshotBegin;
+    if (isBegin) this.#snapshotAt = this.#last + 1;
     // The agenda is no part of the state, and its entries are about to be trimmed.
     if (kind === entryKinds.snapshotEnd) for (const change of this.agenda.changes) this.change(change);
-    await this.#write(Uint8Array.prototype.slice.call(entry));
+    await this.#write(isBegin ? snapshotBeginEntry(this.#options.node) : Uint8Array.prototype.slice.call(entry));
     // If removing old entries fails, the next snapshot removes them.
     if (kind === entryKinds.snapshotEnd) await this.#options.log.trim(this.#snapshotAt - 1).catch(() => undefined);
     return empty;
@@ -299,16 +312,20 @@ export class Journal {
     for (const { run } of this.#held.splice(0)) run();
   }
 
-  /** The node of the newest run. */
+  /** The node of the newest run. That run may have trimmed the log, and may do so while it is read. */
   async #findOwner(): Promise<string | undefined> {
-    let owner: string | undefined;
-    for await (const { value } of this.#options.log.read(this.hasLog ? { after: this.#saved } : {})) {
-      const entry = readEntry(value);
-      if (entry?.kind !== entryKinds.life) continue;
-      const { node } = JSON.parse(Buffer.from(entry.bytes).toString()) as { node: string };
-      owner = node;
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        let owner: string | undefined;
+        for await (const { value } of this.#options.log.read(
+          this.hasLog && attempt === 1 ? { after: this.#saved } : {},
+        ))
+          owner = writerOf(value) ?? owner;
+        return owner;
+      } catch (error) {
+        if (!(error instanceof LogError) || error.code !== 'trimmed' || attempt === maxReads) throw error;
+      }
     }
-    return owner;
   }
 }
 
