@@ -131,17 +131,17 @@ describe('a map', () => {
   );
 
   it('does the items of a lost node again', async () => {
-    let isLost = false;
+    const more = new AbortController();
     // A node that counts as slow or suspect gets no items for a while, so they go on until it has some.
     const maps = [1, 5].map(async (batch) => {
       let taken = 0;
       function* items(): Generator<object> {
-        while (!isLost) yield { n: taken++, ms: 10 };
+        while (!more.signal.aborted) yield { n: taken++, ms: 10 };
       }
       const results = cluster.map<Done>('work', items(), { batch });
       expect((await results.toArray()).map(({ n }) => n)).toEqual(numbers(taken));
     });
-    await until('the node has items', () => (cluster.nodes()[1]?.load ?? 0) > 8).finally(() => (isLost = true));
+    await until('the node has items', () => (cluster.nodes()[1]?.load ?? 0) > 8).finally(() => more.abort());
     nodes[1]?.signal('SIGKILL');
     await Promise.all(maps);
   });
