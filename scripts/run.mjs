@@ -1,7 +1,7 @@
 // npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -59,14 +59,45 @@ async function install(folder = root, what = 'dependencies') {
   writeFileSync(mark, lock);
 }
 
+/** When each file of the workspace was last changed, without those that Git ignores. Empty without Git. */
+function changeTimes() {
+  const words = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+  const { stdout } = spawnSync('git', words, { cwd: root, encoding: 'utf8', maxBuffer: Infinity });
+  const files = new Set((stdout ?? '').split('\0').filter(Boolean));
+  const timeOf = (file) => statSync(join(root, file), { throwIfNoEntry: false })?.mtimeMs;
+  return new Map([...files].map((file) => [file, timeOf(file)]));
+}
+
+/**
+ * nx reads the files once, at its start. So it keeps what a step has made of a later edit as the result of the earlier text, and would
+ * bring that back whenever the edit is undone.
+ */
+function forgetIfChanged(before, env) {
+  const after = changeTimes();
+  const changed = [...before.keys(), ...after.keys()].find((file) => before.get(file) !== after.get(file));
+  if (changed === undefined) return;
+  console.error(
+    `${changed} changed while nx ran, so its results may be wrong. Its cache is emptied; run the command again.`,
+  );
+  spawnSync(...tool('nx', 'reset'), {
+    cwd: root,
+    env: { ...process.env, ...env },
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+}
+
 /** The daemon of nx would outlive this process. */
-function nx(words, { quiet = true } = {}) {
+async function nx(words, { quiet = true } = {}) {
   // Otherwise nx forces colours on its tasks, and each Node warns of the contradiction.
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
-  return run(...tool('nx', ...words, '--outputStyle=static'), {
-    quiet,
-    env: { NX_DAEMON: 'false', NX_TUI: 'false', ...colours },
-  });
+  const env = { NX_DAEMON: 'false', NX_TUI: 'false', ...colours };
+  const before = changeTimes();
+  const forget = () => forgetIfChanged(before, env);
+  // A failure or Ctrl-C ends this process, but the steps before it are cached.
+  process.once('exit', forget);
+  await run(...tool('nx', ...words, '--outputStyle=static'), { quiet, env });
+  process.off('exit', forget);
+  forget();
 }
 
 /** Checks the packages that differ from origin/main and those that use them; all, if there is nothing to compare with. */

@@ -1,0 +1,58 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { root } from '../harness/root.ts';
+
+/** A workspace with our script and one cached step, which copies its source. Before that, the step does what `EDIT` says. */
+const files = {
+  '.gitignore': 'node_modules\n.nx\ndist\n',
+  'package.json': '{ "name": "workspace" }',
+  'nx.json': JSON.stringify({ analytics: false, neverConnectToCloud: true, cacheDirectory: '.nx/cache' }),
+  'project.json': JSON.stringify({
+    name: 'workspace',
+    targets: { pack: { command: 'node step.cjs', cache: true, outputs: ['{projectRoot}/dist'] } },
+  }),
+  'source.txt': 'first',
+  'step.cjs': `const fs = require('node:fs');
+    if (process.env.EDIT) fs.writeFileSync('source.txt', process.env.EDIT);
+    fs.mkdirSync('dist', { recursive: true });
+    fs.writeFileSync('dist/muster-1', fs.readFileSync('source.txt'));
+    fs.writeFileSync('dist/id', String(Math.random()));`,
+};
+
+describe('The cache of nx', () => {
+  it(
+    'forgets what a step has made of a file that changed meanwhile, and keeps other results',
+    { timeout: 180_000 },
+    () => {
+      const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
+      onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+      for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
+      for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
+      mkdirSync(join(cwd, 'node_modules'));
+      symlinkSync(join(root, 'node_modules/nx'), join(cwd, 'node_modules/nx'));
+      execFileSync('git', ['init', '--quiet'], { cwd });
+      const pack = (more = {}): { made: string; id: string; said: string } => {
+        // Nothing of the run that has started this test may reach that nx.
+        const env = { PATH: process.env['PATH'], MUSTER_BUILT: '1', ...more };
+        const { status, stderr } = spawnSync(process.execPath, ['scripts/run.mjs', 'pack'], {
+          cwd,
+          env,
+          encoding: 'utf8',
+        });
+        expect(status, stderr).toBe(0);
+        const read = (name: string): string => readFileSync(join(cwd, 'dist', name), 'utf8');
+        return { made: read('muster-1'), id: read('id'), said: stderr };
+      };
+
+      const disturbed = pack({ EDIT: 'second' });
+      writeFileSync(join(cwd, 'source.txt'), 'first');
+      const undone = pack();
+      expect([disturbed.made, undone.made]).toEqual(['second', 'first']);
+      expect(disturbed.said).toContain('source.txt changed while nx ran');
+      expect(pack()).toEqual(undone);
+    },
+  );
+});
