@@ -97,6 +97,18 @@ describe('A life whose log another node has taken', () => {
     expect(await scene.outcome(ada.call('node'))).toBe(name);
   });
 
+  it('sends its callers to that node if the actor was deleted there, and has written as much again', async () => {
+    const [scene, { jobs }] = [new DurableScene(), bank()];
+    const lives = [await scene.start(jobs), await scene.start(jobs)] as const;
+    const ada = (await scene.connect(...lives.map(({ node }) => node))).actor('account', 'ada');
+    await scene.outcome(ada.call('deposit', 100));
+    const [other, name] = (await scene.outcome(ada.call('node'))) === 'w1' ? [lives[1], 'w2'] : [lives[0], 'w1'];
+    await scene.outcome(other.ada.delete());
+    for (const amount of [1, 2]) await scene.outcome(other.ada.call('deposit', amount));
+    expect(await scene.outcome(ada.call('deposit', 10))).toBe(13);
+    expect(await scene.outcome(ada.call('node'))).toBe(name);
+  });
+
   it('does not let a message be repeated that has called out', async () => {
     const [scene, { jobs, effects }] = [new DurableScene(), bank()];
     const [old, next] = [await scene.start(jobs), await scene.start(jobs)];

@@ -294,11 +294,16 @@ export class Journal {
   async #failed(error: unknown, isTaken = error instanceof LogError && error.code === 'conflict'): Promise<void> {
     if (this.#isLost || this.#hasFailed) return;
     this.#hasFailed = true;
-    const owner = isTaken ? await this.#findOwner().catch(() => undefined) : undefined;
+    let owner = isTaken ? await this.#findOwner(this.#saved).catch(() => undefined) : undefined;
     const end = isTaken && owner === undefined ? await this.#options.endOfLog?.().catch(() => undefined) : undefined;
     if (end !== undefined && end < this.#saved) {
       const cause = `its log has ${end} of ${this.#saved} entries: the store has lost them, or the actor was deleted meanwhile`;
       return this.#lose({ cause, isTaken, isVanished: end === 0 });
+    }
+    if (end !== undefined && this.hasLog) {
+      // If the actor was deleted and has begun anew, its new log names the node before the position where this one ended.
+      const writer = await this.#findOwner(0).catch(() => undefined);
+      if (writer !== this.#options.node) owner = writer;
     }
     const cause = isTaken ? `it was restarted on ${owner ?? 'another node'}` : `its log failed: ${String(error)}`;
     this.#lose({ cause, isTaken, owner });
@@ -312,14 +317,12 @@ export class Journal {
     for (const { run } of this.#held.splice(0)) run();
   }
 
-  /** The node of the newest run. That run may have trimmed the log, and may do so while it is read. */
-  async #findOwner(): Promise<string | undefined> {
+  /** The node of the newest run behind a position. That run may have trimmed the log, and may do so while it is read. */
+  async #findOwner(after: number): Promise<string | undefined> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         let owner: string | undefined;
-        for await (const { value } of this.#options.log.read(
-          this.hasLog && attempt === 1 ? { after: this.#saved } : {},
-        ))
+        for await (const { value } of this.#options.log.read(after > 0 && attempt === 1 ? { after } : {}))
           owner = writerOf(value) ?? owner;
         return owner;
       } catch (error) {
