@@ -147,10 +147,14 @@ export class Process {
           waiting.push(() => link.end(here, 'fenced'));
         }
       });
-    this.net.clock.after(ms, () => {
-      this.#waiting = undefined;
-      for (const run of waiting) this.net.clock.after(0, () => this.soon(run));
-    });
+    // What arrives meanwhile waits behind the rest: no row of a stream overtakes another.
+    const catchUp = (): void => {
+      const run = waiting.shift();
+      if (run === undefined || this.isDead) return void (this.#waiting = undefined);
+      run();
+      this.net.clock.after(0, catchUp);
+    };
+    this.net.clock.after(ms, catchUp);
   }
 
   /** A request waits for a node for a while. */
