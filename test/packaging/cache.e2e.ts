@@ -3,6 +3,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { root } from '../harness/root.ts';
 
 /** A workspace with our script and one cached step, which copies its source. Before that, the step does what `EDIT` says. */
@@ -22,7 +23,7 @@ const files = {
     fs.writeFileSync('dist/id', String(Math.random()));`,
 };
 
-describe('The cache of nx', () => {
+describe.skipIf(lacks('git'))('The cache of nx', () => {
   it(
     'forgets what a step has made of a file that changed meanwhile, and keeps other results',
     { timeout: 180_000 },
