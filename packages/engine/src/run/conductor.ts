@@ -252,6 +252,7 @@ export class Conductor {
   /** Runs a job that must not go on while another process undoes it. */
   async #whileHeld(call: JobCall): Promise<Ended> {
     const contact = await this.#options.owner.contact(call.signal);
+    if (call.signal.aborted) return { is: 'failed', isLost: false, message: 'it was cancelled', node: '' };
     const stop = new AbortController();
     const forgets = [call.signal, contact].map((signal) => onAbort(signal, () => stop.abort(signal.reason)));
     const ended = await this.#jobs.run({ ...call, signal: stop.signal });

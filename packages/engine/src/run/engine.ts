@@ -265,11 +265,12 @@ export class Engine extends Run {
     const { signal } = orders.cancel;
     const place = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
     if (options.backTo !== undefined) await this.#checkKnown();
+    const lost = new AbortController();
     const { owner, taken } = await Ownership.take({
       ...{ ...place, isForced: takeOver && !isDryRun, signal },
       onOrder: (order) => pass(order, orders),
       onWait: (message) => tellOfWait(handle, message),
-      onLoss: (error) => orders.conductor?.abandon(error),
+      onLoss: (error) => (lost.abort(error), orders.conductor?.abandon(error)),
     });
     try {
       const survey = await this.#survey(taken, signal);
@@ -299,6 +300,8 @@ export class Engine extends Run {
       const isBack = options.backTo !== undefined && !isDryRun;
       const ahead = isBack ? await this.#pauseAhead(taken) : options.pauseBefore;
       signal.throwIfAborted();
+      // The owner would still take its messages, but would give the run to the next process that asks.
+      lost.signal.throwIfAborted();
       orders.conductor = conductor;
       for (const order of orders.early) conductor.order(order);
       const running = this.#entry('running', ahead);

@@ -8,6 +8,7 @@ import type { RunView, Taken, Title } from './live-run.ts';
 import { isPassing, OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, jobsEndAfter, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
+import type { Reply } from './reply.ts';
 import { explained, valueOf } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { Order, RunEvent } from './records.ts';
@@ -50,7 +51,7 @@ export class Ownership {
   #batches: number = 0;
   /** Aborted while this process is cut off from the owner. */
   #contact: AbortController = new AbortController();
-  /** The timers that abort it: after the session with the owner's node, and after the owner's last answer. */
+  /** The timers that abort it: after the session with the owner's node, and after the last question that the owner has answered. */
   #cutOff: Timer | undefined;
   #silence: Timer | undefined;
   /** Set while this process has no stream from the owner. */
@@ -127,8 +128,10 @@ export class Ownership {
     for (;;) {
       await pause(askMs, { clock, signal });
       if (signal.aborted) return;
-      this.#silence ??= clock.after(searchMs - askMs, () => this.#contact.abort());
-      if ((await this.#ask(signal).catch(() => undefined)) !== undefined && this.#notice === undefined) this.#isBack();
+      const asked = clock.now();
+      const answer = (await this.#ask(signal).catch(() => undefined)) as Reply | undefined;
+      if (answer?.is === 'error') this.#contact.abort();
+      else if (answer !== undefined && this.#notice === undefined) this.#isBack(asked);
     }
   }
 
@@ -145,8 +148,15 @@ export class Ownership {
     this.#cutOff = this.#silence = this.#notice = undefined;
   }
 
-  #isBack(): void {
+  /** An answer counts from its question, because this process may have stood still since it was given. */
+  #isBack(asked: number): void {
+    const { clock, isDryRun } = this.#options;
     this.#stopTimers();
+    if (isDryRun !== true && !this.#end.signal.aborted) {
+      const left = asked + searchMs - clock.now();
+      if (left <= 0) return this.#contact.abort();
+      this.#silence = clock.after(left, () => this.#contact.abort());
+    }
     if (this.#contact.signal.aborted) this.#contact = new AbortController();
     this.#back.all();
   }
@@ -206,6 +216,8 @@ export class Ownership {
       const known = this.fence === 0 ? { isForced, waits } : this.#title;
       try {
         let isFirst = true;
+        // A process that takes the run may wait long for that. It records something before it starts a job.
+        const asked = this.fence === 0 ? undefined : clock.now();
         const holding: Holding = { by, isDryRun, inRows: true, ...known };
         for await (const value of valuesIn(this.#client.stream('hold', holding, signal))) {
           if (value === doubt.value) {
@@ -221,7 +233,7 @@ export class Ownership {
           else {
             const first = value as Taken;
             this.#title = { fence: first.fence, id: first.id };
-            this.#isBack();
+            this.#isBack(asked ?? clock.now());
             taken(first);
           }
           isFirst = false;

@@ -6,12 +6,13 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import { Ownership } from './ownership.ts';
-import { cutOffMs, doubt, returnMs } from './presence.ts';
+import { cutOffMs, doubt, returnMs, searchMs } from './presence.ts';
 import type { RunEvent } from './records.ts';
 import { removeRuns } from './run.ts';
 import type { Holding } from './runs.ts';
@@ -121,6 +122,92 @@ it('A process stops its jobs while its owner waits for the log, however long the
   expect((await owner.contact(signal)).aborted).toBe(false);
 });
 
+it('A process that stood still for long trusts no answer from before', async () => {
+  const here = clusterHere({}, 'unused');
+  const clock = virtualClock();
+  const answers: (() => void)[] = [];
+  const actor = (kind: string, key: string) => ({
+    ...here.actor(kind, key),
+    call: () => new Promise((resolve) => answers.push(() => resolve({ is: 'value', value: 0 }))),
+  });
+  const { owner } = await Ownership.take({ cluster: { actor }, run: 'r', clock });
+  const soon = new AbortController();
+  onTestFinished(() => (soon.abort(), owner.close()));
+  const contact = await owner.contact(soon.signal);
+  // Only timers fire, as when a process goes on: it has not asked in that time.
+  clock.advance(searchMs);
+  expect(contact.aborted).toBe(true);
+  const back = vi.fn();
+  void owner.contact(soon.signal).then(back);
+  await clock.pass(searchMs);
+  answers.shift()?.();
+  await clock.pass(2_000);
+  expect(back).not.toHaveBeenCalled();
+  answers.shift()?.();
+  await clock.settle();
+  expect(back).toHaveBeenCalledOnce();
+});
+
+it('A process stops its jobs when the owner answers that the run is taken, although its stream says nothing', async () => {
+  const cluster = clusterHere({}, 'unused');
+  const clock = virtualClock();
+  const { owner } = await Ownership.take({ cluster, run: 'r', clock });
+  onTestFinished(() => owner.close());
+  const contact = await owner.contact(new AbortController().signal);
+  await owner.note([{ is: 'owned', by: '1@far' }]);
+  await clock.pass(3_000);
+  expect(contact.aborted).toBe(true);
+});
+
+describe('A process starts no job', () => {
+  function scene() {
+    const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const ran: string[] = [];
+    const noted = (name: string) => checkpoint(() => void ran.push(name));
+    const here = clusterHere({ work: noted('work'), undo: noted('undo') }, dir);
+    const open = (cluster = here) => new Engine(cluster, { run: 'r' }).register('work', { compensate: 'undo' });
+    return { ran, here, open };
+  }
+
+  it('if it was declared dead while it asked for a confirmation', async () => {
+    const { ran, here, open } = scene();
+    await open().execute().done;
+    const [link, ended] = [new AbortController(), new AbortController()];
+    const actor = (kind: string, key: string) => ({
+      ...here.actor(kind, key),
+      async *stream(handler: string, args: unknown) {
+        yield* here.actor(kind, key).stream(handler, args, { signal: link.signal });
+        ended.abort();
+        throw new ClusterError('fenced', 'This process gave no sign of life.');
+      },
+    });
+    const confirm = async (): Promise<boolean> => {
+      link.abort();
+      await vi.waitFor(() => expect(ended.signal.aborted).toBe(true), 10_000);
+      await setImmediate();
+      return true;
+    };
+    const { done } = open({ ...here, actor }).execute({ from: 'work', confirm });
+    await expect(done).rejects.toMatchObject({ code: 'fenced' });
+    expect(ran).toEqual(['work']);
+  });
+
+  it('that was cancelled while it waited for the owner', async () => {
+    const { ran, open } = scene();
+    const handle = open().execute();
+    const contact = vi.spyOn(Ownership.prototype, 'contact').mockImplementationOnce(async (signal) => {
+      const aborted = once(signal, 'abort');
+      void handle.cancel();
+      await aborted;
+      return AbortSignal.abort();
+    });
+    onTestFinished(() => contact.mockRestore());
+    expect((await handle.done).status).toBe('cancelled');
+    expect(ran).not.toContain('work');
+  });
+});
+
 describe('The jobs of a lost process', () => {
   /** A run whose checkpoint `work` has begun in a lost process. Each status that is recorded later names a process that has ended here. */
   async function lost(isHere: boolean = false) {
@@ -155,7 +242,7 @@ describe('The jobs of a lost process', () => {
       const timers = vi.spyOn(clock, 'after');
       const { accepted, done } = engine.execute();
       await accepted;
-      const ms = Math.max(...timers.mock.calls.map(([each]) => each));
+      const ms = Math.max(...timers.mock.calls.map(([each]) => each).filter((each) => each !== searchMs));
       await clock.pass(ms - 1);
       expect(undo).not.toHaveBeenCalled();
       await clock.pass(1);
