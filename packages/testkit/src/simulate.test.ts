@@ -1,6 +1,6 @@
 import { rounds } from '@muster/rexi/testing';
 import type { Failpoint } from '@muster/rexi';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { failpointNames, Failpoints } from './faults/failpoints.ts';
 import { faultKinds } from './faults/fault.ts';
 import { planFaults } from './faults/plan.ts';
@@ -77,6 +77,11 @@ describe('Failpoints of the code', () => {
     const { failpoints, violations } = await simulate({ seed: 5, duration: 10_000, failpoints: ['small-frame'] });
     expect([...failpoints.keys()]).toEqual(['small-frame']);
     expect(violations).toEqual([]);
+    // One seed may enable no others anyway.
+    for (let seed = 0; seed < 10; seed += 1) {
+      const points = new Failpoints(new Random(seed), ['small-frame']);
+      expect(failpointNames.filter((name) => points.chance(name, 1))).toEqual(['small-frame']);
+    }
   });
 
   it('are enabled in a quarter of the runs, and each in at least one', () => {
@@ -85,7 +90,7 @@ describe('Failpoints of the code', () => {
       for (const name of failpointNames) points.chance(name, 1);
       return [...points.fired.keys()];
     });
-    expect(on.flat().length).toBeLessThan((40 * failpointNames.length) / 2);
+    expect(on.flat().length / (40 * failpointNames.length)).toBeCloseTo(1 / 4, 1);
     expect(new Set(on.flat())).toEqual(new Set(failpointNames));
   });
 });
@@ -119,8 +124,20 @@ describe('Planted bugs', () => {
   });
 
   it('are all removed again', () => {
-    const undo = plantedBugs.map(({ plant }) => plant());
-    for (const one of undo.toReversed()) one();
+    // Most bugs do not show in a short run, so this also compares the methods that they have replaced.
+    for (const { name, plant } of plantedBugs) {
+      const look = vi.spyOn(Object, 'getOwnPropertyDescriptor');
+      const undo = plant();
+      const replaced = look.mock.calls.map(([owner, key], i) => ({
+        owner,
+        key,
+        was: look.mock.results[i]?.value as unknown,
+      }));
+      look.mockRestore();
+      undo();
+      for (const { owner, key, was } of replaced)
+        expect(Object.getOwnPropertyDescriptor(owner, key), name).toEqual(was);
+    }
     return expect(runSeed({ seed: 1, mode: 'safety', duration: 5_000 })).resolves.toMatchObject({ violations: [] });
   });
 
