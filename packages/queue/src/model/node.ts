@@ -10,6 +10,8 @@ import { Machine, type World } from './world.ts';
 const confirmMs = 500;
 /** Jobs whose session nobody renews are dead after so long, on the same clock. */
 const orphanMs = 2_500;
+/** For this part of that time, the guardian of a stopped runner still renews the session. */
+const vouchMs = 1_000;
 const dying = confirmMs + orphanMs;
 
 const interrupted: Outcome = { is: 'interrupted' };
@@ -25,6 +27,7 @@ export class SimulatedNode {
   /** How each attempt that runs is ended. */
   readonly #running: Set<(outcome: Outcome) => void> = new Set();
   #left: (() => void) | undefined;
+  #stoppedAt = 0;
 
   /** `before`: the earlier runners of this node. */
   constructor(lives: Lives, node: string, jobs: readonly string[], before: readonly string[]) {
@@ -64,9 +67,11 @@ export class SimulatedNode {
   stop(ms: number): void {
     const { machine } = this;
     const { clock } = this.#world;
+    if (clock.now() > machine.stoppedUntil) this.#stoppedAt = clock.now();
     machine.stoppedUntil = Math.max(machine.stoppedUntil, clock.now() + ms);
-    for (const end of this.#running)
-      this.#later(this.#world.upTo(orphanMs), () => clock.now() < machine.stoppedUntil && end(crashed));
+    if ((machine.stoppedUntil - this.#stoppedAt) * machine.speed <= vouchMs) return;
+    const left = orphanMs - (clock.now() - this.#stoppedAt) * machine.speed;
+    for (const end of this.#running) this.#later(this.#world.upTo(Math.max(1, left)), () => end(crashed));
   }
 
   drain(ms: number, left: () => void): void {
@@ -104,7 +109,7 @@ export class SimulatedNode {
       },
       abandon: () => {
         if (world.bug === 'the runner waits for a kill for ever') return;
-        this.#later(world.upTo(orphanMs), () => end(interrupted));
+        this.#later(world.upTo(orphanMs - vouchMs), () => end(interrupted));
       },
     };
   }

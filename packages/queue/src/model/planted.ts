@@ -5,7 +5,7 @@
 export const shownBy = {
   'the queue leaves no time for a kill': 5,
   'the queue counts leases by the time of day': 12,
-  'the queue waits for a silent runner for ever': 22,
+  'the queue waits for a silent runner for ever': 34,
   'the queue takes back jobs that are on their way': 8,
   'the queue takes the end of an earlier attempt': 3,
   'the queue does not recognise a repeated add': 2,
