@@ -57,7 +57,8 @@ export function listedNodesWork(chronicle: Chronicle): Finding[] {
 export function guardiansKeepForgottenNodes(chronicle: Chronicle): Finding[] {
   return chronicle.named('guardian-forgotten').flatMap((event) => {
     const at = msOf(event);
-    const node = /\/\/(\w+):/.exec(String(event['address']))?.[1] ?? '';
+    const nodeOf = (one: HistoryEvent): string => /\/\/(\w+):/.exec(String(one['address']))?.[1] ?? '';
+    const node = nodeOf(event);
     const forgotten = chronicle
       .named('node-forgotten')
       .findLast((one) => one.node === node && one.incarnation === event.incarnation && one.seq < event.seq);
@@ -65,6 +66,17 @@ export function guardiansKeepForgottenNodes(chronicle: Chronicle): Finding[] {
     const kept = at - msOf(forgotten);
     const isAlone = chronicle.hitting([node], at - 60_000, at).every(({ kind }) => kind === 'unlisted');
     if (forgotten === undefined || kept >= lease || !isAlone) return [];
+    // The node is listed again, and the guardian's new link to it has replaced the old one.
+    const isLinkedAnew = chronicle
+      .named('guardian-linked')
+      .some(
+        (one) =>
+          nodeOf(one) === node &&
+          one.incarnation === event.incarnation &&
+          one.seq > forgotten.seq &&
+          one.seq < event.seq,
+      );
+    if (isLinkedAnew) return [];
     return [{ at, what: `The guardian forgot ${node} only ${kept.toFixed(0)} ms after its coordinator.` }];
   });
 }
