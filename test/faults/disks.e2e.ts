@@ -204,4 +204,11 @@ describe.skipIf(lacks('strace'))('Before the first write is acknowledged', () =>
     expect(flushedIn(calls.slice(calls.lastIndexOf(creation)))).toContain(directory);
     expect(flushedIn(calls)).toEqual(expect.arrayContaining([dirname(directory), join(disk, 'made'), disk]));
   });
+
+  it('file has flushed the bytes of the object, and only then given it its name', async () => {
+    const trace = join(fresh(), 'trace');
+    const traced = ['strace', '-fy', '--seccomp-bpf', '-o', trace, '-e', 'trace=fsync,/^rename'];
+    expect(await use(traced, 'file', fresh(), 'open write').outcome).toBe('open: ok, write: ok, exit 0');
+    expect(readFileSync(trace, 'utf8')).toMatch(/fsync\(\d+<[^>]*(\/new-[^/>]*)>[^]*rename[^\n]*\1"/);
+  });
 });

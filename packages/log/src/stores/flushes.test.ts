@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { constants, mkdtempSync, promises, rmSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { os } from '@muster/base/os';
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { lmdbLogs, type LmdbLogs } from './lmdb.ts';
 
 describe('Where a write does not pass the cache of the drive', () => {
@@ -39,4 +40,21 @@ describe('Where a write does not pass the cache of the drive', () => {
     expect(flush.mock.calls.length).toBeGreaterThan(0);
     expect(flush.mock.calls.length).toBeLessThan(25);
   });
+});
+
+it.runIf(os.files.writesThrough).each([
+  [{}, constants.O_DSYNC],
+  [{ fsync: false }, 0],
+])('With %o, logs of one process ask that each write reaches the disk, unless fsync is off', async (options, flag) => {
+  const directory = mkdtempSync(join(tmpdir(), 'muster-flushes-'));
+  const opened = vi.spyOn(promises, 'open');
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    opened.mockRestore();
+    syncBuiltinESMExports();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  await (await lmdbLogs({ directory, alone: true, ...options })).close();
+  const ahead = opened.mock.calls.filter(([path]) => /ahead-\d$/.test(String(path)));
+  expect(ahead.map(([, flags]) => Number(flags) & constants.O_DSYNC)).toEqual([flag, flag]);
 });

@@ -184,18 +184,31 @@ describe('A process that has its logs for itself', () => {
     const store = await lmdbLogs({ directory, alone: true });
     const [a, b] = [store.open('a'), store.open('b')];
     for (const text of ['one', 'two', 'three']) await a.append([Buffer.from(text)]);
-    const torn = killed(directory);
-    const file = join(torn, 'ahead-1');
-    truncateSync(file, readFileSync(file).indexOf('three') + 4);
+    const [short, torn] = [killed(directory), killed(directory)];
+    const bytes = readFileSync(join(torn, 'ahead-1'));
+    const cut = bytes.indexOf('three') + 4;
+    truncateSync(join(short, 'ahead-1'), cut);
+    // The file grows ahead of its entries, so a loss of power leaves zeros, of which only the checksum tells.
+    writeFileSync(join(torn, 'ahead-1'), bytes.fill(0, cut));
     await a.end();
     await b.append([Buffer.from('b')]);
     await b.end();
     await b.append([Buffer.from('again')]); // Over the first entries of a.
     const later = killed(directory);
     await store.close();
-    expect(await textsOf(torn, 'a')).toEqual(['one', 'two']);
+    for (const each of [short, torn]) expect(await textsOf(each, 'a')).toEqual(['one', 'two']);
     expect(await textsOf(later, 'a')).toEqual(['one', 'two', 'three']);
     expect(await textsOf(later, 'b')).toEqual(['b', 'again']);
+  });
+
+  it('ignores a whole entry of a failed write that lies behind a newer one', async () => {
+    const directory = place();
+    await (await lmdbLogs({ directory })).close();
+    const frameOf = (number: number, log: string, position: number): Buffer =>
+      packFrame({ number, log, record: packRecord(Buffer.alloc(12, number), position, [Buffer.from('x')]) });
+    // The write of 1 and 2 has failed, and 3 has taken the place of 1.
+    writeFileSync(join(directory, 'ahead-1'), Buffer.concat([frameOf(3, 'b', 1), frameOf(2, 'a', 2)]));
+    expect([await textsOf(directory, 'a'), await textsOf(directory, 'b')]).toEqual([[], ['x']]);
   });
 
   it('keeps similar names apart, also through a crash', async () => {

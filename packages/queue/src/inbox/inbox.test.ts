@@ -166,6 +166,24 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     expect(rig.added).toEqual([id]);
   });
 
+  it('leaves the inbox with a flush, so that a crash of the database does not bring it back', async () => {
+    const rig = await newRig();
+    const position = async (): Promise<unknown> =>
+      (await sql(server, 'select pg_current_wal_insert_lsn() as lsn'))[0]?.['lsn'];
+    let before: Promise<unknown> | undefined;
+    rig.hooks.after = () => (before ??= position());
+    rig.start();
+    // The server also flushes by itself, now and then.
+    for (let n = 0; n < 3; n += 1) {
+      const [id = ''] = await committed(rig, [n]);
+      await rig.queue.get(id);
+      await expect.poll(rowCount, { interval: 1 }).toBe(0);
+      const lsn = await before;
+      expect(await sql(server, 'select pg_current_wal_flush_lsn() > $1 as is', [lsn])).toEqual([{ is: true }]);
+      before = undefined;
+    }
+  });
+
   it('stays in the inbox if it cannot be recorded, and that life of the queue ends', async () => {
     const rig = await newRig();
     await committed(rig, [1]);
