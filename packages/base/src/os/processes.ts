@@ -35,6 +35,8 @@ export interface TreeUsage {
   readonly ownMemory?: number | undefined;
   /** Processor time in seconds since its start. */
   readonly cpu: number;
+  /** The part of `cpu` that the main thread of the first process has used. Absent: it is not known. */
+  readonly mainCpu?: number | undefined;
   /** Number of files that the first process has open. */
   readonly files: number;
   /** Number of other processes. */

@@ -48,9 +48,19 @@ export function statOf(pid: number): ProcessStat | undefined {
   };
 }
 
-/** The fields of /proc/PID/stat behind the name of the process, which is in parentheses and may contain some. */
-function fieldsOf(pid: number): string[] | undefined {
-  const text = read(`/proc/${pid}/stat`);
+/** The processor time of a process's main thread in seconds. Undefined: that cannot be read now. */
+export function mainCpuOf(pid: number): number | undefined {
+  try {
+    const fields = fieldsOf(pid, `/task/${pid}`);
+    return fields && (Number(fields[11]) + Number(fields[12])) / ticks;
+  } catch {
+    return undefined; // There is no free descriptor.
+  }
+}
+
+/** The fields of /proc/PID/stat, or those of a thread, behind the name, which is in parentheses and may contain some. */
+function fieldsOf(pid: number, thread = ''): string[] | undefined {
+  const text = read(`/proc/${pid}${thread}/stat`);
   return text?.slice(text.lastIndexOf(')') + 2).split(' ');
 }
 

@@ -23,3 +23,14 @@ it('Memory that a process shares with those that it has forked counts once', asy
   expect(ownMemory).toBeGreaterThan(size);
   expect(ownMemory).toBeLessThan(memory / 2);
 });
+
+it('The processor time of the main thread is without that of other threads', async () => {
+  const script = `new Worker('for (;;);', { eval: true })`;
+  const child = spawn(process.execPath, ['-e', `const { Worker } = require('node:worker_threads'); ${script}`]);
+  const { pid = 0 } = child;
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const meter = new UsageMeter({ pid, start: startOf(pid), marker: '' });
+  const ofOthers = (usage = meter.read()): number => (usage?.cpu ?? 0) - (usage?.mainCpu ?? Infinity);
+  await vi.waitUntil(() => ofOthers() > 0.2, { timeout: 15_000 });
+  expect(meter.read()?.mainCpu).toBeGreaterThan(0);
+});

@@ -1,4 +1,4 @@
-import { childrenOf, isAlive, openFilesOf, ownMemoryOf, statOf } from './proc.ts';
+import { childrenOf, isAlive, mainCpuOf, openFilesOf, ownMemoryOf, statOf } from './proc.ts';
 import type { ProcessStat } from './proc.ts';
 import type { ProcessTree, TreeUsage } from '../processes.ts';
 
@@ -40,6 +40,9 @@ export class UsageMeter {
       get ownMemory() {
         const parts = all.map((stat) => ownMemoryOf(stat.pid));
         return parts.includes(undefined) ? undefined : parts.reduce<number>((sum, part = 0) => sum + part, 0);
+      },
+      get mainCpu() {
+        return mainCpuOf(pid);
       },
       get files() {
         return openFilesOf(pid);

@@ -48,6 +48,22 @@ it('An executor that has not read an abort lives while its jobs take steps, and 
   expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
 });
 
+it.each([
+  { on: 'a machine that gives it a fifth of a processor', used: (ms: number) => ({ cpu: ms / 5_000 }) },
+  { on: 'its main thread, while others compute', used: (ms: number) => ({ cpu: ms / 1_000, mainCpu: ms / 5_000 }) },
+])('An executor that has not read an abort may compute a step of 150 ms on $on', async ({ used }) => {
+  const b = await beside('spins', 'long');
+  const start = b.clock.now();
+  Object.assign(b.executors.executors[0] ?? {}, {
+    usage: () => ({ ...used(b.clock.now() - start), isRunnable: true }),
+  });
+  await leave(b);
+  await b.clock.pass(750);
+  expect(exits(b)).toEqual([]);
+  await b.clock.pass(500);
+  expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
+});
+
 describe('Cancelling a job that is idle and shares its executor', () => {
   it.each([0, 250])('lets the other jobs finish, and then ends the executor (grace %i ms)', async (grace) => {
     const b = await beside('waits', 'neighbour');

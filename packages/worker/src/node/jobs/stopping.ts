@@ -9,10 +9,10 @@ import type { Jobs } from './jobs.ts';
 export const lingerTime = 5_000;
 
 /**
- * An executor without an answer that uses more CPU seconds than this without a step of a job is blocked, not just busy or
- * waiting for a CPU.
+ * An executor without an answer is blocked if it computes for this part of a grace period without a step of a job. Processor time
+ * counts, so that a short step does not look long on a busy machine.
  */
-const busySeconds = 0.05;
+const busyPart = 0.8;
 
 /** Number of grace periods for an executor that sleeps without an answer, as in a synchronous call. */
 const maxGraces = 4;
@@ -53,7 +53,7 @@ export class Stopping {
     const { clock, constants, table } = this.#jobs;
     const { killGrace } = constants;
     const asked = clock.now();
-    const isBlocked = blockWatch(executor);
+    const isBlocked = blockWatch(executor, (busyPart * killGrace) / 1_000);
     if (surely) this.#sure.add(job);
     const check = (): void => {
       if (!table.hasNeighbours(job)) return killExecutor(job, 'grace');
@@ -129,13 +129,16 @@ export function killExecutor(job: Job, why: string): void {
 /** An older measurement, in ms, says little about the time since the last step. */
 const maxAge = 500;
 
+/** Other threads, such as those of a database driver, do not hold up the event loop. */
+const cpuOf = (usage: Usage): number => usage.mainCpu ?? usage.cpu;
+
 /** Processor time so far. NaN: the system measures with a delay, and has no recent result. */
 function baseline(usage: Usage | undefined): number | undefined {
-  return (usage?.age ?? 0) > maxAge ? Number.NaN : usage?.cpu;
+  return (usage?.age ?? 0) > maxAge ? Number.NaN : usage && cpuOf(usage);
 }
 
 /** Returns a function that is called after each grace period, and says whether the executor is blocked. */
-function blockWatch(executor: Executor): () => boolean {
+function blockWatch(executor: Executor, busySeconds: number): () => boolean {
   let last = { steps: executor.steps, cpu: baseline(executor.usage()), graces: 0 };
   return () => {
     const usage = executor.usage();
@@ -144,7 +147,7 @@ function blockWatch(executor: Executor): () => boolean {
       return false;
     }
     if (Number.isNaN(last.cpu)) last.cpu = baseline(usage);
-    if (usage === undefined || last.cpu === undefined || usage.cpu - last.cpu >= busySeconds) return true;
+    if (usage === undefined || last.cpu === undefined || cpuOf(usage) - last.cpu >= busySeconds) return true;
     return usage.isRunnable !== true && (last.graces += 1) >= maxGraces;
   };
 }
