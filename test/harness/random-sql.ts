@@ -110,6 +110,8 @@ function boundFor(life: Life, { type, values }: Column): Value {
   if (kind === 0) return life.pick(others);
   if (kind === 1 || (kind < 5 && isNumeric(type))) return life.pick(numbers);
   const text = life.pick(values);
+  // DuckDB reads digits that are too large for a HUGEINT as a DOUBLE.
+  if (type === 'UHUGEINT') return [text, `${quoted(text)}::UHUGEINT`];
   return [text, isNumeric(type) && /\d/.test(text) ? text : quoted(text)];
 }
 
