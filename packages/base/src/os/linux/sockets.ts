@@ -4,7 +4,8 @@ import { listenAt, type Sockets } from '../sockets.ts';
 const pathLength = 108;
 
 /** Node 20 fills the address with zeros, and newer versions do not; these would be two names. So they are always there. */
-const filled = (name: string): string => `\0${name}`.padEnd(pathLength, '\0');
+const filled = (name: string): string =>
+  `\0${name}${'\0'.repeat(Math.max(0, pathLength - 1 - Buffer.byteLength(name)))}`;
 
 /** Names in the abstract namespace: no file, and the kernel frees them. */
 export const sockets: Sockets = {
