@@ -73,7 +73,7 @@ describe('dispatch', () => {
     await Promise.all([producer.send('frames', 1), producer.send('frames', 2), producer.close()]);
     const shared = new PassThrough();
     expect(await dispatch(stream, async (n: number) => (shared.write(String(n)), shared))).toMatchObject({ done: 2 });
-    expect(String(shared.read())).toBe('12');
+    expect((await shared.end().toArray()).join('')).toBe('12');
   });
 
   it('waits for the end of a streamed job whose rows nobody takes, and sees its failure', async () => {
