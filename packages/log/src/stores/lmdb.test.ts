@@ -1,6 +1,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  chmodSync,
   cpSync,
   mkdtempSync,
   readdirSync,
@@ -99,6 +100,7 @@ describe('A process that has its logs for itself', () => {
   const killed = (directory: string): string => {
     const copy = place();
     cpSync(directory, copy, { recursive: true });
+    chmodSync(copy, 0o700); // Node 24 does not copy the mode of a directory.
     return copy;
   };
   const textsOf = async (directory: string, name: string): Promise<string[]> => {
