@@ -1,6 +1,6 @@
 import { ObjectRef } from '@muster/store';
 import { describe, expect, it } from 'vitest';
-import { Bench, done, threw } from '../testing/bench.ts';
+import { Bench, done, sources, threw } from '../testing/bench.ts';
 import { packValue } from '../values.ts';
 
 describe('Adding', () => {
@@ -12,21 +12,24 @@ describe('Adding', () => {
     expect(await bench.runner().workOff()).toEqual(numbers);
   });
 
-  it('adds a job once if the answer is lost, even if it has been worked off and removed before the repetition', async () => {
-    const bench = new Bench({ keep: { completed: { count: 0 } } });
-    bench.link = 'one way';
-    const added = bench.queue.add('a', 1, { unique: 'u' });
-    await bench.clock.settle();
-    bench.link = 'down';
-    const runner = bench.runner();
-    expect(await runner.workOff()).toEqual([1]);
-    await bench.clock.pass(10_000);
-    bench.restart();
-    bench.link = 'up';
-    await bench.clock.pass(1_000);
-    expect(await added).toMatchObject({ isNew: true });
-    expect(await runner.workOff()).toEqual([]);
-  });
+  it.each(sources)(
+    'adds a job once if the answer is lost, even if it has been worked off and removed before the repetition (%s)',
+    async (source) => {
+      const bench = new Bench({ keep: { completed: { count: 0 } } });
+      bench.link = 'one way';
+      const added = bench.queue.add('a', 1, { unique: 'u' });
+      await bench.clock.settle();
+      bench.link = 'down';
+      const runner = bench.runner();
+      expect(await runner.workOff()).toEqual([1]);
+      await bench.clock.pass(10_000);
+      bench.restartFrom(source);
+      bench.link = 'up';
+      await bench.clock.pass(1_000);
+      expect(await added).toMatchObject({ isNew: true });
+      expect(await runner.workOff()).toEqual([]);
+    },
+  );
 
   it('gives up after 30 s, with the id by which the caller can find out what has happened', async () => {
     const bench = new Bench();
@@ -46,13 +49,19 @@ describe('Adding', () => {
     expect(await bench.queue.get(failures[0]!.id)).toMatchObject({ state: 'waiting' });
   });
 
-  it('refuses a job that no node has ever had, and takes one that a node has announced', async () => {
-    const bench = new Bench();
-    await expect(bench.add('c')).rejects.toMatchObject({ code: 'unknown_job', message: /they have a, b/ });
-    await bench.runner('n1', ['c']).take();
-    bench.restart();
-    expect(await bench.add('c')).toMatch(/^[0-9a-f]{24}$/);
-  });
+  it.each(sources)(
+    'refuses a job that no node has ever had, and takes one that a node has announced (%s)',
+    async (source) => {
+      const bench = new Bench();
+      await expect(bench.add('c')).rejects.toMatchObject({
+        code: 'unknown_job',
+        message: expect.stringContaining('they have a, b'),
+      });
+      await bench.runner('n1', ['c']).take();
+      bench.restartFrom(source);
+      expect(await bench.add('c')).toMatch(/^[0-9a-f]{24}$/);
+    },
+  );
 
   it.each([
     [{ atempts: 2 }, /did you mean "attempts"/],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { argsOf, Bench, crashed, done, threw } from '../testing/bench.ts';
+import { argsOf, Bench, crashed, done, sources, threw } from '../testing/bench.ts';
 import { packValue } from '../values.ts';
 
 describe('The order of jobs', () => {
@@ -51,21 +51,17 @@ describe('The order of jobs', () => {
     expect(await runner.workOff()).toEqual([1, 2, 3, 4, 5, 6]);
   });
 
-  it.each(['log', 'snapshot'])(
-    'counts a cancelled job from its retry, also after a restart from the %s',
-    async (from) => {
-      const bench = new Bench({ perNode: 1 });
-      const id = await bench.add('a', 2);
-      await bench.queue.cancel(id);
-      await bench.add('a', 1, { delay: 100 });
-      await bench.clock.pass(200);
-      await bench.queue.retry(id);
-      await bench.add('a', 3);
-      if (from === 'snapshot') bench.snapshot();
-      bench.restart();
-      expect(await bench.runner().workOff()).toEqual([1, 2, 3]);
-    },
-  );
+  it.each(sources)('counts a cancelled job from its retry, also after a restart from the %s', async (from) => {
+    const bench = new Bench({ perNode: 1 });
+    const id = await bench.add('a', 2);
+    await bench.queue.cancel(id);
+    await bench.add('a', 1, { delay: 100 });
+    await bench.clock.pass(200);
+    await bench.queue.retry(id);
+    await bench.add('a', 3);
+    bench.restartFrom(from);
+    expect(await bench.runner().workOff()).toEqual([1, 2, 3]);
+  });
 
   it.each([1, 3])('keeps the places of a key with %i jobs that their node has refused', async (concurrency) => {
     const bench = new Bench({ perKey: { concurrency } });
@@ -139,11 +135,11 @@ describe('Limits', () => {
     ]);
   });
 
-  it('start nothing while the queue is paused, also after a restart', async () => {
+  it.each(sources)('start nothing while the queue is paused, also after a restart (%s)', async (source) => {
     const bench = new Bench();
     await bench.queue.pause();
     await bench.add('a', 1);
-    bench.restart();
+    bench.restartFrom(source);
     const runner = bench.runner();
     expect(await runner.take()).toEqual([]);
     await bench.queue.resume();
@@ -394,12 +390,12 @@ describe('A second job of a unique name', () => {
     expect(await add(4)).toMatchObject({ isNew: true });
   });
 
-  it('is dropped for the duration of the name, although the first has finished', async () => {
+  it.each(sources)('is dropped for the duration of the name, although the first has finished (%s)', async (source) => {
     const bench = new Bench();
     const unique = { name: 'u', ms: 60_000 };
     const id = await bench.add('a', 1, { unique });
     await bench.runner().workOff();
-    bench.restart();
+    bench.restartFrom(source);
     bench.clock.advance(59_999);
     expect(await bench.add('a', 2, { unique })).toBe(id);
     bench.clock.advance(1);
@@ -464,16 +460,19 @@ describe('Finished jobs', () => {
 describe('Rows of the inbox', () => {
   const row = (id: string, more = {}) => ({ id, job: 'a', args: packValue(id, 'args'), ...more });
 
-  it('become jobs once, although a new life sees them again after they were worked off and removed', async () => {
-    const bench = new Bench({ keep: { completed: { count: 0 } } });
-    expect(bench.desk.fromInbox([row('1')])).toEqual(['1']);
-    const runner = bench.runner();
-    expect(await runner.workOff()).toEqual(['1']);
-    bench.clock.advance(10_000);
-    bench.restart();
-    expect(bench.desk.fromInbox([row('1'), row('2')])).toEqual(['1', '2']);
-    expect(await runner.workOff()).toEqual(['2']);
-  });
+  it.each(sources)(
+    'become jobs once, although a new life sees them again after they were worked off and removed (%s)',
+    async (source) => {
+      const bench = new Bench({ keep: { completed: { count: 0 } } });
+      expect(bench.desk.fromInbox([row('1')])).toEqual(['1']);
+      const runner = bench.runner();
+      expect(await runner.workOff()).toEqual(['1']);
+      bench.clock.advance(10_000);
+      bench.restartFrom(source);
+      expect(bench.desk.fromInbox([row('1'), row('2')])).toEqual(['1', '2']);
+      expect(await runner.workOff()).toEqual(['2']);
+    },
+  );
 
   it('stay there while the queue is full, and are found by their ids if they are duplicates or unreadable', async () => {
     const bench = new Bench({ maxJobs: 1 });
@@ -506,4 +505,11 @@ describe('A runner that asks for jobs ahead', () => {
     await bench.runner('n1').say({ serial: 2, settled: 1, jobs: [] });
     expect(await bench.runner('n2').workOff()).toEqual([1, 2, 3, 4]);
   });
+});
+
+it('A snapshot has the keys of stored values that are still to be removed', () => {
+  const bench = new Bench();
+  bench.table.apply(['storing', 'key']);
+  bench.restartFrom('snapshot');
+  expect([...bench.table.loose]).toEqual(['key']);
 });

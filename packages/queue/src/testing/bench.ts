@@ -15,6 +15,7 @@ import { packValue } from '../values.ts';
 const codec = new ValueCodec({ limits: { bytes: 2 ** 30, items: 2 ** 30 } });
 const copy = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
 
+export const sources = ['log', 'snapshot'] as const;
 export const done = (result?: unknown): Outcome => ({ is: 'completed', result: packValue(result, 'result') });
 export const threw = (message = 'no'): Outcome => ({ is: 'failed', error: { name: 'Error', message } });
 export const crashed: Outcome = { is: 'crashed', error: { name: 'ClusterError', message: 'died' } };
@@ -71,6 +72,12 @@ export class Bench {
       after: (ms, run) => this.clock.after(ms, () => life === this.#life && run()),
       record: (facts) => void this.#log.push(copy(facts)),
     });
+  }
+
+  /** Begins a new life from the whole log, or from a snapshot that is taken now. */
+  restartFrom(source: (typeof sources)[number]): void {
+    if (source === 'snapshot') this.snapshot();
+    this.restart();
   }
 
   replayed(): Table {
