@@ -45,7 +45,7 @@ const none = Buffer.alloc(0);
 /**
  * The receiving side of one transfer. An object in one chunk is not copied. Others are copied once, from the frames
  * into their buffer. Up to 16 MiB, the full buffer is allocated with the first chunk. Above that, it grows by a factor
- * of eight, which copies an eighth of the object again.
+ * of eight, which copies the bytes so far again.
  */
 export class ObjectReceiver implements AskingMachine<Uint8Array> {
   readonly #options: Required<Omit<ReceiverOptions, 'size' | 'into'>> & Pick<ReceiverOptions, 'size' | 'into'>;

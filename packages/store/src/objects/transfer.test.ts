@@ -2,7 +2,7 @@ import { rounds } from '@muster/rexi/testing';
 import { encodeMessage, ProtocolError } from '@muster/rexi';
 import type { ObjectChunk, ObjectGet } from '@muster/rexi';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ObjectReceiver, type ReceiverOptions } from './object-receiver.ts';
 import { ObjectSender } from './object-sender.ts';
 import { pattern, same } from '../testing/pattern.ts';
@@ -204,10 +204,13 @@ describe('a transfer, whatever the order and timing of its messages, and whereve
     );
   });
 
-  it('returns 100 MiB, of which at most an eighth was copied twice', () => {
+  it('returns 100 MiB, of which only the first 16 MiB were copied twice', () => {
     const bytes = pattern(100 * 2 ** 20);
     const link = new Conversation(bytes, defaultCredit, chunkBytes, 16 * 2 ** 20);
+    const copy = vi.spyOn(Buffer.prototype as Buffer, 'copy');
+    onTestFinished(() => copy.mockRestore());
     while (link.outcome === undefined) link.step(true);
+    expect(copy.mock.results.reduce((sum, { value }) => sum + Number(value), 0)).toBeLessThanOrEqual(16 * 2 ** 20);
     expect(link.outcome.ok && same(link.outcome.value, bytes)).toBe(true);
   });
 });

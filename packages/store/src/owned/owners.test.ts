@@ -160,7 +160,7 @@ describe('an owned object', () => {
 });
 
 describe('an object that was garbage-collected without being released', () => {
-  it('is reported, and only removed after its time limit', async () => {
+  it('is reported, and not removed', async () => {
     setFlagsFromString('--expose-gc');
     const collect = runInNewContext('gc') as () => void;
     const { process: started, objects } = setup();

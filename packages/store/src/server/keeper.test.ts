@@ -232,17 +232,25 @@ describe('Keeper', () => {
       expect(it.stats().objects).toBe(3);
     });
 
-    it('evicts the least recently used object that nobody owns, lends or leases', () => {
-      const it = keeper({ ...three, whenFull: 'evict' });
-      it.put('owned', bytes(1_000), { owner: 'me' }, 0);
-      it.put('a', bytes(1_000), {}, 0);
-      it.put('b', bytes(1_000), {}, 0);
-      it.read('a');
-      it.put('c', bytes(1_000), {}, 0);
-      expect(['owned', 'a', 'b', 'c'].map((id) => it.size(id))).toEqual([1_000, 1_000, undefined, 1_000]);
-      expect(() => it.put('large', bytes(2_500), {}, 0)).toThrow(refused('full'));
-      expect(it.size('a')).toBe(1_000);
-    });
+    it.each(['owns', 'has borrowed', 'leases'])(
+      'evicts the least recently used object, but none that somebody %s',
+      (how) => {
+        const it = keeper({ ...three, whenFull: 'evict' });
+        it.lease('l', 100, 0);
+        it.put('held', bytes(1_000), how === 'leases' ? { lease: 'l' } : { owner: 'me', ownerMs: 50 }, 0);
+        if (how === 'has borrowed') {
+          it.borrow('held', 'me', 'you', { mutable: false, ms: 100 }, 0);
+          it.expire(50);
+        }
+        it.put('a', bytes(1_000), {}, 0);
+        it.put('b', bytes(1_000), {}, 0);
+        it.read('a');
+        it.put('c', bytes(1_000), {}, 0);
+        expect(['held', 'a', 'b', 'c'].map((id) => it.size(id))).toEqual([1_000, 1_000, undefined, 1_000]);
+        expect(() => it.put('large', bytes(2_500), {}, 0)).toThrow(refused('full'));
+        expect(it.size('a')).toBe(1_000);
+      },
+    );
 
     it('spills the least recently used object, and removes the copy on disk when the object is dropped', () => {
       const gone: string[] = [];
@@ -255,6 +263,14 @@ describe('Keeper', () => {
       it.drop('a', 'me');
       it.update('b', 'me', bytes(10));
       expect(gone).toEqual(['disk-a', 'disk-b']);
+    });
+
+    it('keeps a change that was made while the old bytes were on their way to the disk', () => {
+      const it = keeper({ ...three, whenFull: 'spill' });
+      it.put('a', Uint8Array.of(1), { owner: 'me' }, 0);
+      const old = it.held('a') ?? bytes(0);
+      it.update('a', 'me', Uint8Array.of(2));
+      expect([it.spilled('a', old, 'disk-a'), it.read('a')]).toEqual([false, { is: 'bytes', bytes: Uint8Array.of(2) }]);
     });
   });
 
