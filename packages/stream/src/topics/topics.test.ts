@@ -156,6 +156,17 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect(await waiting(events)).toBe(2);
     });
 
+    it('a letter with a stored value stays if the last group of its topic is removed during the resend', async () => {
+      const events = await open();
+      await bury(events, [Buffer.alloc(50_000)]);
+      const publish = events.publish.bind(events);
+      vi.spyOn(events, 'publish').mockImplementationOnce(async (...all) => {
+        await poll(async () => (await events.removeGroup('t', 'a')) === 'removed' || undefined);
+        return publish(...all);
+      });
+      expect([await resent(events, 't'), await waiting(events)]).toEqual([{ sent: 0, 'the topic has no group': 1 }, 1]);
+    });
+
     it('a letter stays if its value is gone, or it holds no event', async () => {
       const events = await open();
       const store = await bury(events, [Buffer.alloc(50_000)]);

@@ -75,6 +75,26 @@ describe('a log that only one node has', () => {
     expect(await to.holding('a/k')).toBe('none');
   });
 
+  it('does not count as here when the node is killed before it has written the last part', async () => {
+    const [, , other, to] = two();
+    const part = { journey: '1', values: [bytes('x')] };
+    await to.take('a/k', { ...part, part: 0, isLast: false });
+    const append = (): Promise<never> => Promise.reject(new Error('killed'));
+    const open = (name: string) => overriding(other.open(name), name === 'a/k' ? { append } : {});
+    const dying = new GivenLogs(overriding(other, { open }), 'b');
+    await expect(dying.take('a/k', { ...part, part: 1, isLast: true })).rejects.toThrow('killed');
+    expect(await to.holding('a/k')).toBe('none');
+  });
+
+  it('takes no part of a journey that a newer one has replaced, and none twice', async () => {
+    const [, , other, to] = two();
+    const take = (journey: string, part: number): Promise<boolean> =>
+      to.take('a/k', { journey, part, values: [bytes(`${journey} ${part}`)], isLast: false });
+    for (const journey of ['old', 'new']) await take(journey, 0);
+    expect([await take('old', 1), await take('new', 1), await take('new', 1)]).toEqual([false, true, false]);
+    expect(await valuesIn(other, 'a/k')).toEqual(['new 0', 'new 1']);
+  });
+
   it('is not removed for the sake of an earlier journey', async () => {
     const [store, from] = two();
     await store.open('a/k').append([bytes('x')]);

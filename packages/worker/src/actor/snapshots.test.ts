@@ -12,12 +12,18 @@ import { fileSnapshots, memorySnapshots } from './snapshots.ts';
 import { StoreSnapshots } from './store-snapshots.ts';
 
 /** What nodes share, and whether it can be reached: to read, and to write. */
-const shared = { objects: new Map<string, Uint8Array>(), reads: true, writes: true, opens: true };
+const shared = {
+  objects: new Map<string, Uint8Array>(),
+  reads: true,
+  writes: true,
+  opens: true,
+  away: undefined as string | undefined,
+};
 const reach = (isThere: boolean): void => {
   if (!isThere) throw new Error('nobody answers');
 };
 const backend: Backend = {
-  read: async (id) => (reach(shared.reads), shared.objects.get(id)),
+  read: async (id) => (reach(shared.reads && id !== shared.away), shared.objects.get(id)),
   write: async (id, bytes) => (reach(shared.writes), void shared.objects.set(id, Buffer.from(bytes))),
   size: async (id) => shared.objects.get(id)?.length,
   remove: async (id) => void shared.objects.delete(id),
@@ -83,6 +89,13 @@ describe('snapshots in a store', () => {
     expect(textOf(await one.read())).toBe('second');
     await expect(one.write(new Uint8Array(1_000))).rejects.toMatchObject({ code: 'full' });
     expect(textOf(await one.read())).toBe('second');
+  });
+
+  it('are not replaced by the older one while the newer one cannot be reached', async () => {
+    const one = new StoreSnapshots({ kind: 'snapshots' }).of('a/4');
+    for (const text of ['first', 'second']) await one.write(bytesOf(text));
+    shared.away = [...shared.objects.keys()].at(-1);
+    await expect(one.read()).rejects.toThrow('nobody answers');
   });
 
   it('are refused by a store that keeps nothing for long, or by no name', async () => {

@@ -71,6 +71,15 @@ it('No actor starts from half a log that a node has handed to a shared store, un
   expect(await (await node.of('k/1')).end()).toBe(0);
 });
 
+it('A move fails if a log grows after it was copied', async () => {
+  const [from, { store }] = [{ store: NodeDisk.emptyLogs(), label: 'from' }, new FragileLogs()];
+  const grow = (): Promise<number> => from.store.open('k/1').append([lifeEntry('a')]);
+  await grow();
+  await expect(moveLogs([from], { store: watched(store, grow), label: 'to' })).rejects.toThrow(
+    'has changed while it was moved',
+  );
+});
+
 it('A store whose move has not ended serves no actor, also on a node with a new data directory', async () => {
   const [from, { store }] = [{ store: NodeDisk.emptyLogs(), label: 'from' }, new FragileLogs()];
   for (const entry of long) await from.store.open('k/1').append([entry]);
