@@ -100,7 +100,7 @@ describe('A process that has its logs for itself', () => {
   const killed = (directory: string): string => {
     const copy = place();
     cpSync(directory, copy, { recursive: true });
-    chmodSync(copy, 0o700); // Node 24 does not copy the mode of a directory.
+    chmodSync(copy, 0o700); // Node 22 and 24 do not copy the mode of a directory.
     return copy;
   };
   const textsOf = async (directory: string, name: string): Promise<string[]> => {
