@@ -24,7 +24,16 @@ const outcomes: readonly Outcome[] = [
 ];
 
 /** What the table must have in any life. Starts of long ago are forgotten at different times. */
-const contentOf = (table: Table): unknown => ({ ...snapshotOf(table), keyStarts: [], running: table.running });
+const contentOf = (table: Table): unknown => ({
+  ...snapshotOf(table),
+  keyStarts: [],
+  running: table.running,
+  // Two snapshots would be equal also in what they leave out. The place in the lineup is not stored.
+  jobs: table.shelves.map((shelf) =>
+    [...shelf.values()].map((job) => ({ ...job, before: 0, behind: 0, delayedAt: 0 })),
+  ),
+  rest: [table.names, table.reserved, table.senders, table.schedules],
+});
 
 /** The jobs that may start, found the plain way: by looking at all of them. */
 function startable(
@@ -55,6 +64,7 @@ function newJob(life: Life, id: string): NewJob {
     key: life.pick([undefined, 'x', 'x', 'y', `k${life.int(50)}`]),
     priority: life.pick([undefined, undefined, 3, 200]),
     delay: life.pick([0, 0, life.int(2_000)]),
+    retrying: life.pick([undefined, undefined, { attempts: 2 }]),
     unique: life.pick([undefined, undefined, { name: `u${life.int(3)}`, second }]),
   };
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { settingsOf, type ScheduleOptions } from '../actor/declaration.ts';
-import { Bench } from '../testing/bench.ts';
+import { Bench, sources } from '../testing/bench.ts';
 
 const hour = 3_600_000;
 const declared = (schedule: Omit<ScheduleOptions, 'job'>) => ({ schedules: { nightly: { job: 'a', ...schedule } } });
@@ -53,11 +53,22 @@ describe('Around a change of daylight saving', () => {
 });
 
 describe('A schedule', () => {
-  it('adds one job for each time, named after it, however often the queue restarts', () => {
-    const bench = new Bench(declared({ cron: '* * * * *' }), '2027-01-01T00:00:30Z');
-    for (let i = 0; i < 15; i += 1) away(bench, 9_000);
-    expect([...bench.table.open.keys()]).toEqual([1, 2, 3].map((n) => `nightly@${Date.UTC(2027, 0, 1, 0, n)}`));
-  });
+  it.each(sources)(
+    'adds one job for each time, named after it, however often the queue restarts (%s)',
+    async (source) => {
+      // A job that is kept would hide a second one with its id.
+      const keep = { completed: { count: 0 } };
+      const bench = new Bench({ ...declared({ cron: '* * * * *' }), keep }, '2027-01-01T00:00:30Z');
+      const [runner, added] = [bench.runner(), [] as string[]];
+      for (let i = 0; i < 15; i += 1) {
+        if (source === 'snapshot') bench.snapshot();
+        away(bench, 9_500);
+        added.push(...bench.table.open.keys());
+        await runner.workOff();
+      }
+      expect(added).toEqual([1, 2, 3].map((n) => `nightly@${Date.UTC(2027, 0, 1, 0, n)}`));
+    },
+  );
 
   it.each([
     [{ missed: 'skip' }, []],
