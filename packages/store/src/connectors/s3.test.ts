@@ -112,6 +112,11 @@ describe('On an S3 server that checks signatures and parts', () => {
       /POST.*uploadId/,
       { status: 200, body: '<Error><Code>InvalidPart</Code></Error>' },
     ],
+    [
+      'the upload is unknown at its end, and there is no object',
+      /POST.*uploadId/,
+      { status: 404, body: '<Error><Code>NoSuchUpload</Code></Error>' },
+    ],
   ])('leaves no parts behind when %s', async (_, at, answer) => {
     const connector = await open();
     server.instead = (method, url) => (at.test(`${method} ${url}`) ? answer : undefined);

@@ -225,9 +225,12 @@ describe('a topic', () => {
     for (const n of ten) await topic.send(n);
     const values = owners.follow<number>(topic.key, { drop: true });
     for (const n of ten.slice(0, 5)) expect((await values.next()).value).toBe(n);
+    // Just before a renewal: the time counts from the end.
+    await clock.pass(900);
     await topic.close();
+    await clock.pass(2_999);
     expect(objects()).toBe(7);
-    await clock.pass(3_001);
+    await clock.pass(2);
     expect(objects()).toBe(0);
   });
 

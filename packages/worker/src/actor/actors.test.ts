@@ -275,6 +275,7 @@ describe('a mailbox without room', () => {
     const b = await fill('wait');
     await b.clock.pass(100);
     expect([2, 3, 4].map((counter) => b.ends(counter))).toEqual([['reply done'], ['reply done'], ['reply done']]);
+    expect(b.sent.flatMap((message) => (message.type === 'reply' ? [message.counter] : []))).toEqual([1, 2, 3, 4]);
   });
 });
 

@@ -64,6 +64,18 @@ describe('the log of a durable actor', () => {
     expect(order).toEqual(['nothing waits', 'x is durable', 'said behind x']);
   });
 
+  it('holds what is said behind a second event, although the first one is durable', async () => {
+    const { journal, log, saved } = await lives()('a');
+    const order: string[] = [];
+    const append = log.append.bind(log);
+    journal.record(bytes('x'), () => order.push('x is durable'));
+    vi.spyOn(log, 'append').mockImplementationOnce((...call) => new Promise(setImmediate).then(() => append(...call)));
+    journal.record(bytes('y'), () => order.push('y is durable'));
+    journal.whenSaved(() => order.push('said behind y'));
+    await saved();
+    expect(order).toEqual(['x is durable', 'y is durable', 'said behind y']);
+  });
+
   it('is lost to the life before when another one begins, which learns where that is', async () => {
     const begin = lives();
     const [one, two] = [await begin('a'), await begin('b')];
