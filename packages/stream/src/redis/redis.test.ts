@@ -190,6 +190,18 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await expect(publishing).rejects.toMatchObject({ code: 'cancelled' });
   });
 
+  it('refuses an event whose draft it has lost, also if the producer has not heard the first refusal', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('drafted', { group: 'a' });
+    const batch = messages(1, 3, true).map((one) => ({ ...one, draft: one.number }));
+    await events.draft?.('drafted', batch, { producer: 'one' });
+    await command(server, 'HDEL', 'muster:{drafted}:drafts:one', 2);
+    for (const _ of [1, 2])
+      await expect(events.publish('drafted', batch, { producer: 'one' })).rejects.toMatchObject({ code: 'fenced' });
+    await events.publish('drafted', messages(4, 4), { producer: 'one' });
+    expect(bytesOf(await take(reader, 2))).toEqual([1, 4]);
+  });
+
   it('lets a producer go on when the only consumer, which has no group, has died', async () => {
     const events = await opened(redisStreams({ url }));
     await events.open('watched', { behind: 2 });

@@ -320,7 +320,8 @@ call('ZADD', key('drafts'), now() + ARGV[2], ARGV[1])
 /**
  * producer, number of the first message, milliseconds for which it is known, how many groups it has named (-1: it has not opened the
  * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, how many groups there are, the numbers that
- * nobody reads, and, negative, those whose object was removed. Answers with nothing if the server has lost the producer or a named group.
+ * nobody reads, and, negative, the first whose object was removed. It stops before that one: if this answer is lost, the next attempt
+ * must not take it for accepted. Answers with nothing if the server has lost the producer or a named group.
  */
 export const publish: Script = script(`
 local last = key('last:' .. ARGV[1])
@@ -343,7 +344,7 @@ for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
     if readers == 0 and not keeps then
       answer[#answer + 1] = number + 1
     elseif draft ~= '' and call('HDEL', key('drafts:' .. ARGV[1]), draft) == 0 then
-      answer[#answer + 1] = -1 - number
+      answer[#answer + 1] = -1 - number break
     else
       local id = call('XADD', stream, '*', kind, ARGV[i + 1])
       if readers == 0 then keep(id, #ARGV[i + 1]) end
