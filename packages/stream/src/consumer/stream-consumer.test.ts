@@ -102,6 +102,15 @@ describe('An event', () => {
     expect(await lab.rest(consumer)).toEqual(untried(1, 2));
   });
 
+  it('loses no attempt if the store of values() was closed', async () => {
+    await lab.fill(2, stored);
+    const consumer = await lab.consumer({ attempts: 1 });
+    const get = vi.spyOn(lab.connector, 'get').mockRejectedValue(new StoreError('closed'));
+    await expect(consumer.values().next()).rejects.toMatchObject({ code: 'closed' });
+    get.mockRestore();
+    expect(await lab.within(10_000, lab.rest(consumer))).toEqual(untried(1, 2));
+  });
+
   it('is retried by its consumer where the event system cannot, also after the end of the topic', async () => {
     await lab.fill(1);
     let reads = 0;

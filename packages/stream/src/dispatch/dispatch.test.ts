@@ -2,7 +2,7 @@ import { PassThrough, Readable } from 'node:stream';
 import { pause } from '@muster/base';
 import { ClusterError, RowReader } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
-import { isObjectRef, MemoryConnector, Store, type ObjectRef } from '@muster/store';
+import { isObjectRef, MemoryConnector, Store, StoreError, type ObjectRef } from '@muster/store';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
 import type { Delivery, DispatchProgress, StreamEvent } from '../index.ts';
@@ -318,9 +318,12 @@ describe('In virtual time, dispatch', () => {
     expect(await at.rest()).toEqual(['2/1', ...untried(4, 10)]);
   });
 
-  it('fails and buries nothing if the cluster was closed', async () => {
+  it.each([
+    ['cluster', new ClusterError('closed', 'The cluster handle was closed.')],
+    ['store', new StoreError('closed')],
+  ])('fails and buries nothing if the %s was closed', async (_what, error) => {
     await at.fill(20);
-    const job = () => Promise.reject(new ClusterError('closed', 'The cluster handle was closed.'));
+    const job = () => Promise.reject(error);
     const over = dispatch(await at.consumer(), job, { attempts: 1, clock: at.clock });
     await expect(at.within(0, over)).rejects.toMatchObject({ code: 'closed' });
     expect(await at.rest()).toEqual(untried(1, 20));

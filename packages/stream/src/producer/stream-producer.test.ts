@@ -46,6 +46,20 @@ it('A batch that enters a full topic in parts waits no longer for its last part 
   await expect(lab.within(2_000, lab.producer().send('t', 1))).resolves.toBeUndefined();
 });
 
+it('A producer renews its drafts each hour while a stored value waits for room, so no consumer removes that value', async () => {
+  const [producer, draft] = [lab.producer({ ...stored, behind: 1 }), vi.spyOn(lab.events, 'draft')];
+  await lab.within(0, producer.send('t', 1));
+  const sent = producer.send('t', 2);
+  await lab.clock.settle();
+  for (const _ of [1, 2]) {
+    draft.mockClear();
+    await lab.clock.pass(3_599_000);
+    expect(draft).toHaveBeenCalled();
+  }
+  const [values] = await lab.within(0, Promise.all([lab.rest(), sent.then(() => producer.close())]));
+  expect(values).toEqual(['1/1', '2/1']);
+});
+
 it('A topic that a producer has ended stays ended, and is not opened again', async () => {
   const [producer, open] = [lab.producer(), vi.spyOn(lab.events, 'open')];
   await lab.within(0, producer.closeTopic('t'));

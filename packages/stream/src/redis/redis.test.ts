@@ -74,6 +74,27 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await events.close();
   });
 
+  it('leaves its events to a consumer that goes on sending signs of life', async () => {
+    const after: typeof systemClock.after = (ms, fire) => systemClock.after(ms === 8_000 ? 50 : ms, fire);
+    const events = await opened(redisStreams({ url, clock: { ...systemClock, after } }));
+    const slow = await events.subscribe('slow', { group: 'a' });
+    await events.publish('slow', messages(1, 2), { producer: 'one' });
+    await take(slow, 1);
+    (await forget('slow')).close();
+    await expect.poll(() => command(server, 'KEYS', 'muster:{slow}:alive:*'), { timeout: 30_000 }).toHaveLength(1);
+    expect(bytesOf(await take(await events.subscribe('slow', { group: 'a' }), 1))).toEqual([2]);
+  });
+
+  it('keeps expired events for a group that has begun with them', async () => {
+    const events = await opened(redisStreams({ url }));
+    await events.open('expiring', { keep: { ms: 3_600_000 } });
+    await events.publish('expiring', messages(1, 3, true), { producer: 'one' });
+    const reader = await events.subscribe('expiring', { group: 'late', from: 'oldest' });
+    await events.open('expiring', { keep: { bytes: 1 } });
+    await events.publish('expiring', messages(4, 4), { producer: 'one' });
+    expect(bytesOf((await reader.read(4)) ?? [])).toEqual([1, 2, 3, 4]);
+  });
+
   it('has another reader remove the objects of one that has died, with and without a group', async () => {
     const events = await redisStreams({ url });
     const [alone, member] = [await events.subscribe('left'), await events.subscribe('left', { group: 'a' })];
@@ -291,6 +312,11 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     const reports: string[] = [];
     await opened(redisStreams({ url: own.url, report: (text) => reports.push(text) }));
     expect(reports).toEqual([expect.stringContaining('volatile-lru')]);
+  });
+
+  it('confirms no new group that the replicas lack', async () => {
+    const events = await opened(redisStreams({ url: server.url, replicas: 1, timeout: 2_000, report }));
+    await expect(events.subscribe('unconfirmed', { group: 'a' })).rejects.toThrow(/0 of 1 replicas/);
   });
 
   it('refuses replicas for pub/sub, and a prefix that would spread a topic over a cluster', async () => {
