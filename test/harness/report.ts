@@ -1,16 +1,19 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, relative, resolve } from 'node:path';
 import type { UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule, Vitest } from 'vitest/node';
 import { root } from './root.ts';
 import { skips, whyNotHere, wineCrashed } from './skips.ts';
 
-const timesFile = 'node_modules/.cache/test-times.txt';
-
 /** Says at the end of a run what took its time, and what was skipped. Where `CI` is set, a skip that is not listed fails the run. */
 export class Report implements Reporter {
   readonly #reasons: Set<string> = new Set();
+  readonly #timesFile: string;
   #isFiltered = false;
+
+  constructor(timesFile = 'node_modules/.cache/test-times.txt') {
+    this.#timesFile = timesFile;
+  }
 
   onInit({ config }: Vitest): void {
     // What a filter leaves out counts as skipped.
@@ -23,7 +26,7 @@ export class Report implements Reporter {
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
-    tellTimes(modules);
+    tellTimes(modules, this.#timesFile);
     if (this.#isFiltered) return;
     const unlisted = modules.flatMap(unlistedSkips);
     if (unlisted.length > 0) console.log(`Skipped:\n${indented(unlisted)}`);
@@ -39,17 +42,20 @@ const indented = (lines: readonly string[]): string => lines.map((line) => `  ${
 /** A line about the file, if it has skipped tests that are not listed. */
 function unlistedSkips(module: TestModule): string[] {
   const file = relative(root, module.moduleId);
-  const [first, ...others] = [...module.children.allTests('skipped')].filter(
+  const tests = [...module.children.allTests('skipped')].filter(
     (test) =>
       !skips.some((skip) => skip.file === file && test.fullName.includes(skip.test)) &&
       (test.result() as { note?: string }).note !== wineCrashed &&
       whyNotHere(file, test.fullName) === undefined,
   );
+  // A group that is still to do has no test that could be skipped.
+  const groups = [...module.children.allSuites()].filter(({ options }) => options.mode === 'todo');
+  const [first, ...others] = [...tests, ...groups];
   if (first === undefined) return [];
   return [`${file}: ${first.fullName}${others.length === 0 ? '' : `, and ${others.length} more`}`];
 }
 
-function tellTimes(modules: readonly TestModule[]): void {
+function tellTimes(modules: readonly TestModule[], timesFile: string): void {
   const times = modules.map((module) => {
     const { duration, collectDuration } = module.diagnostic();
     const [processor, wall] = [module.meta().processorTime ?? 0, (duration + collectDuration) / 1_000];
@@ -68,7 +74,7 @@ function tellTimes(modules: readonly TestModule[]): void {
       ...sorted.map((row) => `${column(row.processor)}  ${column(row.wall)}  ${row.name}`),
     ]);
   };
-  mkdirSync(dirname(join(root, timesFile)), { recursive: true });
-  writeFileSync(join(root, timesFile), table(times));
+  mkdirSync(dirname(resolve(root, timesFile)), { recursive: true });
+  writeFileSync(resolve(root, timesFile), table(times));
   console.log(`Times, summed over the files; each is in ${timesFile}:\n${table(projects)}`);
 }

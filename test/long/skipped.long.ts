@@ -1,0 +1,50 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { root } from '../harness/root.ts';
+
+const harness = (file: string): string => JSON.stringify(join(root, 'test/harness', file));
+
+/** Runs a file that has one passing test and this line, with the project's report. */
+function runWith(line: string, env: NodeJS.ProcessEnv): { status: number | null; stdout: string } {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-skipped-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  writeFileSync(
+    join(dir, 'vitest.config.mjs'),
+    `import { Report } from ${harness('report.ts')};
+    export default { test: { globals: true, reporters: ['default', new Report('${dir}/times.txt')] } };`,
+  );
+  writeFileSync(
+    join(dir, 'one.test.mjs'),
+    `import { skipsFor } from ${harness('skips.ts')};
+    it('passes', () => expect(1).toBe(1));
+    ${line}`,
+  );
+  const words = [join(root, 'node_modules/vitest/vitest.mjs'), 'run'];
+  return spawnSync(process.execPath, words, { cwd: dir, env: { NO_COLOR: '1', ...env }, encoding: 'utf8' });
+}
+
+describe('In CI, a run', () => {
+  it('passes if nothing is left out', () => {
+    expect(runWith('', { CI: 'true' }).status).toBe(0);
+  });
+
+  it.each([
+    ['a test is skipped', `it.skipIf(true)('left out', () => {});`],
+    ['a test skips itself', `it('left out', ({ skip }) => skip());`],
+    ['a group is skipped', `describe.skipIf(true)('left out', () => it('passes', () => {}));`],
+    ['a test is still to do', `it['todo']('left out');`],
+    ['a group is still to do', `describe['todo']('left out');`],
+    ['a test is not even declared for lack of something', `skipsFor('It is left out.');`],
+  ])('fails, and says why, if %s', (_, line) => {
+    expect(runWith(line, { CI: 'true' })).toMatchObject({ status: 1, stdout: expect.stringContaining('left out') });
+  });
+});
+
+it('Outside CI, a run with a skipped test passes, and says how to run it', () => {
+  const { status, stdout } = runWith(`it.skipIf(skipsFor('Install tea.'))('brews', () => {});`, {});
+  expect(stdout).toMatch(/Skipped:\n.*one\.test\.mjs: brews\n+To run everything:\n +Install tea\./);
+  expect(status).toBe(0);
+});
