@@ -2,7 +2,6 @@ import type { Cluster } from '@muster/coordinator';
 import { Life } from '@muster/rexi/testing';
 import { rebalance, ring } from 'muster';
 import { execFile, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -93,7 +92,7 @@ describe('The example analytics, on nodes of their own,', () => {
   }, 600_000);
 
   it('answers random requests as one database does, or refuses them', async () => {
-    const seed = Number(process.env['MUSTER_SEED'] ?? randomInt(1, 2 ** 31));
+    const seed = Life.seed();
     console.log(`MUSTER_SEED=${seed} repeats the random requests.`);
     const life = new Life(seed);
     const shards = names.slice(0, 3).map((name) => ({ id: `random-${name}`, nodes: [name] }));
