@@ -37,8 +37,13 @@ export const unitTests = (options: ProjectConfig) => ({
     expect,
     // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
     isolate: false,
-    // Room for short-lived objects from the start: fewer collections. No processor is free to help with them.
-    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'],
+    // Room for short-lived objects from the start: fewer collections. No processor is free to help with them, and pauses do no harm.
+    execArgv: [
+      '--min-semi-space-size=64',
+      '--max-semi-space-size=64',
+      '--single-threaded-gc',
+      '--no-incremental-marking',
+    ],
     ...options,
   },
 });
