@@ -81,7 +81,7 @@ async function build(commit: string, folder: string, names: readonly string[]): 
     });
     execFileSync('tar', ['-x', '-C', fresh], { input: files });
     linkDependencies(fresh, names);
-    await Promise.all(names.map((name) => bundle(join(fresh, 'packages', name))));
+    await bundle(names.map((name) => join(fresh, 'packages', name)));
     renameSync(fresh, folder);
   } catch (error) {
     rmSync(fresh, { recursive: true, force: true });
@@ -99,15 +99,27 @@ function linkDependencies(folder: string, names: readonly string[]): void {
   for (const name of names) symlinkSync(`../../packages/${name}`, join(to, '@muster', name));
 }
 
+/** The first step of a package needs no other package. Later ones do: the guardian's program would silently lack one that is not built yet. */
+async function bundle(folders: readonly string[]): Promise<void> {
+  for (const folder of folders) declare(folder);
+  const steps = folders.map(stepsOf);
+  await Promise.all(steps.map(([first]) => first?.()));
+  for (const step of steps.flatMap((all) => all.slice(1))) await step();
+}
+
 /** Modules without their types: to the bundler, a declaration is the sign that a module belongs to the build. */
-async function bundle(folder: string): Promise<void> {
+function declare(folder: string): void {
   for (const file of readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' })) {
     if (!file.endsWith('.ts') || /\.test(-d)?\.ts$|testing/.test(file)) continue;
     const declaration = join(folder, 'dist', file.replace(/ts$/, 'd.ts'));
     mkdirSync(dirname(declaration), { recursive: true });
     writeFileSync(declaration, '');
   }
+}
+
+/** What the package's build runs behind the compiler. */
+function stepsOf(folder: string): (() => Promise<unknown>)[] {
   const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { scripts: { build: string } };
-  for (const words of scripts.build.split(' && node ').slice(1))
-    await promisify(execFile)(process.execPath, words.split(' '), { cwd: folder });
+  const [, ...steps] = scripts.build.split(' && node ');
+  return steps.map((words) => () => promisify(execFile)(process.execPath, words.split(' '), { cwd: folder }));
 }
