@@ -53,6 +53,8 @@ describe('A node whose reaper is killed', () => {
     process.kill(first, 'SIGKILL');
     const second = await until('another reaper is there', () => a.reaper !== first && a.reaper, 2_000);
     lab.known.add(second);
+    // The process is there a moment before the agent writes to it.
+    expect(await cluster.call('add', { a: 1, b: 2 }, { node: 'a2' })).toBe(3);
     const died = a.signal('SIGKILL');
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };
     const [deaths] = await Promise.all([deathsAfter(died, 1_000, scene), ...ends]);
