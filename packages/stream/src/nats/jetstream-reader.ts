@@ -8,6 +8,7 @@ import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { deleted } from './deleted.ts';
+import { forgetRemoved, takeAbandoned } from './drafts.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
 import { ackWait, isLog, trusted, type Places } from './places.ts';
@@ -275,17 +276,15 @@ export class JetStreamReader implements Subscription {
     const look = async (): Promise<void> => {
       this.#sweep = nats.clock.after(sweep, () => void look().catch(nats.warnOfRefusal)); // The next look may succeed.
       this.#trimmer?.soon(); // A reader may have died before its pass.
-      const left = await places.abandoned(topic);
+      const left = await takeAbandoned(places, topic);
       if (left.length > 0 && !this.#isClosed) remove(left);
       await this.#attempts.sweep();
     };
     look().catch(nats.warnOfRefusal);
   }
 
-  async removed(deliveries: readonly Delivery[]): Promise<void> {
-    const { places, topic } = this.#options;
-    const drafts = deliveries.filter(({ position }) => position.includes('.'));
-    await Promise.all(drafts.map(({ position }) => places.forget(topic, position)));
+  removed(deliveries: readonly Delivery[]): Promise<void> {
+    return forgetRemoved(this.#options.places, this.#options.topic, deliveries);
   }
 
   async retry(delivery: Delivery, ms: number): Promise<void> {

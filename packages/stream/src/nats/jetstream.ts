@@ -1,7 +1,7 @@
 import type { JetStreamOptions } from '@muster/backends';
 import { hasLeader, jetStreamRules, riskOf } from '@muster/backends/nats';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
-import { checkOptions, ClusterError, oneOf, systemEntropy, wallClock, type Rules, type Timer } from '@muster/base';
+import { checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
 import { inTime, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
@@ -17,10 +17,11 @@ import type {
 import { orUnsent, waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
+import { OwnDrafts } from './drafts.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { fillLostEnd } from './lost-end.ts';
 import { Move } from './move.ts';
-import { draftLife, isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
+import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -132,8 +133,8 @@ class JetStream implements Topics {
   readonly #trimmers = new Map<string, Trimmer>();
   readonly #openings = new Openings();
   readonly #opened = new Map<string, Opened>();
-  /** By topic and producer: the numbers of its drafts, and when they were made. Undefined: the event has come. */
-  readonly #drafts = new Map<string, Map<number, number | undefined>>();
+  /** By topic and producer. */
+  readonly #drafts = new Map<string, OwnDrafts>();
   /** By the batches that have failed, which their producers publish again. */
   readonly #interrupted = new WeakMap<readonly Message[], Progress>();
   /** How often the connection was lost. */
@@ -219,9 +220,11 @@ class JetStream implements Topics {
 
   async #continue(topic: string, known: Known, progress: Progress, options: PublishOptions): Promise<void> {
     const { producer, signal, onProgress, onUnsent } = options;
+    const drafts = this.#draftsOf(topic, producer);
     for (;;) {
       const { left, last, objects } = progress;
       if (last > 0) {
+        await drafts.check(objects.map(({ message }) => message));
         const isNeeded = await this.#areNeeded(
           topic,
           known,
@@ -231,12 +234,13 @@ class JetStream implements Topics {
         progress.objects = [];
       }
       if (left.length === 0) return;
-      await orUnsent(this.#room(topic, known, options), left, { signal, onUnsent });
+      const room = (): Promise<void> => orUnsent(this.#room(topic, known, options), left, { signal, onUnsent });
+      // The check after the publication decides. This one spares consumers an event without its value.
+      if (left.some(({ hasObject }) => hasObject)) await room().then(() => drafts.check(left));
+      await room();
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
-      const old = this.#oldDrafts(topic, producer, fitting);
-      if (old.length > 0) await this.#mustHaveDrafts(topic, producer, old);
       const places = await this.#places.publish(topic, fitting, producer, known.stream).catch((error: unknown) => {
         known.room = 0; // The stream may be gone.
         known.hasFailed = true;
@@ -254,33 +258,14 @@ class JetStream implements Topics {
       progress.objects = fitting
         .map((message, at) => ({ message, place: places[at] ?? 0 }))
         .filter(({ message }) => message.hasObject);
-      for (const { draft } of fitting) if (draft !== undefined) this.#draftsOf(topic, producer).set(draft, undefined);
+      drafts.published(fitting);
       onProgress?.();
     }
   }
 
-  /** Those that a reader may have taken for abandoned. The wall clock also counts the time in which this machine has slept. */
-  #oldDrafts(topic: string, producer: string, messages: readonly Message[]): number[] {
-    const [old, before] = [[] as number[], wallClock() - draftLife / 2];
-    for (const { draft } of messages)
-      if (draft !== undefined && (this.#draftsOf(topic, producer).get(draft) ?? Infinity) < before) old.push(draft);
-    return old;
-  }
-
-  /** @throws ClusterError `fenced` if a reader has removed the object of one */
-  async #mustHaveDrafts(topic: string, producer: string, numbers: readonly number[]): Promise<void> {
-    const found = await Promise.all(numbers.map((number) => this.#places.recorded(topic, `${producer}.${number}`)));
-    if (found.every(Boolean)) return;
-    const text = `NATS has lost its data, or has not heard this producer for an hour. It no longer knows the stored values of events for "${topic}": send them again.`;
-    throw new ClusterError('fenced', text, { detail: topic });
-  }
-
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
-    const known = this.#draftsOf(topic, producer);
-    for (const { number } of drafts) known.set(number, wallClock());
-    await this.#places.claim(topic);
-    const recorded = drafts.map((draft) => this.#places.draft(topic, producer, draft));
-    await Promise.all(drafts.length === 0 ? [this.#note(topic, producer)] : recorded);
+    await this.#draftsOf(topic, producer).record(drafts);
+    if (drafts.length === 0) await this.#note(topic, producer);
   }
 
   async end(topic: string, producer: string): Promise<void> {
@@ -352,11 +337,7 @@ class JetStream implements Topics {
     living?.beat?.cancel();
     delete living?.beat;
     await this.#places.claim(topic);
-    const drafts = [...this.#draftsOf(topic, producer)];
-    const published = drafts.filter(([, made]) => made === undefined).map(([number]) => `${number}`);
-    // Those of events that were never accepted stay: readers remove their objects.
-    const names = published.length > 0 && published.length === drafts.length ? ['*'] : published;
-    await Promise.all(names.map((name) => this.#places.forget(topic, `${producer}.${name}`)));
+    await this.#draftsOf(topic, producer).forgetPublished();
     this.#drafts.delete(`${topic} ${producer}`);
   }
 
@@ -454,9 +435,9 @@ class JetStream implements Topics {
     return isKnown ? this.#haveTopic(topic) : known.stream;
   }
 
-  #draftsOf(topic: string, producer: string): Map<number, number | undefined> {
+  #draftsOf(topic: string, producer: string): OwnDrafts {
     const name = `${topic} ${producer}`;
-    const known = this.#drafts.get(name) ?? new Map<number, number | undefined>();
+    const known = this.#drafts.get(name) ?? new OwnDrafts(this.#places, topic, producer);
     this.#drafts.set(name, known);
     return known;
   }

@@ -12,11 +12,11 @@ import {
   type NatsConnection,
   type WantedStream,
 } from '@muster/backends/nats';
-import { encodeName, wallClock } from '@muster/base';
+import { encodeName } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
 import { decodeName, type Keep } from '../brokers.ts';
-import type { Delivery, Draft, From, Message } from '../events.ts';
+import type { Delivery, From, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';
 import { isRetryable } from '../pause.ts';
@@ -35,8 +35,6 @@ const longestName = 255;
 export const ackWait = 10_000;
 /** Milliseconds for which a stream is taken to be the same one. It can be lost and made anew while the connection stays. */
 export const trusted = 1_000;
-/** Milliseconds of silence after which the drafts of a producer are abandoned. */
-export const draftLife = 3_600_000;
 
 /** Records that are removed side by side, where no purge can be used. */
 const dropsAtOnce = 256;
@@ -45,7 +43,7 @@ const dropsAtOnce = 256;
 const longestRecord = 256;
 
 /** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
-const spent = '=spent';
+export const spent = '=spent';
 
 /** A message of a stream. */
 export interface Stored extends Delivery {
@@ -83,7 +81,8 @@ interface Forgotten {
  *     its consumers                     one for each group, and one for each reader without a group, which expires with that
  *     stream PREFIX-producers           PREFIX.producers.TOPIC.ID: a producer that has not ended the topic; see `Producers`
  *                                       PREFIX.producers.TOPIC.ID.NUMBER: an object that it is storing, or has stored
- *                                       PREFIX.producers.TOPIC.=over: some producer has
+ *                                       PREFIX.producers.TOPIC.=marking.of.drafts: see `takeAbandoned`
+ *                                       PREFIX.producers.TOPIC.=over: some producer has ended it
  *                                       PREFIX.producers.TOPIC.=spent.PLACE: an object whose event a producer has deleted
  *                                       PREFIX.producers.TOPIC.=latest.of.NAME: the last producer that has come with this name
  *                                       PREFIX.producers.TOPIC.=attempts.GROUP.PLACE: see `Attempts`
@@ -151,15 +150,25 @@ export class Places {
   }
 
   async #elect(subject: string, name: string): Promise<string> {
+    return (await this.#replace(subject, 0, name)) ? name : (await this.#last(subject)).string();
+  }
+
+  /** Writes a record again as it is, unless it was written or removed meanwhile. Returns whether it has. */
+  recordAgain({ subject, seq, data }: StoredMsg): Promise<boolean> {
+    return this.#replace(subject, seq, data);
+  }
+
+  /** Returns false unless the record of the subject has this sequence. 0: there is none. */
+  async #replace(subject: string, sequence: number, data: Uint8Array | string): Promise<boolean> {
     const headers = this.#nats.connection.newHeaders();
-    headers.set('Nats-Expected-Last-Subject-Sequence', '0');
+    headers.set('Nats-Expected-Last-Subject-Sequence', `${sequence}`);
     try {
-      await this.#store(subject, name, headers);
-      return name;
+      await this.#store(subject, data, headers);
+      return true;
     } catch (error) {
       if (!isAnswer(error, 'wrongSequence')) throw error;
+      return false;
     }
-    return (await this.#last(subject)).string();
   }
 
   async #last(subject: string): Promise<StoredMsg> {
@@ -474,10 +483,6 @@ export class Places {
     await this.asked(({ streams }) => streams.deleteMessage(this.stream(topic), place));
   }
 
-  async draft(topic: string, producer: string, { number, bytes }: Draft): Promise<void> {
-    await this.record(topic, `${producer}.${number}`, bytes);
-  }
-
   /** Removes the records with this name, which may have wildcards. Returns whether there were any. */
   async forget(topic: string, name: string): Promise<boolean> {
     const filter = this.#producer(topic, name);
@@ -506,29 +511,6 @@ export class Places {
     return isDeleted === true;
   }
 
-  /**
-   * Drafts of producers that have ended or died, unless the topic still has an event for the object. Their positions are the names that
-   * `forget` takes.
-   */
-  async abandoned(topic: string): Promise<readonly Delivery[]> {
-    const drafts = await this.records(topic, '*.*');
-    const left: Delivery[] = [];
-    for (const producer of new Set(drafts.map(producerOf))) {
-      const registration = await this.recorded(topic, producer);
-      const isRegistered = registration && !registration.string().includes('"hasLeft":true');
-      if (isRegistered && isRecent(registration)) continue;
-      const names = drafts.filter((draft) => producerOf(draft) === producer);
-      const messages = await Promise.all(names.map((draft) => this.recorded(topic, draft)));
-      if (isRegistered && messages.some((message) => message && isRecent(message))) continue;
-      left.push(
-        ...names.map((position, at) => ({ position, bytes: messages[at]?.data ?? new Uint8Array(), attempt: 1 })),
-      );
-    }
-    if (left.length === 0) return [];
-    const needed = await this.#objects(topic);
-    return left.filter(({ bytes }) => bytes.length > 0 && !keysIn(bytes).some((key) => needed.has(key)));
-  }
-
   /** A subject on which readers hear that a producer has ended the topic. */
   changes(topic: string): string {
     return `${this.#nats.prefix}.changes.${this.#token(topic)}`;
@@ -547,7 +529,7 @@ export class Places {
   }
 
   /** The keys of all objects that stored events name. */
-  async #objects(topic: string): Promise<ReadonlySet<string>> {
+  async keysOfEvents(topic: string): Promise<ReadonlySet<string>> {
     const keys = new Set<string>();
     for (let place = 1; ;) {
       const ask = { seq: place, next_by_subj: this.subject(topic, true) };
@@ -655,12 +637,4 @@ export function nameOf(token: string, config: ConsumerConfig | StreamInfo['confi
   if (encoded !== undefined) return decodeName(encoded);
   const escaped = /=([0-7][\da-f]|[cd][\da-f]{3}|e[\da-f]{5})/g;
   return token.replaceAll(escaped, (_, hex: string) => Buffer.from(hex, 'hex').toString());
-}
-
-function isRecent({ time }: StoredMsg): boolean {
-  return wallClock() - time.getTime() < draftLife;
-}
-
-function producerOf(draft: string): string {
-  return draft.slice(0, draft.lastIndexOf('.'));
 }

@@ -1,7 +1,8 @@
 import { ClusterError, encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
-import { draftLife, type Places } from './places.ts';
+import { draftLife } from './drafts.ts';
+import type { Places } from './places.ts';
 
 /** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
 interface Registration {

@@ -1,11 +1,10 @@
 import { systemClock, type Clock } from '@muster/base';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { manage, natsServer } from '../../../backends/src/testing/nats-servers.ts';
 import { lacks } from '../../../store/src/testing/servers.ts';
-import type { Delivery } from '../events.ts';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStream } from './index.ts';
-import { ackWait, draftLife } from './places.ts';
+import { ackWait } from './places.ts';
 
 const producer = 'one';
 /** A process with this clock sends no signs of life. */
@@ -27,21 +26,5 @@ describe.skipIf(lacks('nats-server'))('On NATS,', () => {
     for (const system of [events, dead]) await take(await system.subscribe('t', { group: 'a' }), 1);
     await manage([server], ({ consumers }) => consumers.update('muster-events-t', 'a', { ack_wait: 3e9 }));
     expect(bytesOf(await take(await events.subscribe('t', { group: 'a' }), 1))).toEqual([2]);
-  });
-
-  it('a producer that has slept for an hour sends no event whose value a reader has removed', async () => {
-    const server = await natsServer();
-    const events = await open(server, silent);
-    await events.open('t', { groups: ['a'], producer });
-    const batch = messages(1, 2, true).map((one) => ({ ...one, draft: one.number }));
-    await events.draft?.('t', batch, { producer });
-    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + draftLife + 1_000 });
-    onTestFinished(() => void vi.useRealTimers());
-    const reader = await (await open(server)).subscribe('t', { group: 'a' });
-    const abandoned = await new Promise<readonly Delivery[]>((resolve) => reader.onAbandoned?.(resolve));
-    await reader.removed?.(abandoned.filter(({ bytes }) => bytes[0] === 2));
-    await events.publish('t', batch.slice(0, 1), { producer });
-    await expect(events.publish('t', batch.slice(1), { producer })).rejects.toMatchObject({ code: 'fenced' });
-    expect(await reader.behind?.()).toBe(1);
   });
 });

@@ -341,10 +341,10 @@ for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
   if number + 1 > had then
     if readers > 0 and room <= 0 then break end
     local kind, draft = ARGV[i]:sub(1, 1), ARGV[i]:sub(2)
-    if readers == 0 and not keeps then
-      answer[#answer + 1] = number + 1
+    if readers == 0 and not keeps then answer[#answer + 1] = number + 1
     elseif draft ~= '' and call('HDEL', key('drafts:' .. ARGV[1]), draft) == 0 then
-      answer[#answer + 1] = -1 - number break
+      answer[#answer + 1] = -1 - number
+      break
     else
       local id = call('XADD', stream, '*', kind, ARGV[i + 1])
       if readers == 0 then keep(id, #ARGV[i + 1]) end

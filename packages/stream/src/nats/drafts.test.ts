@@ -1,0 +1,83 @@
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
+import { lacks } from '../../../store/src/testing/servers.ts';
+import { encodeFrame, keysIn } from '../frame.ts';
+import { Nats } from './connection.ts';
+import { draftLife, takeAbandoned } from './drafts.ts';
+import { jetStream } from './index.ts';
+import { Places } from './places.ts';
+
+async function topic() {
+  const options = { servers: [(await natsServer()).url], report: () => {} };
+  const [events, nats] = [await jetStream(options), await Nats.open(options, true)];
+  onTestFinished(async () => {
+    vi.useRealTimers();
+    vi.restoreAllMocks();
+    await Promise.all([events.close(), nats.close()]);
+  });
+  const places = new Places(nats, {});
+  return {
+    places,
+    /** Records the draft of an object whose key is the producer's name. Returns what publishes its event. */
+    async draft(producer: string): Promise<() => Promise<unknown>> {
+      await events.open('t', { groups: ['a'], producer });
+      const event = { body: Buffer.from(producer), isKey: true, metadata: undefined, id: undefined };
+      const bytes = encodeFrame({ producer, first: 1, isEnd: false, events: [event] });
+      await events.draft?.('t', [{ number: 0, bytes }], { producer });
+      return () => events.publish('t', [{ bytes, number: 1, hasObject: true, draft: 0 }], { producer });
+    },
+    leave: (producer: string) => events.leave?.('t', producer),
+    /** The keys of the objects that a reader would remove now. */
+    removable: async (): Promise<string[]> => (await takeAbandoned(places, 't')).flatMap(({ bytes }) => keysIn(bytes)),
+    stored: async () => (await places.info('t'))?.state.messages,
+  };
+}
+
+const anHourLater = (): void => void vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + draftLife + 1_000 });
+
+describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes for dead', () => {
+  it.each(['is removing', 'has removed'])('publishes no event whose value that reader %s', async (state) => {
+    const { places, draft, removable, stored } = await topic();
+    const publish = await draft('one');
+    anHourLater();
+    expect(await removable()).toEqual(['one']);
+    if (state === 'has removed') await places.forget('t', 'one.0');
+    await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
+    expect(await stored()).toBe(0);
+  });
+
+  it('fails if the reader takes its value while the event is on its way', async () => {
+    const { places, draft, removable } = await topic();
+    const publish = await draft('one');
+    anHourLater();
+    vi.spyOn(Places.prototype, 'publish').mockImplementationOnce(async (...given) => {
+      expect(await removable()).toEqual(['one']);
+      return places.publish(...given);
+    });
+    await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
+  });
+
+  it('keeps its value if the event is accepted just after the reader has looked for it', async () => {
+    const { places, draft, removable, stored } = await topic();
+    const publish = await draft('one');
+    anHourLater();
+    vi.spyOn(places, 'keysOfEvents').mockImplementationOnce(() => publish().then(() => new Set()));
+    expect([await removable(), await stored()]).toEqual([[], 1]);
+  });
+
+  it('has its value removed by another reader if the first one dies', async () => {
+    const { draft, leave, removable } = await topic();
+    await draft('one');
+    await leave('one');
+    expect([await removable(), await removable()]).toEqual([['one'], ['one']]);
+  });
+
+  it('does not make the events of other producers fail', async () => {
+    const { draft, leave, removable, stored } = await topic();
+    const [, publish] = [await draft('one'), await draft('two')];
+    await leave('one');
+    expect(await removable()).toEqual(['one']);
+    await publish();
+    expect(await stored()).toBe(1);
+  });
+});

@@ -1,0 +1,128 @@
+/**
+ * A reader removes the objects of a producer that seems dead, but that producer may live and publish their events. No clock can rule that
+ * out. So each side first writes, and then reads what the other one writes: the reader marks the drafts and then looks for their events,
+ * and the producer publishes and then looks for marks. At least one of them sees the other.
+ */
+import { ClusterError, wallClock } from '@muster/base';
+import type { StoredMsg } from '@nats-io/jetstream';
+import type { Delivery, Draft, Message } from '../events.ts';
+import { keysIn } from '../frame.ts';
+import { spent, type Places } from './places.ts';
+
+/** Milliseconds of silence after which the drafts of a producer are abandoned. */
+export const draftLife = 3_600_000;
+
+/** A record that is written before any draft of the topic is marked. It has three tokens: one would name a producer, and two a draft. */
+const marking = '=marking.of.drafts';
+
+/** The drafts of one producer in one topic. */
+export class OwnDrafts {
+  readonly #places: Places;
+  readonly #topic: string;
+  readonly #producer: string;
+  /** The sequence of each record, by the number of its draft. */
+  readonly #sequences = new Map<number, number>();
+  /** Whether the event of each draft is still to come. */
+  readonly #isOpen = new Map<number, boolean>();
+
+  constructor(places: Places, topic: string, producer: string) {
+    this.#places = places;
+    this.#topic = topic;
+    this.#producer = producer;
+  }
+
+  async record(drafts: readonly Draft[]): Promise<void> {
+    for (const { number } of drafts) this.#isOpen.set(number, true);
+    await this.#places.claim(this.#topic);
+    const record = async ({ number, bytes }: Draft): Promise<void> =>
+      void this.#sequences.set(number, await this.#places.record(this.#topic, this.#name(number), bytes));
+    await Promise.all(drafts.map(record));
+  }
+
+  /** @throws ClusterError `fenced` if a reader has marked the draft of one of these messages, and so may remove its object */
+  async check(messages: readonly Message[]): Promise<void> {
+    const numbers = messages.flatMap(({ draft }) => draft ?? []);
+    if (numbers.length === 0) return;
+    const marked = (await this.#places.recorded(this.#topic, marking))?.seq ?? 0;
+    const isLost = async (number: number): Promise<boolean> => {
+      const sequence = this.#sequences.get(number) ?? Infinity;
+      return sequence < marked && (await this.#places.recorded(this.#topic, this.#name(number)))?.seq !== sequence;
+    };
+    if (!(await Promise.all(numbers.map(isLost))).includes(true)) return;
+    const text = `A consumer of "${this.#topic}" has taken this producer for dead, and removes the stored values of its events: send them again. Either the producer was silent for an hour, or the consumer's clock is wrong.`;
+    throw new ClusterError('fenced', text, { detail: this.#topic });
+  }
+
+  published(messages: readonly Message[]): void {
+    for (const { draft } of messages) if (draft !== undefined) this.#isOpen.set(draft, false);
+  }
+
+  /** Those of events that were never accepted stay: readers remove their objects. */
+  async forgetPublished(): Promise<void> {
+    const published = [...this.#isOpen].filter(([, isOpen]) => !isOpen).map(([number]) => number);
+    const names = published.length > 0 && published.length === this.#isOpen.size ? ['*'] : published;
+    await Promise.all(names.map((name) => this.#places.forget(this.#topic, this.#name(name))));
+  }
+
+  #name(draft: number | string): string {
+    return `${this.#producer}.${draft}`;
+  }
+}
+
+interface Found {
+  readonly name: string;
+  readonly record: StoredMsg;
+}
+
+/** Drafts of producers that have ended or died, unless the topic still has an event for the object. Their positions are their names. */
+export async function takeAbandoned(places: Places, topic: string): Promise<readonly Delivery[]> {
+  const left = await withoutEvents(places, topic, await ofSilentProducers(places, topic));
+  const isSpent = ({ name }: Found): boolean => producerOf(name) === spent;
+  const drafts = left.filter((one) => !isSpent(one));
+  const marked = await mark(places, topic, drafts);
+  const taken = [...left.filter(isSpent), ...(await withoutEvents(places, topic, marked))];
+  return taken.map(({ name, record }) => ({ position: name, bytes: record.data, attempt: 1 }));
+}
+
+/** Forgets the drafts among what a reader has removed the objects of. The position of an event is a plain number. */
+export async function forgetRemoved(places: Places, topic: string, deliveries: readonly Delivery[]): Promise<void> {
+  const drafts = deliveries.filter(({ position }) => position.includes('.'));
+  await Promise.all(drafts.map(({ position }) => places.forget(topic, position)));
+}
+
+async function ofSilentProducers(places: Places, topic: string): Promise<readonly Found[]> {
+  const drafts = await places.records(topic, '*.*');
+  const left: Found[] = [];
+  for (const producer of new Set(drafts.map(producerOf))) {
+    const registration = await places.recorded(topic, producer);
+    const isRegistered = registration && !registration.string().includes('"hasLeft":true');
+    if (isRegistered && isRecent(registration)) continue;
+    const names = drafts.filter((draft) => producerOf(draft) === producer);
+    const records = await Promise.all(names.map((name) => places.recorded(topic, name)));
+    if (isRegistered && records.some((record) => record && isRecent(record))) continue;
+    for (const [at, name] of names.entries()) if (records[at]?.data.length) left.push({ name, record: records[at] });
+  }
+  return left;
+}
+
+async function withoutEvents(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
+  if (drafts.length === 0) return [];
+  const needed = await places.keysOfEvents(topic);
+  return drafts.filter(({ record }) => !keysIn(record.data).some((key) => needed.has(key)));
+}
+
+/** The mark is a new sequence. The record keeps its bytes, in case this reader dies. Returns those that nobody else has written meanwhile. */
+async function mark(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
+  if (drafts.length === 0) return [];
+  await places.record(topic, marking);
+  const areMarked = await Promise.all(drafts.map(({ record }) => places.recordAgain(record)));
+  return drafts.filter((_, at) => areMarked[at]);
+}
+
+function isRecent({ time }: StoredMsg): boolean {
+  return wallClock() - time.getTime() < draftLife;
+}
+
+function producerOf(draft: string): string {
+  return draft.slice(0, draft.lastIndexOf('.'));
+}
