@@ -12,6 +12,7 @@ const meanings = {
   nameInUse: [10_058],
   subjectsInUse: [10_065],
   wrongSequence: [10_071],
+  notStored: [10_077],
   tooManyConsumers: [10_026],
   tooManyPending: [10_121],
 } as const;
@@ -23,7 +24,7 @@ const uncounted = 'nats-server 2.9.10 counts trimmed logs and evicted objects un
 /** No room in the server or the stream. */
 const full: ReadonlySet<number> = new Set([10_023, 10_028, 10_047, 10_122]);
 /** The store has failed: it is full, unless it only stops or changes its leader. */
-const storeFailed = 10_077;
+const [storeFailed] = meanings.notStored;
 /** No servers for a new stream; a stream or consumer is offline; an earlier write is still being replicated. */
 const passing: ReadonlySet<number> = new Set([10_005, 10_118, 10_119, 10_158, 10_164]);
 /** What to do about errors that trying again does not change. */

@@ -5,10 +5,10 @@ import { encodeFrame, keysIn } from '../frame.ts';
 import { Nats } from './connection.ts';
 import { draftLife, takeAbandoned } from './drafts.ts';
 import { jetStream } from './index.ts';
-import { Places } from './places.ts';
+import { Places, spent } from './places.ts';
 
-async function topic() {
-  const options = { servers: [(await natsServer()).url], report: () => {} };
+async function topic(budget?: number) {
+  const options = { servers: [(await natsServer()).url], report: () => {}, budget };
   const [events, nats] = [await jetStream(options), await Nats.open(options, true)];
   onTestFinished(async () => {
     vi.useRealTimers();
@@ -18,6 +18,7 @@ async function topic() {
   const places = new Places(nats, {});
   return {
     places,
+    nats,
     /** Records the draft of an object whose key is the producer's name. Returns what publishes its event. */
     async draft(producer: string): Promise<() => Promise<unknown>> {
       await events.open('t', { groups: ['a'], producer });
@@ -25,6 +26,13 @@ async function topic() {
       const bytes = encodeFrame({ producer, first: 1, isEnd: false, events: [event] });
       await events.draft?.('t', [{ number: 0, bytes }], { producer });
       return () => events.publish('t', [{ bytes, number: 1, hasObject: true, draft: 0 }], { producer });
+    },
+    /** Writes records until the stream of producers refuses one. */
+    async fill(): Promise<void> {
+      const filling = async (): Promise<never> => {
+        for (let n = 0; ; n += 1) await places.record('other', `${n}`);
+      };
+      await expect(filling()).rejects.toMatchObject({ code: 'overloaded' });
     },
     leave: (producer: string) => events.leave?.('t', producer),
     /** The keys of the objects that a reader would remove now. */
@@ -70,6 +78,25 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes f
     await draft('one');
     await leave('one');
     expect([await removable(), await removable()]).toEqual([['one'], ['one']]);
+  });
+
+  it('has its value removed also if the stream of producers is full, and publishes no event for it', async () => {
+    const { draft, fill, removable } = await topic(3_000);
+    const publish = await draft('one');
+    await fill();
+    anHourLater();
+    expect(await removable()).toEqual(['one']);
+    await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
+  });
+
+  it('keeps its draft while the account is full, and the values of deleted events are still removed', async () => {
+    const { places, nats, draft, removable } = await topic();
+    await Promise.all([draft('one'), draft('two')]);
+    await places.record('t', `${spent}.1`, (await places.recorded('t', 'two.0'))?.data);
+    anHourLater();
+    vi.spyOn(places, 'record').mockRejectedValueOnce(nats.failure('full', 'resource limits exceeded for account'));
+    expect(await removable()).toEqual(['two']);
+    expect(await places.records('t', 'one.*')).toEqual(['one.0']);
   });
 
   it('does not make the events of other producers fail', async () => {

@@ -3,6 +3,7 @@
  * out. So each side first writes, and then reads what the other one writes: the reader marks the drafts and then looks for their events,
  * and the producer publishes and then looks for marks. At least one of them sees the other.
  */
+import { isAnswer } from '@muster/backends/nats';
 import { ClusterError, wallClock } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import type { Delivery, Draft, Message } from '../events.ts';
@@ -111,12 +112,27 @@ async function withoutEvents(places: Places, topic: string, drafts: readonly Fou
   return drafts.filter(({ record }) => !keysIn(record.data).some((key) => needed.has(key)));
 }
 
-/** The mark is a new sequence. The record keeps its bytes, in case this reader dies. Returns those that nobody else has written meanwhile. */
+/** Returns the drafts that it has marked: nobody else has written them meanwhile. */
 async function mark(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
   if (drafts.length === 0) return [];
+  try {
+    await places.record(topic, marking);
+    // The mark is a new sequence. The record keeps its bytes, in case this reader dies.
+    return await whichOf(drafts, (record) => places.recordAgain(record));
+  } catch (error) {
+    if (!(error instanceof ClusterError && error.code === 'overloaded')) throw error;
+    // A full account or server gets room when readers go on.
+    if (!isAnswer(error, 'notStored')) return [];
+  }
+  // The stream is full, perhaps of these drafts. A missing record is a mark too, and makes room.
+  const dropped = await whichOf(drafts, ({ seq }) => places.dropRecord(seq));
   await places.record(topic, marking);
-  const areMarked = await Promise.all(drafts.map(({ record }) => places.recordAgain(record)));
-  return drafts.filter((_, at) => areMarked[at]);
+  return dropped;
+}
+
+async function whichOf(drafts: readonly Found[], change: (record: StoredMsg) => Promise<boolean>): Promise<Found[]> {
+  const areChanged = await Promise.all(drafts.map(({ record }) => change(record)));
+  return drafts.filter((_, at) => areChanged[at]);
 }
 
 function isRecent({ time }: StoredMsg): boolean {
