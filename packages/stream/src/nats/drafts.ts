@@ -116,7 +116,7 @@ async function withoutEvents(places: Places, topic: string, drafts: readonly Fou
 async function mark(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
   if (drafts.length === 0) return [];
   try {
-    await places.record(topic, marking);
+    await places.renew(topic, marking);
     // The mark is a new sequence. The record keeps its bytes, in case this reader dies.
     return await whichOf(drafts, (record) => places.recordAgain(record));
   } catch (error) {

@@ -86,7 +86,7 @@ interface Forgotten {
  *                                       PREFIX.producers.TOPIC.=spent.PLACE: an object whose event a producer has deleted
  *                                       PREFIX.producers.TOPIC.=latest.of.NAME: the last producer that has come with this name
  *                                       PREFIX.producers.TOPIC.=attempts.GROUP.PLACE: see `Attempts`
- *                                       PREFIX.producers.=clock: written to learn the server's time
+ *                                       PREFIX.producers.=clock: written to learn the server's time, or whether it has room
  *                                       PREFIX.producers.=owner.TOPIC and .TOPIC.GROUP: see `KeyOwners`. It decides between
  *                                       names that come at once; afterwards the `Label` of the stream or consumer does
  */
@@ -179,9 +179,12 @@ export class Places {
 
   /** For comparisons with the times of records, since this machine's clock may be wrong. */
   async serverTime(): Promise<number> {
-    const subject = `${this.#nats.prefix}.producers.=clock`;
-    await this.#store(subject);
-    return (await this.#last(subject)).time.getTime();
+    await this.#store(this.#clockSubject);
+    return (await this.#last(this.#clockSubject)).time.getTime();
+  }
+
+  get #clockSubject(): string {
+    return `${this.#nats.prefix}.producers.=clock`;
   }
 
   /** No released token contains `=_`. */
@@ -551,6 +554,18 @@ export class Places {
   /** Writes a record of a topic, in place of one with the same name. Returns its sequence. */
   record(topic: string, name: string, data?: Uint8Array | string): Promise<number> {
     return this.#store(this.#producer(topic, name), data);
+  }
+
+  /**
+   * Like `record`, for one whose absence has a meaning. In an account that is above its limit, nats-server 2.9 deletes the old record
+   * and then refuses the new one. So a record that nobody needs goes first.
+   */
+  async renew(topic: string, name: string, data?: string): Promise<void> {
+    if (this.#nats.connection.version.startsWith('2.9.'))
+      await this.#store(this.#clockSubject).catch((error: unknown) => {
+        if (!isAnswer(error, 'notStored')) throw error; // A full stream keeps the old record.
+      });
+    await this.record(topic, name, data);
   }
 
   /** Stores a message in the stream of producers, which the server may have lost. */

@@ -54,11 +54,11 @@ export class Producers {
 
   /** Says that a producer lives, or has left. */
   async note(producer: string, name: string | undefined, hasLeft: boolean = false): Promise<void> {
-    await this.#places.record(this.#topic, producer, JSON.stringify({ name: tokenOf(name), hasLeft }));
+    await this.#places.renew(this.#topic, producer, JSON.stringify({ name: tokenOf(name), hasLeft }));
   }
 
   async end(producer: string): Promise<void> {
-    await this.#places.record(this.#topic, over);
+    await this.#places.renew(this.#topic, over);
     await this.#places.forget(this.#topic, producer);
   }
 

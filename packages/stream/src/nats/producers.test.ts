@@ -1,0 +1,32 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
+import { lacks } from '../../../store/src/testing/servers.ts';
+import { Nats } from './connection.ts';
+import { Places } from './places.ts';
+import { Producers } from './producers.ts';
+
+const account = (bytes: number): string =>
+  `accounts { A { jetstream { max_file: ${bytes} }, users: [{ user: a, password: p }] } }\nno_auth_user: a`;
+
+async function placesAt(url: string): Promise<Places> {
+  const nats = await Nats.open({ servers: [url], report: () => {} }, true);
+  onTestFinished(() => nats.close());
+  return new Places(nats, {});
+}
+
+describe.skipIf(lacks('nats-server'))('On a NATS account that is above its limit, a topic stays open', () => {
+  it.each([
+    ['says that it lives', false],
+    ['leaves', true],
+  ])('for a producer that %s', async (_, hasLeft) => {
+    const server = await natsServer(account(100_000));
+    const first = await placesAt(server.url);
+    await new Producers(first, 't').add('one', undefined);
+    await new Producers(first, 't').end('two');
+    await first.record('other', 'large', new Uint8Array(50_000));
+    await server.restartWith(account(10_000));
+    const producers = new Producers(await placesAt(server.url), 't');
+    await expect(producers.note('one', undefined, hasLeft)).rejects.toMatchObject({ code: 'overloaded' });
+    expect(await producers.areOver()).toBe(false);
+  });
+});
