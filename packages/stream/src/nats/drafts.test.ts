@@ -8,20 +8,22 @@ import { jetStream } from './index.ts';
 import { Places, spent } from './places.ts';
 
 async function topic(budget?: number) {
-  const options = { servers: [(await natsServer()).url], report: () => {}, budget };
+  const server = await natsServer();
+  const options = { servers: [server.url], report: () => {}, budget };
   const [events, nats] = [await jetStream(options), await Nats.open(options, true)];
   onTestFinished(async () => {
     vi.useRealTimers();
     vi.restoreAllMocks();
     await Promise.all([events.close(), nats.close()]);
   });
-  const places = new Places(nats, {});
+  const [places, opened] = [new Places(nats, {}), new Set<string>()];
   return {
     places,
     nats,
     /** Records the draft of an object whose key is the producer's name. Returns what publishes its event. */
     async draft(producer: string): Promise<() => Promise<unknown>> {
-      await events.open('t', { groups: ['a'], producer });
+      if (!opened.has(producer)) await events.open('t', { groups: ['a'], producer });
+      opened.add(producer);
       const event = { body: Buffer.from(producer), isKey: true, metadata: undefined, id: undefined };
       const bytes = encodeFrame({ producer, first: 1, isEnd: false, events: [event] });
       await events.draft?.('t', [{ number: 0, bytes }], { producer });
@@ -33,6 +35,13 @@ async function topic(budget?: number) {
         for (let n = 0; ; n += 1) await places.record('other', `${n}`);
       };
       await expect(filling()).rejects.toMatchObject({ code: 'overloaded' });
+    },
+    /** The server comes back without its data. */
+    async wipe(): Promise<void> {
+      await server.kill();
+      server.wipe();
+      await server.revive();
+      await vi.waitFor(() => Promise.all([places.haveProducers(), events.open('other', {})]), 30_000);
     },
     leave: (producer: string) => events.leave?.('t', producer),
     /** The keys of the objects that a reader would remove now. */
@@ -106,5 +115,15 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes f
     expect(await removable()).toEqual(['one']);
     await publish();
     expect(await stored()).toBe(1);
+  });
+});
+
+describe.skipIf(lacks('nats-server'))('After NATS has lost its data, a producer', () => {
+  it('is not taken for dead while it stores a value', async () => {
+    const { draft, wipe, removable } = await topic();
+    await draft('one');
+    await wipe();
+    await draft('one');
+    expect(await removable()).toEqual([]);
   });
 });

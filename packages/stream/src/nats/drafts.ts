@@ -50,7 +50,7 @@ export class OwnDrafts {
       return sequence < marked && (await this.#places.recorded(this.#topic, this.#name(number)))?.seq !== sequence;
     };
     if (!(await Promise.all(numbers.map(isLost))).includes(true)) return;
-    const text = `A consumer of "${this.#topic}" has taken this producer for dead, and removes the stored values of its events: send them again. Either the producer was silent for an hour, or the consumer's clock is wrong.`;
+    const text = `A consumer of "${this.#topic}" has taken this producer for dead, and removes the stored values of its events: send them again. The producer was silent for an hour, the consumer's clock is wrong, or NATS has lost its data.`;
     throw new ClusterError('fenced', text, { detail: this.#topic });
   }
 

@@ -80,6 +80,8 @@ interface Opened {
 interface Living {
   readonly name: string | undefined;
   beat?: Timer;
+  /** How often the connection had been lost before its last sign of life. */
+  losses: number;
 }
 
 /** Bytes that all readers together ask for at a time, twice at most. A server cuts off a client for which 64 MiB wait. */
@@ -175,16 +177,20 @@ class JetStream implements Topics {
     if (producer === undefined || opened.producers.has(producer)) return;
     if (stream.state.consumer_count > 0)
       this.#remember(topic, await this.#places.survey(topic).catch(this.#nats.warnOfRefusal));
+    const losses = this.#losses;
     await new Producers(this.#places, topic).add(producer, name);
     const beat = signsOfLife(this.#nats.clock, () => this.#note(topic, producer), this.#nats.warnOfRefusal);
     opened.producers.get(producer)?.beat?.cancel();
-    opened.producers.set(producer, { name, beat });
+    opened.producers.set(producer, { name, beat, losses });
   }
 
   /** Says that a producer lives, unless it has stopped. */
   async #note(topic: string, producer: string): Promise<void> {
     const living = this.#opened.get(topic)?.producers.get(producer);
-    if (living?.beat) await new Producers(this.#places, topic).note(producer, living.name);
+    if (!living?.beat) return;
+    const losses = this.#losses;
+    await new Producers(this.#places, topic).note(producer, living.name);
+    living.losses = losses;
   }
 
   #remember(topic: string, survey: Survey | undefined): void {
@@ -264,8 +270,10 @@ class JetStream implements Topics {
   }
 
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
+    // The server may have lost the producer's record, without which its drafts count as abandoned.
+    const mayBeUnknown = this.#opened.get(topic)?.producers.get(producer)?.losses !== this.#losses;
+    if (mayBeUnknown || drafts.length === 0) await this.#note(topic, producer);
     await this.#draftsOf(topic, producer).record(drafts);
-    if (drafts.length === 0) await this.#note(topic, producer);
   }
 
   async end(topic: string, producer: string): Promise<void> {
