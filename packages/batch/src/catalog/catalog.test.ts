@@ -119,6 +119,21 @@ describe('A step', () => {
 });
 
 describe('A put', () => {
+  it('that took too long is refused also when later failures have replaced its own, and after a restart', () => {
+    const { catalog, run, time } = lab();
+    const { put } = run(begin) as { put: number };
+    time.now = 1_000;
+    run(begin);
+    while (catalog.failed.size < 100_000) catalog.failed.add(catalog.nextId++);
+    run({ op: 'abandon', put: put + 1 });
+    const later = new Catalog();
+    restoreInto(later, structuredClone(snapshotOf(catalog)));
+    for (const one of [catalog, later])
+      expect(one.apply({ at: 1_000, ops: [{ op: 'publish', put, blocks: facts }] })).toMatchObject([
+        { refused: 'expired' },
+      ]);
+  });
+
   it('that took too long is refused, and its blocks are deleted when its writer must have stopped', () => {
     const { catalog, run, time } = lab();
     const { put } = run(begin) as { put: number };

@@ -18,6 +18,7 @@ import type {
   UnitList,
 } from './ops.ts';
 import { Partition } from './partition.ts';
+import { publishedBefore } from './published.ts';
 import { hasRoom, isAdding, isEnoughFor, leave, mustFit, reserve, takeFrom, tooLarge } from './room.ts';
 import type { Adding } from './room.ts';
 import { append, countOf, eachOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
@@ -82,6 +83,7 @@ export class Catalog implements CatalogState {
   readonly garbage: Map<number, number> = new Map();
   /** Puts that ended without becoming visible, and claims whose lease ended. All others that are not there have succeeded. */
   readonly failed: Set<number> = new Set();
+  forgotten = 0;
   /** The next number of a put, a claim or a room, and of a block. */
   nextId = 1;
   nextBlock = 1;
@@ -292,10 +294,7 @@ export class Catalog implements CatalogState {
   #publish(op: Extract<Change, { op: 'publish' }>): Runs | BlockList | null {
     const { put: id, blocks: facts, claim = 0, acks, offersAll } = op;
     const put = this.puts.get(id);
-    if (put === undefined) {
-      if (id < this.nextId && !this.failed.has(id)) return null; // The answer to the first publication was lost.
-      throw new BatchError('expired', `put ${id} took too long, or was given up`);
-    }
+    if (put === undefined) return publishedBefore(this, id);
     const partition = this.partition(put.partition);
     const done = put.token === undefined ? undefined : partition.tokens.get(put.token);
     if (done !== undefined) return done; // The caller abandons this one.
@@ -350,8 +349,10 @@ export class Catalog implements CatalogState {
 
   #remember(id: number): void {
     this.failed.add(id);
-    const [oldest] = this.failed;
-    if (this.failed.size > keptFailures && oldest !== undefined) this.failed.delete(oldest);
+    const [oldest = 0] = this.failed;
+    if (this.failed.size <= keptFailures) return;
+    this.failed.delete(oldest);
+    this.forgotten = Math.max(this.forgotten, oldest);
   }
 
   #claim(op: Extract<Change, { op: 'claim' }>): Claimed | 'empty' | 'over' {

@@ -54,6 +54,7 @@ export interface StoredCatalog {
   readonly hasOldMetas?: boolean;
   readonly loading?: readonly Uint8Array[];
   readonly removed?: readonly (readonly [string, number])[];
+  readonly forgotten?: number;
   readonly now: number;
   readonly nextId: number;
   readonly nextBlock: number;
@@ -90,6 +91,7 @@ export function snapshotOf(catalog: CatalogState): StoredCatalog {
     garbage: [...catalog.garbage],
     notes: [...catalog.blocks.notes],
     failed: [...catalog.failed],
+    forgotten: catalog.forgotten,
     blocks: catalog.blocks.snapshot(),
     partitions: [...catalog.partitions.values()].map(storedPartition),
   };
@@ -148,6 +150,7 @@ export function restoreInto(catalog: CatalogState, stored: StoredCatalog): void 
   for (const [block, note] of stored.notes) catalog.blocks.notes.set(block, note);
   for (const [block, from] of stored.garbage) catalog.garbage.set(block, from);
   for (const id of stored.failed) catalog.failed.add(id);
+  catalog.forgotten = stored.forgotten ?? 0;
   for (const each of stored.partitions) restorePartition(catalog.partition(each.name), each);
   for (const [name, next] of stored.removed ?? []) catalog.removed.set(name, next);
   for (const [id, put] of stored.puts) {

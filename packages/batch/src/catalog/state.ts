@@ -81,6 +81,8 @@ export interface CatalogState {
   readonly garbage: Map<number, number>;
   /** Puts that ended without becoming visible, and claims whose lease ended. All others that are not there have succeeded. */
   readonly failed: Set<number>;
+  /** The highest number that has left `failed`. Up to there, absence says nothing. */
+  forgotten: number;
   partition(name: string): Partition;
   /** Watches the deadline of a put, a claim or a room. */
   watch(id: number, until: number): void;

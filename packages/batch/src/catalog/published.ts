@@ -1,0 +1,9 @@
+import { BatchError } from '../errors.ts';
+import type { CatalogState } from './state.ts';
+
+/** For a put that is not open: the answer to its first publication was lost. @throws BatchError `expired` unless that is certain */
+export function publishedBefore({ nextId, failed, forgotten }: CatalogState, put: number): null {
+  if (put >= nextId || failed.has(put)) throw new BatchError('expired', `put ${put} took too long, or was given up`);
+  if (put <= forgotten) throw new BatchError('expired', `put ${put} is too old to tell whether it was stored`);
+  return null;
+}
