@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os';
+import { basename, dirname } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { ProjectConfig, TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
@@ -51,25 +52,26 @@ export const unitTests = (options: ProjectConfig) => ({
 /** Each file would load Muster anew, so they share their processes. A file fails if it leaves something for the next one. */
 const sharingProcesses = { isolate: false, setupFiles: [...endToEnd.setupFiles, 'test/harness/same-process.ts'] };
 
-const folder = (name: string) => ({
-  ...endToEnd,
-  ...(name !== 'browser' && sharingProcesses),
-  name,
-  include: [`test/${name}/*.e2e.ts`],
-});
+const filesIn = (...folders: readonly string[]): string[] => folders.map((name) => `test/${name}/*.e2e.ts`);
 
 /** Folders whose files run side by side. Those with long files come first, so that no processor is idle at the end. */
-const sideBySide = ['packaging', 'browser', 'faults', 'behaviour'];
+const sideBySide = ['browser', 'packaging', 'faults', 'behaviour'];
 
 class ByFolder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const sorted = await super.sort(files);
-    return sorted.toSorted((a, b) => sideBySide.indexOf(a.project.name) - sideBySide.indexOf(b.project.name));
+    const rank = ({ moduleId }: TestSpecification): number => sideBySide.indexOf(basename(dirname(moduleId)));
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
 
 /** All of a small machine: by default one processor stays idle. */
 const processors = Math.max(2, availableParallelism() - 1);
+
+/**
+ * These files wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
+ * more of those at once would starve the other files.
+ */
+const crowded = { ...endToEnd, maxWorkers: processors + 3, maxConcurrency: processors, sequence: { groupOrder: 1 } };
 
 /** Tests with real processes look into /proc, so other systems run only the unit tests. */
 export const isLinux = process.platform === 'linux';
@@ -81,18 +83,20 @@ export default defineConfig({
     projects: [
       // More than processors: those with servers wait most of the time, and they come first.
       unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors + 2, sequence: { groupOrder: 0 } }),
-      // They wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
-      // more of those at once would starve the other files.
-      ...sideBySide.map((name) => ({
-        test: {
-          ...folder(name),
-          maxWorkers: processors + 3,
-          maxConcurrency: processors,
-          sequence: { groupOrder: 1 },
-        },
-      })),
+      // One project for these folders: each project starts its own processes.
+      { test: { ...crowded, ...sharingProcesses, name: 'e2e', include: filesIn('packaging', 'faults', 'behaviour') } },
+      { test: { ...crowded, name: 'browser', include: filesIn('browser') } },
       // One for each processor, and nothing beside them.
-      { test: { ...folder('timing'), maxWorkers: processors, sequence: { groupOrder: 2 } } },
+      {
+        test: {
+          ...endToEnd,
+          ...sharingProcesses,
+          name: 'timing',
+          include: filesIn('timing'),
+          maxWorkers: processors,
+          sequence: { groupOrder: 2 },
+        },
+      },
     ].slice(0, isLinux ? undefined : 1),
   },
 });

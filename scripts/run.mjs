@@ -90,7 +90,8 @@ function forgetIfChanged(before, env) {
 async function nx(words, { quiet = true } = {}) {
   // Otherwise nx forces colours on its tasks, and each Node warns of the contradiction.
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
-  const env = { NX_DAEMON: 'false', NX_TUI: 'false', ...colours };
+  // Its own plugins would each get a process.
+  const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours };
   const before = changeTimes();
   const forget = () => forgetIfChanged(before, env);
   // A failure or Ctrl-C ends this process, but the steps before it are cached.

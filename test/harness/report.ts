@@ -1,5 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { dirname, relative, resolve } from 'node:path';
+import { basename, dirname, relative, resolve } from 'node:path';
 import type { UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule, Vitest } from 'vitest/node';
 import { root } from './root.ts';
@@ -59,14 +59,15 @@ function tellTimes(modules: readonly TestModule[], timesFile: string): void {
   const times = modules.map((module) => {
     const { duration, collectDuration } = module.diagnostic();
     const [processor, wall] = [module.meta().processorTime ?? 0, (duration + collectDuration) / 1_000];
-    return { processor, wall, name: relative(root, module.moduleId), project: module.project.name };
+    const folder = module.project.name === 'unit' ? 'unit' : basename(dirname(module.moduleId));
+    return { processor, wall, name: relative(root, module.moduleId), folder };
   });
-  const projects = [...new Set(times.map(({ project }) => project))].map((name) => {
-    const own = times.filter(({ project }) => project === name);
+  const folders = [...new Set(times.map(({ folder }) => folder))].map((name) => {
+    const own = times.filter(({ folder }) => folder === name);
     const sum = (of: 'processor' | 'wall'): number => own.reduce((all, each) => all + each[of], 0);
     return { processor: sum('processor'), wall: sum('wall'), name };
   });
-  const table = (rows: typeof projects): string => {
+  const table = (rows: typeof folders): string => {
     const column = (seconds: number): string => `${seconds.toFixed(1).padStart(7)} s`;
     const sorted = rows.toSorted((a, b) => b.wall - a.wall);
     return indented([
@@ -76,5 +77,5 @@ function tellTimes(modules: readonly TestModule[], timesFile: string): void {
   };
   mkdirSync(dirname(resolve(root, timesFile)), { recursive: true });
   writeFileSync(resolve(root, timesFile), table(times));
-  console.log(`Times, summed over the files; each is in ${timesFile}:\n${table(projects)}`);
+  console.log(`Times, summed over the files; each is in ${timesFile}:\n${table(folders)}`);
 }
