@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Catalog } from './catalog.ts';
 import { Desk } from './desk.ts';
+import { checkWriter } from './guards.ts';
 import type { OpOutcome, Change, ResultOf } from './ops.ts';
 import { restoreInto, snapshotOf } from './snapshot.ts';
 
@@ -46,6 +47,19 @@ describe('A claim', () => {
     time.now = 5_000;
     expect(run({ op: 'ack', claim: 3 })).toEqual({ blocks: [] });
     expect(run({ op: 'ack', claim: 3 })).toEqual({ blocks: [] }); // The answer was lost.
+  });
+
+  it('refuses a late ack or write also when later failures have replaced its own', () => {
+    const { catalog, run, put, time } = lab();
+    put();
+    run(claim);
+    time.now = 1_000;
+    const [given, open] = [run(begin), run(begin)] as [{ put: number }, { put: number }];
+    while (catalog.failed.size < 100_000) catalog.failed.add(catalog.nextId++);
+    run({ op: 'abandon', put: given.put });
+    expect(run({ op: 'ack', claim: 2 })).toMatchObject({ refused: 'expired' });
+    const write = { op: 'publish', put: open.put, blocks: facts, lentBy: 2 } as const;
+    expect(() => checkWriter(catalog, write, time.now)).toThrow('claim 2');
   });
 
   it('lasts as long as its newest extension, whether that is later or earlier', () => {

@@ -17,8 +17,8 @@ import type {
   ResultOf,
   UnitList,
 } from './ops.ts';
+import { mayHaveExpired, publishedBefore } from './ended.ts';
 import { Partition } from './partition.ts';
-import { publishedBefore } from './published.ts';
 import { hasRoom, isAdding, isEnoughFor, leave, mustFit, reserve, takeFrom, tooLarge } from './room.ts';
 import type { Adding } from './room.ts';
 import { append, countOf, eachOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
@@ -409,7 +409,7 @@ export class Catalog implements CatalogState {
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
   #claimOf(id: number): Claim | undefined {
     const claim = this.claims.get(id);
-    if (claim === undefined && (id >= this.nextId || this.failed.has(id)))
+    if (claim === undefined && (id >= this.nextId || mayHaveExpired(this, id)))
       throw new BatchError('expired', `claim ${id}`);
     return claim;
   }

@@ -1,4 +1,5 @@
 import { BatchError, unclearRows, wasRestored } from '../errors.ts';
+import { mayHaveExpired } from './ended.ts';
 import type { Change } from './ops.ts';
 import { eachOf, splitRuns } from './runs.ts';
 import type { CatalogState, Put } from './state.ts';
@@ -19,7 +20,7 @@ export function checkWriter(catalog: CatalogState, op: Change, now: number): voi
   if (op.op === 'publish' && op.born !== undefined && op.born !== catalog.born) throw wasRestored();
   const claim = op.claim ?? (op.op === 'publish' ? op.lentBy : undefined);
   if (claim === undefined) return;
-  if (catalog.failed.has(claim) || (catalog.claims.get(claim)?.until ?? Infinity) <= now)
+  if (mayHaveExpired(catalog, claim) || (catalog.claims.get(claim)?.until ?? Infinity) <= now)
     throw new BatchError('expired', `claim ${claim}`);
   if (op.op === 'publish' && op.claim !== undefined)
     checkEndedRows(catalog, catalog.puts.get(op.put) as Put, { ...op, claim: op.claim });

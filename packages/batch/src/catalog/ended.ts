@@ -7,3 +7,8 @@ export function publishedBefore({ nextId, failed, forgotten }: CatalogState, put
   if (put <= forgotten) throw new BatchError('expired', `put ${put} is too old to tell whether it was stored`);
   return null;
 }
+
+/** Whether the lease of a claim has ended, or the claim has ended too long ago to tell how. */
+export function mayHaveExpired({ claims, failed, forgotten }: CatalogState, claim: number): boolean {
+  return failed.has(claim) || (claim <= forgotten && !claims.has(claim));
+}
