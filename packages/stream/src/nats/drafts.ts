@@ -8,7 +8,7 @@ import { ClusterError, wallClock } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import type { Delivery, Draft, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
-import { spent, type Places } from './places.ts';
+import { anchor, spent, type Places } from './places.ts';
 
 /** Milliseconds of silence after which the drafts of a producer are abandoned. */
 export const draftLife = 3_600_000;
@@ -95,7 +95,7 @@ async function ofSilentProducers(places: Places, topic: string): Promise<readonl
   const drafts = await places.records(topic, '*.*');
   const left: Found[] = [];
   for (const producer of new Set(drafts.map(producerOf))) {
-    const registration = await places.recorded(topic, producer);
+    const registration = (await places.recorded(topic, producer)) ?? (await places.recorded(topic, producer + anchor));
     const isRegistered = registration && !registration.string().includes('"hasLeft":true');
     if (isRegistered && isRecent(registration)) continue;
     const names = drafts.filter((draft) => producerOf(draft) === producer);

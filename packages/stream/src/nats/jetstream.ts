@@ -431,7 +431,10 @@ class JetStream implements Topics {
     for (const group of opened.groups) await this.#places.haveGroup(topic, group, 'oldest');
     for (const group of opened.seen) await this.#places.restoreGroup(topic, group);
     if (opened.keep) await this.#places.setKeep(topic, stream, limitsOf(opened.keep));
-    for (const producer of opened.producers.keys()) await this.#note(topic, producer);
+    for (const [producer, { name, beat }] of opened.producers) {
+      if (beat) await new Producers(this.#places, topic).anchor(producer, name);
+      await this.#note(topic, producer);
+    }
     opened.created = stream.created;
     return stream;
   }

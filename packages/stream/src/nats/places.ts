@@ -45,6 +45,9 @@ const longestRecord = 256;
 /** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
 export const spent = '=spent';
 
+/** Behind the id of a producer, the name of its anchor. Consumers of the earlier release take that for another producer, and wait too. */
+export const anchor = '=anchor';
+
 /** A message of a stream. */
 export interface Stored extends Delivery {
   readonly place: number;
@@ -80,6 +83,7 @@ interface Forgotten {
  *                                       PREFIX.events.TOPIC.filler: no event; see `fillLostEnd`
  *     its consumers                     one for each group, and one for each reader without a group, which expires with that
  *     stream PREFIX-producers           PREFIX.producers.TOPIC.ID: a producer that has not ended the topic; see `Producers`
+ *                                       PREFIX.producers.TOPIC.ID=anchor: its first record once more; see `Producers.anchor`
  *                                       PREFIX.producers.TOPIC.ID.NUMBER: an object that it is storing, or has stored
  *                                       PREFIX.producers.TOPIC.=marking.of.drafts: see `takeAbandoned`
  *                                       PREFIX.producers.TOPIC.=over: some producer has ended it
@@ -551,17 +555,22 @@ export class Places {
     return `${this.#nats.prefix}.producers.${this.#token(topic)}.${producer}`;
   }
 
+  /** In an account that is above its limit, nats-server 2.9 deletes the old record and then refuses the new one. */
+  get losesRecords(): boolean {
+    return this.#nats.connection.version.startsWith('2.9.');
+  }
+
   /** Writes a record of a topic, in place of one with the same name. Returns its sequence. */
   record(topic: string, name: string, data?: Uint8Array | string): Promise<number> {
     return this.#store(this.#producer(topic, name), data);
   }
 
   /**
-   * Like `record`, for one whose absence has a meaning. In an account that is above its limit, nats-server 2.9 deletes the old record
-   * and then refuses the new one. So a record that nobody needs goes first.
+   * Like `record`, for one whose absence has a meaning. A record that nobody needs goes first, and takes the refusal of an account that
+   * stays above its limit.
    */
   async renew(topic: string, name: string, data?: string): Promise<void> {
-    if (this.#nats.connection.version.startsWith('2.9.'))
+    if (this.losesRecords)
       await this.#store(this.#clockSubject).catch((error: unknown) => {
         if (!isAnswer(error, 'notStored')) throw error; // A full stream keeps the old record.
       });

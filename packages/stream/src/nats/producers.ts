@@ -2,7 +2,7 @@ import { ClusterError, encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
 import { draftLife } from './drafts.ts';
-import type { Places } from './places.ts';
+import { anchor, type Places } from './places.ts';
 
 /** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
 interface Registration {
@@ -14,6 +14,8 @@ interface Registration {
 interface Registered extends Registration {
   readonly producer: string;
   readonly record: StoredMsg;
+  /** The record is its anchor, which does not tell when the producer was last heard. */
+  readonly isLost: boolean;
 }
 
 const unnamed = '=';
@@ -30,6 +32,8 @@ export class Producers {
   #missed = 0;
   /** The last such time. */
   #looked = 0;
+  /** For each producer that has only its anchor, the time of the server at which that was found. */
+  readonly #lostAt = new Map<string, number>();
 
   constructor(places: Places, topic: string) {
     this.#places = places;
@@ -39,27 +43,43 @@ export class Producers {
   /** Registers a new producer, which succeeds earlier ones. */
   async add(producer: string, name: string | undefined): Promise<void> {
     await this.note(producer, name);
+    await this.anchor(producer, name);
     await this.#places.record(this.#topic, `=latest.of.${tokenOf(name)}`, producer);
     const others = (await this.#registered(await this.#listed())).filter((other) => other.name === tokenOf(name));
     let mayTake = true;
     for (const other of others) {
       // Only one removal finds the record, so two new producers never succeed the same one.
-      if (other.hasLeft && mayTake)
-        mayTake = !(await this.#places.forget(this.#topic, other.producer)) || name !== undefined;
+      if (other.hasLeft && mayTake) mayTake = !(await this.#forget(other.producer)) || name !== undefined;
     }
     const now = others.find((own) => own.producer === producer)?.record.time.getTime() ?? 0;
-    for (const { record, hasLeft } of others)
-      if (!hasLeft && now - record.time.getTime() > draftLife) await this.#places.dropRecord(record.seq);
+    for (const { producer: other, record, hasLeft, isLost } of others) {
+      const isDead = !hasLeft && !isLost && now - record.time.getTime() > draftLife;
+      if (isDead && (await this.#places.dropRecord(record.seq))) await this.#places.forget(this.#topic, other + anchor);
+    }
+  }
+
+  /**
+   * Writes a copy of the record that no sign of life replaces, so no refusal can delete it. Any write can be refused: the event of
+   * another topic takes a full account above its limit for a moment, before it is refused itself.
+   */
+  async anchor(producer: string, name: string | undefined): Promise<void> {
+    if (this.#places.losesRecords) await this.#places.record(this.#topic, producer + anchor, recordOf(name, false));
   }
 
   /** Says that a producer lives, or has left. */
   async note(producer: string, name: string | undefined, hasLeft: boolean = false): Promise<void> {
-    await this.#places.renew(this.#topic, producer, JSON.stringify({ name: tokenOf(name), hasLeft }));
+    await this.#places.renew(this.#topic, producer, recordOf(name, hasLeft));
   }
 
   async end(producer: string): Promise<void> {
     await this.#places.renew(this.#topic, over);
-    await this.#places.forget(this.#topic, producer);
+    await this.#forget(producer);
+  }
+
+  /** Returns whether it has found the record. */
+  async #forget(producer: string): Promise<boolean> {
+    await this.#places.forget(this.#topic, producer + anchor);
+    return this.#places.forget(this.#topic, producer);
   }
 
   /** All producers, or their successors, have ended the topic. */
@@ -85,7 +105,8 @@ export class Producers {
     return some.some(({ record }) => now - record.time.getTime() < producerTimes.life);
   }
 
-  async #isSucceeded({ producer, name, hasLeft, record }: Registered, grace: number): Promise<boolean> {
+  async #isSucceeded({ producer, name, hasLeft, record, isLost }: Registered, grace: number): Promise<boolean> {
+    if (!isLost) this.#lostAt.delete(producer);
     const latest = name === undefined ? undefined : await this.#places.recorded(this.#topic, `=latest.of.${name}`);
     if (latest === undefined || latest.string() === producer) return false;
     if (name !== unnamed) return true;
@@ -95,7 +116,8 @@ export class Producers {
       if (error instanceof ClusterError && error.code === 'overloaded') return 0;
       throw error;
     });
-    const overdue = record.time.getTime() + producerTimes.life - grace;
+    if (isLost && !this.#lostAt.get(producer)) this.#lostAt.set(producer, now);
+    const overdue = (this.#lostAt.get(producer) ?? record.time.getTime()) + producerTimes.life - grace;
     if (now <= overdue) return false;
     // The server may have been away until now. The record of a late successor shows that it was not.
     if (this.#missed <= overdue) this.#missed = latest.time.getTime() > overdue ? latest.time.getTime() : now;
@@ -104,18 +126,25 @@ export class Producers {
     return now - Math.max(this.#missed, latest.time.getTime()) >= grace;
   }
 
-  #listed(): Promise<string[]> {
-    return this.#places.records(this.#topic, '*');
+  async #listed(): Promise<string[]> {
+    const names = await this.#places.records(this.#topic, '*');
+    return [...new Set(names.map((name) => (name.endsWith(anchor) ? name.slice(0, -anchor.length) : name)))];
   }
 
   async #registered(listed: readonly string[]): Promise<Registered[]> {
     const producers = listed.filter((producer) => producer !== over);
-    const records = await Promise.all(producers.map((producer) => this.#places.recorded(this.#topic, producer)));
-    return producers.flatMap((producer, at) => {
-      const record = records[at];
-      return record ? [{ ...(record.data.length > 0 && record.json<Registration>()), producer, record }] : [];
-    });
+    const read = async (producer: string): Promise<Registered[]> => {
+      const own = await this.#places.recorded(this.#topic, producer);
+      const record = own ?? (await this.#places.recorded(this.#topic, producer + anchor));
+      if (record === undefined) return [];
+      return [{ ...(record.data.length > 0 && record.json<Registration>()), producer, record, isLost: !own }];
+    };
+    return (await Promise.all(producers.map(read))).flat();
   }
+}
+
+function recordOf(name: string | undefined, hasLeft: boolean): string {
+  return JSON.stringify({ name: tokenOf(name), hasLeft });
 }
 
 function tokenOf(name: string | undefined): string {

@@ -1,0 +1,58 @@
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
+import { lacks } from '../../../store/src/testing/servers.ts';
+import { producerTimes } from '../brokers.ts';
+import { encodeFrame } from '../frame.ts';
+import { Nats } from './connection.ts';
+import { takeAbandoned } from './drafts.ts';
+import { Places } from './places.ts';
+import { Producers } from './producers.ts';
+
+/** One producer has ended the topic. The record of "one" is gone, as after a sign of life that a full account has refused. */
+async function topicWithLostRecord(name?: string) {
+  const nats = await Nats.open({ servers: [(await natsServer()).url], report: () => {} }, true);
+  onTestFinished(() => nats.close());
+  vi.spyOn(nats.connection, 'version', 'get').mockReturnValue('2.9.10');
+  const places = new Places(nats, {});
+  const producers = new Producers(places, 't');
+  await producers.add('one', name);
+  await producers.add('two', name);
+  await producers.end('two');
+  await places.forget('t', 'one');
+  return { places, producers };
+}
+
+describe.skipIf(lacks('nats-server'))('On NATS, a producer whose record a refused write has deleted', () => {
+  it('keeps its topic open until it ends it', async () => {
+    const { places, producers } = await topicWithLostRecord();
+    expect([await producers.areOver(), await producers.count()]).toEqual([false, 1]);
+    await producers.note('one', undefined);
+    expect(await producers.count()).toBe(1);
+    await producers.end('one');
+    expect(await places.records('t', '*')).toEqual(['=over']);
+  });
+
+  it('keeps its drafts', async () => {
+    const { places } = await topicWithLostRecord();
+    const event = { body: Buffer.from('key'), isKey: true, metadata: undefined, id: undefined };
+    await places.record('t', 'one.1', encodeFrame({ producer: 'one', first: 1, isEnd: false, events: [event] }));
+    expect(await takeAbandoned(places, 't')).toEqual([]);
+  });
+
+  it('is succeeded by one with its name', async () => {
+    const { producers } = await topicWithLostRecord('orders');
+    expect(await producers.areOver()).toBe(true);
+  });
+
+  it('is succeeded without a name when a reader has missed it for a whole life, however old it is', async () => {
+    const { places, producers } = await topicWithLostRecord();
+    const begin = (await places.serverTime()) + 10 * producerTimes.life;
+    const overAt = (ms: number): Promise<boolean> => {
+      vi.spyOn(places, 'serverTime').mockResolvedValue(begin + ms);
+      return producers.areOver();
+    };
+    const { life, grace } = producerTimes;
+    const found = [await overAt(0), await overAt(grace), await overAt(life - grace + 1), await overAt(life + 1)];
+    expect(found).toEqual([false, false, false, true]);
+  });
+});
