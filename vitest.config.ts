@@ -86,14 +86,14 @@ export default defineConfig({
       // One project for these folders: each project starts its own processes.
       { test: { ...crowded, ...sharingProcesses, name: 'e2e', include: filesIn('packaging', 'faults', 'behaviour') } },
       { test: { ...crowded, name: 'browser', include: filesIn('browser') } },
-      // One for each processor, and nothing beside them.
+      // Few at a time, and nothing beside them. They wait for a third of their time.
       {
         test: {
           ...endToEnd,
           ...sharingProcesses,
           name: 'timing',
           include: filesIn('timing'),
-          maxWorkers: processors,
+          maxWorkers: processors + 1,
           sequence: { groupOrder: 2 },
         },
       },
