@@ -103,9 +103,20 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes f
     await Promise.all([draft('one'), draft('two')]);
     await places.record('t', `${spent}.1`, (await places.recorded('t', 'two.0'))?.data);
     anHourLater();
-    vi.spyOn(places, 'record').mockRejectedValueOnce(nats.failure('full', 'resource limits exceeded for account'));
+    vi.spyOn(places, 'recordOnce').mockRejectedValueOnce(nats.failure('full', 'resource limits exceeded for account'));
     expect(await removable()).toEqual(['two']);
     expect(await places.records('t', 'one.*')).toEqual(['one.0']);
+  });
+
+  it('fails also after a later marking, which does not replace the record that tells of marks', async () => {
+    const { places, draft, removable } = await topic();
+    const publish = await draft('one');
+    anHourLater();
+    await removable();
+    const first = await places.recorded('t', '=marking.of.drafts');
+    expect(await removable()).toEqual(['one']);
+    expect(await places.recorded('t', '=marking.of.drafts')).toMatchObject({ seq: first?.seq });
+    await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
   });
 
   it('does not make the events of other producers fail', async () => {
@@ -125,5 +136,13 @@ describe.skipIf(lacks('nats-server'))('After NATS has lost its data, a producer'
     await wipe();
     await draft('one');
     expect(await removable()).toEqual([]);
+  });
+
+  it('publishes the event of a value that it has stored before', async () => {
+    const { draft, wipe, stored } = await topic();
+    const publish = await draft('one');
+    await wipe();
+    await publish();
+    expect(await stored()).toBe(1);
   });
 });

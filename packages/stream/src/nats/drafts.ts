@@ -13,7 +13,10 @@ import { anchor, spent, type Places } from './places.ts';
 /** Milliseconds of silence after which the drafts of a producer are abandoned. */
 export const draftLife = 3_600_000;
 
-/** A record that is written before any draft of the topic is marked. It has three tokens: one would name a producer, and two a draft. */
+/**
+ * A record that is written once, before the first draft of the topic is marked. Without it, a draft is only missing because the server has
+ * lost it, and its object stays. It has three tokens: one would name a producer, and two a draft.
+ */
 const marking = '=marking.of.drafts';
 
 /** The drafts of one producer in one topic. */
@@ -43,13 +46,10 @@ export class OwnDrafts {
   /** @throws ClusterError `fenced` if a reader has marked the draft of one of these messages, and so may remove its object */
   async check(messages: readonly Message[]): Promise<void> {
     const numbers = messages.flatMap(({ draft }) => draft ?? []);
-    if (numbers.length === 0) return;
-    const marked = (await this.#places.recorded(this.#topic, marking))?.seq ?? 0;
-    const isLost = async (number: number): Promise<boolean> => {
-      const sequence = this.#sequences.get(number) ?? Infinity;
-      return sequence < marked && (await this.#places.recorded(this.#topic, this.#name(number)))?.seq !== sequence;
-    };
-    if (!(await Promise.all(numbers.map(isLost))).includes(true)) return;
+    if (numbers.length === 0 || !(await this.#places.recorded(this.#topic, marking))) return;
+    const isMarked = async (number: number): Promise<boolean> =>
+      (await this.#places.recorded(this.#topic, this.#name(number)))?.seq !== this.#sequences.get(number);
+    if (!(await Promise.all(numbers.map(isMarked))).includes(true)) return;
     const text = `A consumer of "${this.#topic}" has taken this producer for dead, and removes the stored values of its events: send them again. The producer was silent for an hour, the consumer's clock is wrong, or NATS has lost its data.`;
     throw new ClusterError('fenced', text, { detail: this.#topic });
   }
@@ -116,7 +116,7 @@ async function withoutEvents(places: Places, topic: string, drafts: readonly Fou
 async function mark(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
   if (drafts.length === 0) return [];
   try {
-    await places.renew(topic, marking);
+    await places.recordOnce(topic, marking);
     // The mark is a new sequence. The record keeps its bytes, in case this reader dies.
     return await whichOf(drafts, (record) => places.recordAgain(record));
   } catch (error) {
@@ -126,7 +126,7 @@ async function mark(places: Places, topic: string, drafts: readonly Found[]): Pr
   }
   // The stream is full, perhaps of these drafts. A missing record is a mark too, and makes room.
   const dropped = await whichOf(drafts, ({ seq }) => places.dropRecord(seq));
-  await places.record(topic, marking);
+  await places.recordOnce(topic, marking);
   return dropped;
 }
 

@@ -157,6 +157,11 @@ export class Places {
     return (await this.#replace(subject, 0, name)) ? name : (await this.#last(subject)).string();
   }
 
+  /** Writes an empty record unless there is one. So no refusal can delete it. */
+  async recordOnce(topic: string, name: string): Promise<void> {
+    if (!(await this.recorded(topic, name))) await this.#replace(this.#producer(topic, name), 0, '');
+  }
+
   /** Writes a record again as it is, unless it was written or removed meanwhile. Returns whether it has. */
   recordAgain({ subject, seq, data }: StoredMsg): Promise<boolean> {
     return this.#replace(subject, seq, data);
