@@ -103,7 +103,7 @@ function linkDependencies(folder: string, names: readonly string[]): void {
 async function bundle(folders: readonly string[]): Promise<void> {
   for (const folder of folders) declare(folder);
   const steps = folders.map(stepsOf);
-  await Promise.all(steps.map(([first]) => first?.()));
+  await Promise.all(steps.flatMap((all) => all.slice(0, 1)).map((step) => step()));
   for (const step of steps.flatMap((all) => all.slice(1))) await step();
 }
 
