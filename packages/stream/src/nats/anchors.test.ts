@@ -9,8 +9,8 @@ import { Places } from './places.ts';
 import { Producers } from './producers.ts';
 
 /** One producer has ended the topic. The record of "one" is gone, as after a sign of life that a full account has refused. */
-async function topicWithLostRecord(name?: string) {
-  const nats = await Nats.open({ servers: [(await natsServer()).url], report: () => {} }, true);
+async function topicWithLostRecord(name?: string, config?: string) {
+  const nats = await Nats.open({ servers: [(await natsServer(config)).url], report: () => {} }, true);
   onTestFinished(() => nats.close());
   vi.spyOn(nats.connection, 'version', 'get').mockReturnValue('2.9.10');
   const places = new Places(nats, {});
@@ -54,5 +54,25 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer whose record a refuse
     const { life, grace } = producerTimes;
     const found = [await overAt(0), await overAt(grace), await overAt(life - grace + 1), await overAt(life + 1)];
     expect(found).toEqual([false, false, false, true]);
+  });
+
+  it('is not succeeded for the time in which its account had room for a small write, but not for its record', async () => {
+    const account = 'accounts { A { jetstream { max_file: 9000 }, users: [{ user: a, password: p }] } }';
+    const { places, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
+    const serverTime = places.serverTime.bind(places);
+    const overAt = (ms: number): Promise<boolean> => {
+      vi.spyOn(places, 'serverTime').mockImplementation(async (room) => (await serverTime(room)) + ms);
+      return producers.areOver();
+    };
+    const found = [await overAt(0)];
+    await serverTime();
+    const { storage = 0 } = (await places.asked((manager) => manager.getAccountInfo())) ?? {};
+    await places.record('other', 'large', new Uint8Array(8_900 - storage));
+    await expect(producers.note('one', undefined)).rejects.toMatchObject({ code: 'overloaded' });
+    const { life, grace } = producerTimes;
+    found.push(await overAt(life), await overAt(life + grace));
+    await places.forget('other', 'large');
+    found.push(await overAt(2 * life), await overAt(2 * life + grace));
+    expect(found).toEqual([false, false, false, false, false]);
   });
 });

@@ -186,9 +186,9 @@ export class Places {
     return found;
   }
 
-  /** For comparisons with the times of records, since this machine's clock may be wrong. */
-  async serverTime(): Promise<number> {
-    await this.#store(this.#clockSubject);
+  /** For comparisons with the times of records, since this machine's clock may be wrong. It fails unless `room` bytes fit. */
+  async serverTime(room: number = 0): Promise<number> {
+    await this.#store(this.#clockSubject, new Uint8Array(room));
     return (await this.#last(this.#clockSubject)).time.getTime();
   }
 

@@ -20,6 +20,8 @@ interface Registered extends Registration {
 
 const unnamed = '=';
 const over = '=over';
+/** Bytes that are enough for the record of a producer without a name, with its subject and padding. */
+const recordRoom = 1_024;
 
 /**
  * Which producers keep a topic open. The record of one that was succeeded stays for an hour unless it has left: its drafts would count
@@ -32,7 +34,7 @@ export class Producers {
   #missed = 0;
   /** The last such time. */
   #looked = 0;
-  /** For each producer that has only its anchor, the time of the server at which that was found. */
+  /** For each producer that has only its anchor, the time of the server since which it has had room for its record. */
   readonly #lostAt = new Map<string, number>();
 
   constructor(places: Places, topic: string) {
@@ -112,11 +114,12 @@ export class Producers {
     if (name !== unnamed) return true;
     if (hasLeft || latest.seq < record.seq) return false;
     // A full server cannot tell its time. Consumers must go on, since they make room.
-    const now = await this.#places.serverTime().catch((error: unknown) => {
+    const now = await this.#places.serverTime(isLost ? recordRoom : 0).catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'overloaded') return 0;
       throw error;
     });
-    if (isLost && !this.#lostAt.get(producer)) this.#lostAt.set(producer, now);
+    // A producer whose record does not fit is not silent: the server refuses its signs of life.
+    if (isLost && (now === 0 || !this.#lostAt.get(producer))) this.#lostAt.set(producer, now);
     const overdue = (this.#lostAt.get(producer) ?? record.time.getTime()) + producerTimes.life - grace;
     if (now <= overdue) return false;
     // The server may have been away until now. The record of a late successor shows that it was not.
