@@ -30,3 +30,33 @@ describe.skipIf(lacks('nats-server'))('On a NATS account that is above its limit
     expect(await producers.areOver()).toBe(false);
   });
 });
+
+describe.skipIf(lacks('nats-server'))('On NATS, a producer that finds no room for all its records', () => {
+  async function topicWithBudget() {
+    const nats = await Nats.open({ servers: [(await natsServer()).url], report: () => {} }, true);
+    onTestFinished(() => nats.close());
+    const places = new Places(nats, { budget: 4_000 });
+    const producers = new Producers(places, 't');
+    await producers.end('earlier');
+    const fill = async (): Promise<void> => {
+      for (let n = 0; await places.record('other', `${n}`).catch(() => 0);) n += 1;
+    };
+    return { places, producers, fill };
+  }
+
+  it('does not keep the topic open', async () => {
+    const { places, producers, fill } = await topicWithBudget();
+    await fill();
+    await places.forget('other', '0');
+    await expect(producers.add('one', 'orders')).rejects.toMatchObject({ code: 'overloaded' });
+    expect([await producers.areOver(), await producers.count()]).toEqual([true, 0]);
+  });
+
+  it('keeps it open if an earlier attempt may have succeeded another producer', async () => {
+    const { producers, fill } = await topicWithBudget();
+    await producers.note('one', 'orders');
+    await fill();
+    await expect(producers.add('one', 'orders')).rejects.toMatchObject({ code: 'overloaded' });
+    expect(await producers.areOver()).toBe(false);
+  });
+});

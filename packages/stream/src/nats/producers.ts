@@ -44,9 +44,7 @@ export class Producers {
 
   /** Registers a new producer, which succeeds earlier ones. */
   async add(producer: string, name: string | undefined): Promise<void> {
-    await this.note(producer, name);
-    await this.anchor(producer, name);
-    await this.#places.record(this.#topic, `=latest.of.${tokenOf(name)}`, producer);
+    await this.#register(producer, name);
     const others = (await this.#registered(await this.#listed())).filter((other) => other.name === tokenOf(name));
     let mayTake = true;
     for (const other of others) {
@@ -57,6 +55,20 @@ export class Producers {
     for (const { producer: other, record, hasLeft, isLost } of others) {
       const isDead = !hasLeft && !isLost && now - record.time.getTime() > draftLife;
       if (isDead && (await this.#places.dropRecord(record.seq))) await this.#places.forget(this.#topic, other + anchor);
+    }
+  }
+
+  /** A producer that is refused has not opened the topic, and will never end it. So none of its records may stay. */
+  async #register(producer: string, name: string | undefined): Promise<void> {
+    // An earlier attempt may have succeeded another producer, and must keep the topic open in its place.
+    const isFirst = !(await this.#places.recorded(this.#topic, producer));
+    try {
+      await this.note(producer, name);
+      await this.anchor(producer, name);
+      await this.#places.record(this.#topic, `=latest.of.${tokenOf(name)}`, producer);
+    } catch (error) {
+      if (isFirst && isFull(error)) await this.#forget(producer);
+      throw error;
     }
   }
 
@@ -115,7 +127,7 @@ export class Producers {
     if (hasLeft || latest.seq < record.seq) return false;
     // A full server cannot tell its time. Consumers must go on, since they make room.
     const now = await this.#places.serverTime(isLost ? recordRoom : 0).catch((error: unknown) => {
-      if (error instanceof ClusterError && error.code === 'overloaded') return 0;
+      if (isFull(error)) return 0;
       throw error;
     });
     // A producer whose record does not fit is not silent: the server refuses its signs of life.
@@ -144,6 +156,10 @@ export class Producers {
     };
     return (await Promise.all(producers.map(read))).flat();
   }
+}
+
+function isFull(error: unknown): boolean {
+  return error instanceof ClusterError && error.code === 'overloaded';
 }
 
 function recordOf(name: string | undefined, hasLeft: boolean): string {
