@@ -68,6 +68,6 @@ export function riskOf({ config }: StreamInfo, version: string, storage: string 
   if (limit) return `The NATS stream ${name} has the limit ${limit}, at which it deletes messages. Remove that limit.`;
   // Without the stream's name, so that many topics give one warning.
   if (config.num_replicas > 1 && version.startsWith('2.9.'))
-    return `Replicas on nats-server ${version} can lose acknowledged messages when a server continues after it was frozen. Restart such a server instead, and upgrade NATS.`;
+    return `Replicas on nats-server ${version} can lose acknowledged messages when a server continues after it was frozen, and when their account is full. Restart such a server instead, set a "budget" that is reached before the limit of the account, and upgrade NATS.`;
   return undefined;
 }
