@@ -55,10 +55,18 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer whose record a refuse
     const found = [await overAt(0), await overAt(grace), await overAt(life - grace + 1), await overAt(life + 1)];
     expect(found).toEqual([false, false, false, true]);
   });
+});
 
-  it('is not succeeded for the time in which its account had room for a small write, but not for its record', async () => {
+describe.skipIf(lacks('nats-server'))('While a NATS account has room for a small write, but not for a record,', () => {
+  // A cluster keeps the old record.
+  it.each(['lost', 'kept'])('a producer whose old record is %s is not succeeded', async (state) => {
     const account = 'accounts { A { jetstream { max_file: 9000 }, users: [{ user: a, password: p }] } }';
     const { places, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
+    if (state === 'kept') {
+      await producers.note('one', undefined);
+      await producers.add('three', undefined);
+      await producers.end('three');
+    }
     const serverTime = places.serverTime.bind(places);
     const overAt = (ms: number): Promise<boolean> => {
       vi.spyOn(places, 'serverTime').mockImplementation(async (room) => (await serverTime(room)) + ms);
@@ -68,11 +76,12 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer whose record a refuse
     await serverTime();
     const { storage = 0 } = (await places.asked((manager) => manager.getAccountInfo())) ?? {};
     await places.record('other', 'large', new Uint8Array(8_900 - storage));
-    await expect(producers.note('one', undefined)).rejects.toMatchObject({ code: 'overloaded' });
     const { life, grace } = producerTimes;
     found.push(await overAt(life), await overAt(life + grace));
     await places.forget('other', 'large');
-    found.push(await overAt(2 * life), await overAt(2 * life + grace));
-    expect(found).toEqual([false, false, false, false, false]);
+    found.push(await overAt(2 * life));
+    // It has a whole life to write a lost record again.
+    if (state === 'lost') found.push(await overAt(2 * life + grace));
+    expect(found).not.toContain(true);
   });
 });

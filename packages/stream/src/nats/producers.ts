@@ -125,8 +125,8 @@ export class Producers {
     if (latest === undefined || latest.string() === producer) return false;
     if (name !== unnamed) return true;
     if (hasLeft || latest.seq < record.seq) return false;
-    // A full server cannot tell its time. Consumers must go on, since they make room.
-    const now = await this.#places.serverTime(isLost ? recordRoom : 0).catch((error: unknown) => {
+    // A server without room for a sign of life tells no time. Consumers must go on, since they make room.
+    const now = await this.#places.serverTime(recordRoom).catch((error: unknown) => {
       if (isFull(error)) return 0;
       throw error;
     });
