@@ -17,6 +17,7 @@ function surroundings() {
     directory: process.cwd(),
     priority: getPriority(),
     exitCode: process.exitCode,
+    hasFakeTimers: vi.isFakeTimers(),
     globals: replaceable.map((name) => Reflect.get(globalThis, name) as unknown),
     listeners: Object.fromEntries(events.map((name) => [String(name), process.listenerCount(name)])),
   };
