@@ -1,6 +1,7 @@
 // Makes the one package that people install, `muster`, of the packages in this workspace: their built files in lib/, which name each other by
 // their places instead of by the packages' names. The workspace's own package.json describes it, so that npm can install it from
 // a Git URL as well; `packageOf` says how that has to look, and a test compares them.
+import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -166,7 +167,7 @@ export function assemble(compatible, to = root) {
   rmSync(join(to, 'lib'), { recursive: true, force: true });
   const modules = places();
   const peers = Object.keys(packageOf().peerDependencies).join('|');
-  const declarations = new Map();
+  const [declarations, code] = [new Map(), new Map()];
   for (const name of names) {
     for (const file of readdirSync(join(root, 'packages', name, 'dist'), { recursive: true, encoding: 'utf8' })) {
       if (!/\.(c?js|d\.ts)$/.test(file)) continue;
@@ -182,9 +183,10 @@ export function assemble(compatible, to = root) {
         .replace(/\n\/\/# sourceMappingURL=\S+\s*$/, '\n');
       // Declarations name each other with the endings of their sources, which are not there.
       if (file.endsWith('.d.ts')) declarations.set(here, placed.replace(/(["'])(\.[^"'\n]+)\.ts\1/g, '$1$2.js$1'));
-      else write(here, placed);
+      else code.set(here, placed);
     }
   }
+  for (const [file, text] of marked(code)) write(file, text);
   for (const file of reached(declarations)) {
     write(file, declarations.get(file));
     write(forRequire(file), declarations.get(file));
@@ -192,6 +194,27 @@ export function assemble(compatible, to = root) {
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
   includeMsgpackr(write);
   if (compatible !== undefined) keepNames(compatible);
+}
+
+/**
+ * Lets files check that they are of the same build as those that were loaded before: entries, what is imported late, and what needs `base`
+ * anyway. Reapers and watchdogs load none of them.
+ */
+function* marked(code) {
+  const hash = createHash('sha256');
+  for (const file of [...code.keys()].toSorted()) hash.update(code.get(file));
+  const build = `${version}+${hash.digest('hex').slice(0, 12)}`;
+  const late = new Set(places().values());
+  for (const [file, text] of code)
+    for (const [, path] of text.matchAll(/\bimport\(["'](\.[^"']+)/g))
+      late.add(`./${posix.join(posix.dirname(file), path)}`);
+  for (const [file, text] of code) {
+    const base = posix.relative(posix.dirname(file), './lib/base/index.js');
+    const checks = !file.startsWith('./lib/base/') && (late.has(file) || text.includes(base));
+    // Lines stay where they are.
+    const check = `import { ofBuild as __ofBuild } from "${base}"; __ofBuild("${build}"); `;
+    yield [file, checks ? text.replace(/^(#!.*\n)?/, `$1${check}`) : text];
+  }
 }
 
 /** Copies the assembled package to a folder, and returns that. Only a Git URL needs the script `prepare`; in a file, npm would warn of it. */

@@ -5,6 +5,7 @@ export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { Heap } from './heap.ts';
 export { explained, hideRetryable, MusterError } from './muster-error.ts';
 export { encodeName, hasLoneSurrogate } from './names.ts';
+export { ofBuild, onOtherBuild } from './one-build.ts';
 export { backoffDelay, pause, retry } from './retry.ts';
 export type { BackoffPolicy, RetryOptions } from './retry.ts';
 export {

@@ -129,6 +129,8 @@ const codes: WeakMap<object, Promise<Code>> = new WeakMap();
 function codeIn(files: () => Promise<LoadedFiles>): Promise<Code> {
   const code = codes.get(files) ?? import('../code/code-hash.ts').then(async (made) => new made.Code(await files()));
   codes.set(files, code);
+  // It may be back after an installation.
+  code.catch(() => codes.delete(files));
   return code;
 }
 

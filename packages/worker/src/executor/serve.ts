@@ -1,4 +1,5 @@
 import { Socket } from 'node:net';
+import { onOtherBuild } from '@muster/base';
 import type { Reader } from '@muster/rexi';
 import { formatsWritten, onJobWaits, readMemory, spoil, systemClock } from '@muster/rexi';
 import { loadAsBefore } from '../imprint/load.ts';
@@ -223,6 +224,7 @@ export function serve({ watching, killProcess }: Watchdog): void {
   process.on('uncaughtException', uncaught);
   process.on('unhandledRejection', uncaught);
   process.on('exit', () => runtime?.exiting());
+  onOtherBuild(() => runtime?.spoil('another build of Muster was installed'));
   socket.on('drain', drained);
   socket.on('end', killProcess).on('close', killProcess).on('error', killProcess);
   receive = (chunk) => inbox.push(chunk);

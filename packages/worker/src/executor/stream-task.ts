@@ -2,7 +2,7 @@ import type { ShuffleOrder, Timer } from '@muster/rexi';
 import { handOver } from '@muster/store';
 import type { Failure, Totals } from './executor.ts';
 import type { Thrown } from './failure.ts';
-import { notSerializable, thrown } from './failure.ts';
+import { described, failure, notSerializable, thrown } from './failure.ts';
 import { Flow } from './flow.ts';
 import { HeldRows } from './held-rows.ts';
 import type { RunOptions } from './running-task.ts';
@@ -82,13 +82,22 @@ export class StreamTask extends RunningTask {
   }
 
   async *#shuffle(order: ShuffleOrder): AsyncGenerator {
-    const { partitioned, reduced } = await (shuffling ??= loadShuffling());
+    const loaded = await (shuffling ??= loadShuffling()).catch((error: unknown) => this.#lacksShuffling(error));
+    if (loaded === undefined) return;
+    const { partitioned, reduced } = loaded;
     if (order.do === 'reduce') return yield* reduced(this, order);
     const keys = yield* partitioned(this, this.#run());
     // Until the caller has read the keys, it could not drop the objects. So they stay the job's, and go with it.
     while (this.state === 'open' && this.#flow.held + this.#flow.unacked > 0)
       await new Promise<void>((resolve) => (this.#onCredit = resolve));
     this.keepObjects(keys);
+  }
+
+  /** The installed files were removed or replaced. The next executor starts from those that the node has kept. */
+  #lacksShuffling(error: unknown): undefined {
+    const why = `the code for groups cannot be loaded: ${described(error).message}`;
+    this.host.spoil(why);
+    this.fail(failure('executor_lost', `The executor is replaced, because ${why}`));
   }
 
   /** @throws RangeError for rows that were never sent. */

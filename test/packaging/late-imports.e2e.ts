@@ -1,0 +1,65 @@
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { installMuster } from '../harness/installed.ts';
+import { Lab } from '../harness/lab.ts';
+import { packedIn } from '../harness/packed.ts';
+
+const lab = new Lab();
+afterAll(() => lab.close());
+const { outputOf } = packedIn(lab);
+
+const jobs = `
+  import { count, partials } from 'muster/reduce';
+  export async function* keys(_, ctx) {
+    yield* partials(ctx, [1, 2, 1], { by: (key) => [key], of: { n: count() } });
+  }`;
+
+/** A project with Muster in `lib`. In `next`, each file says that it is of another build. */
+function project(name: string, program: string): string {
+  const folder = join(lab.dir, name);
+  installMuster(folder);
+  const lib = join(folder, 'node_modules/muster/lib');
+  for (const file of readdirSync(lib, { recursive: true, encoding: 'utf8' })) {
+    if (!/\.(c?js|json)$/.test(file)) continue;
+    mkdirSync(join(folder, 'next', file, '..'), { recursive: true });
+    const text = readFileSync(join(lib, file), 'utf8');
+    writeFileSync(join(folder, 'next', file), text.replace(/__ofBuild\(".+?"\)/, '__ofBuild("next")'));
+  }
+  writeFileSync(join(folder, 'jobs.mjs'), jobs);
+  const head = `import { renameSync as move } from 'node:fs'; const lib = 'node_modules/muster/lib';`;
+  writeFileSync(join(folder, 'main.mjs'), `${head}\n${program}`);
+  return folder;
+}
+
+it('A service runs no file of a build that was installed after its start, and is told to restart', async () => {
+  const folder = project(
+    'service',
+    `import { openStore } from 'muster/store';
+    move(lib, 'old');
+    move('next', lib);
+    const connector = { kind: 'file', name: 'files', directory: 'values' };
+    for (const late of [() => openStore({ name: 'late', connector }), () => import('muster/stream')])
+      await late().catch(({ code, message }) => console.log(code, message));`,
+  );
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(
+    /^(version_mismatch Another build of Muster \(next\) was installed .* Restart it\.\n){2}$/,
+  );
+});
+
+it('A node replaces an executor that has missed the code for groups while the packages were away', async () => {
+  const folder = project(
+    'node',
+    `import { Cluster } from 'muster';
+    const shards = [{ id: 0, nodes: ['n1'] }];
+    const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, shards, output: false });
+    const groups = () => cluster.jobs.keys.groups().toArray().then(({ length }) => length, ({ message }) => message);
+    const late = lib + '/worker/shared/shuffle.js';
+    move(late, 'away');
+    console.log(await groups());
+    move('away', late);
+    console.log(await groups());
+    await cluster.close();`,
+  );
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^.*code for groups cannot be loaded.*\n2\n$/);
+});
