@@ -105,6 +105,18 @@ describe('a cluster inside one command', () => {
     await until('nothing is left', () => !isLeft(), 20_000);
   });
 
+  it('names the signal that has killed a node during its start', async () => {
+    const jobs = join(lab.dir, 'kills-its-node.mjs');
+    writeFileSync(
+      jobs,
+      `process.kill(process.ppid, 'SIGKILL'); await new Promise(() => setInterval(Date.now, 1_000));`,
+    );
+    const error = await inLab(() => failureOf(Cluster.local({ jobs, nodes: 1 })));
+    expect(error).toMatchObject({ code: 'unavailable' });
+    expect(String(error)).toMatch(/The node n1 did not start: it has ended with SIGKILL\./);
+    await until('nothing is left', () => !isLeft());
+  });
+
   it('leaves nothing when its jobs cannot be loaded, and says what the node has said', async () => {
     const jobs = join(lab.dir, 'broken-local.mjs');
     writeFileSync(jobs, 'throw new Error("broken on purpose");');

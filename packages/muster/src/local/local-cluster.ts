@@ -209,8 +209,12 @@ function print(text: string): void {
 async function ready(node: NodeProcess): Promise<string> {
   await node.line(({ event }) => event === 'ready', startTime);
   if (node.address === '') {
-    const said = node.errors.trim() || `it has said nothing for ${startTime} ms.`;
-    const code = node.refused ? 'bad_options' : 'unavailable';
+    const { endedBy, refused } = node;
+    const errors = node.errors.trim();
+    const ending = endedBy === undefined ? `it was not ready after ${startTime} ms.` : `it has ended with ${endedBy}.`;
+    const isExplained = errors !== '' && (refused || node.pid === 0);
+    const said = isExplained ? errors : `${ending} ${errors}`.trim();
+    const code = refused ? 'bad_options' : 'unavailable';
     throw new ClusterError(code, `The node ${node.id} did not start: ${said}`, { node: node.id });
   }
   // An open handle alone does not keep the process alive.

@@ -100,6 +100,12 @@ export class NodeProcess {
     return this.#missing || this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
+  /** What has ended it, for messages: `SIGKILL`, `exit code 3`. Undefined: nothing. */
+  get endedBy(): string | undefined {
+    const { exitCode, signalCode } = this.#child;
+    return signalCode ?? (exitCode === null ? undefined : `exit code ${exitCode}`);
+  }
+
   /** It has ended by itself, and said why: with the same options the next one would. */
   get refused(): boolean {
     return this.#child.exitCode === 1 || this.#child.exitCode === 2;
