@@ -1,7 +1,7 @@
 // npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -92,6 +92,8 @@ async function nx(words, { quiet = true } = {}) {
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
   // Its own plugins would each get a process.
   const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours };
+  // nx keeps the hash of a file while its time of change has the same second, and so misses that another file was moved there.
+  rmSync(`${root}.nx/workspace-data/nx_files.nxt`, { force: true });
   const before = changeTimes();
   const forget = () => forgetIfChanged(before, env);
   // A failure or Ctrl-C ends this process, but the steps before it are cached.

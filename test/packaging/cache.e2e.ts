@@ -1,5 +1,15 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -25,7 +35,7 @@ const files = {
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
   it(
-    'forgets what a step has made of a file that changed meanwhile, and keeps other results',
+    'forgets what a step has made of a file that changed meanwhile, keeps other results, and sees a change that keeps the time of a file',
     { timeout: 180_000 },
     () => {
       const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
@@ -54,6 +64,11 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       expect([disturbed.made, undone.made]).toEqual(['second', 'first']);
       expect(disturbed.said).toContain('source.txt changed while nx ran');
       expect(pack()).toEqual(undone);
+      // As after git mv in a fresh clone, whose files have the same time.
+      const { atime, mtime } = statSync(join(cwd, 'source.txt'));
+      writeFileSync(join(cwd, 'source.txt'), 'third');
+      utimesSync(join(cwd, 'source.txt'), atime, mtime);
+      expect(pack().made).toBe('third');
     },
   );
 });
