@@ -27,14 +27,30 @@ export class Report implements Reporter {
 
   onTestRunEnd(modules: readonly TestModule[]): void {
     tellTimes(modules, this.#timesFile);
-    if (this.#isFiltered) return;
+    const forgiven = modules.flatMap(forgivenTests);
+    if (forgiven.length > 0)
+      fail(`These tests may fail unnoticed, so take away retry or fails:\n${indented(forgiven)}`);
+    if (this.#isFiltered) {
+      const hasRun = modules.some(({ children }) => [...children.allTests()].some((test) => test.diagnostic()));
+      if (!hasRun) fail('No test has a name that fits the filter.');
+      return;
+    }
     const unlisted = modules.flatMap(unlistedSkips);
     if (unlisted.length > 0) console.log(`Skipped:\n${indented(unlisted)}`);
     if (this.#reasons.size > 0) console.log(`To run everything:\n${indented([...this.#reasons].toSorted())}`);
-    if (!process.env['CI'] || unlisted.length + this.#reasons.size === 0) return;
-    console.error('CI is set, so only the tests in test/harness/skips.ts may be skipped.');
-    process.exitCode = 1;
+    if (process.env['CI'] && unlisted.length + this.#reasons.size > 0)
+      fail('CI is set, so only the tests in test/harness/skips.ts may be skipped.');
   }
+}
+
+function fail(why: string): void {
+  console.error(why);
+  process.exitCode = 1;
+}
+
+function forgivenTests(module: TestModule): string[] {
+  const tests = [...module.children.allTests()].filter(({ options }) => options.fails || options.retry);
+  return tests.map(({ fullName }) => `${relative(root, module.moduleId)}: ${fullName}`);
 }
 
 const indented = (lines: readonly string[]): string => lines.map((line) => `  ${line}\n`).join('');

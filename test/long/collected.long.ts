@@ -36,3 +36,12 @@ it('Each file that asks for rounds is in the long run', () => {
   expect(asking.filter((file) => !long.includes(file))).toEqual([]);
   expect(asking).not.toEqual([]);
 });
+
+it('Each package has the targets by which nx checks it', () => {
+  const described = all.filter((file) => /^(packages|apps)\/[^/]+\/package\.json$/.test(file));
+  expect(described).not.toEqual([]);
+  for (const file of described)
+    expect(JSON.parse(readFileSync(join(root, file), 'utf8')), file).toMatchObject({
+      nx: { targets: { types: {}, lint: {}, test: {} } },
+    });
+});

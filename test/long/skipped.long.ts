@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,13 +8,14 @@ import { root } from '../harness/root.ts';
 const harness = (file: string): string => JSON.stringify(join(root, 'test/harness', file));
 
 /** Runs a file that has one passing test and this line, with the project's report. */
-function runWith(line: string, env: NodeJS.ProcessEnv): { status: number | null; stdout: string } {
+function runWith(line: string, env: NodeJS.ProcessEnv, ...options: string[]): SpawnSyncReturns<string> {
   const dir = mkdtempSync(join(tmpdir(), 'muster-skipped-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   writeFileSync(
     join(dir, 'vitest.config.mjs'),
     `import { Report } from ${harness('report.ts')};
-    export default { test: { globals: true, reporters: ['default', new Report('${dir}/times.txt')] } };`,
+    const setupFiles = [${harness('empty-tables.ts')}];
+    export default { test: { globals: true, setupFiles, reporters: ['default', new Report('${dir}/times.txt')] } };`,
   );
   writeFileSync(
     join(dir, 'one.test.mjs'),
@@ -22,7 +23,7 @@ function runWith(line: string, env: NodeJS.ProcessEnv): { status: number | null;
     it('passes', () => expect(1).toBe(1));
     ${line}`,
   );
-  const words = [join(root, 'node_modules/vitest/vitest.mjs'), 'run'];
+  const words = [join(root, 'node_modules/vitest/vitest.mjs'), 'run', ...options];
   return spawnSync(process.execPath, words, { cwd: dir, env: { NO_COLOR: '1', ...env }, encoding: 'utf8' });
 }
 
@@ -41,6 +42,19 @@ describe('In CI, a run', () => {
   ])('fails, and says why, if %s', (_, line) => {
     expect(runWith(line, { CI: 'true' })).toMatchObject({ status: 1, stdout: expect.stringContaining('left out') });
   });
+
+  it.each([
+    ['a test is tried again', `let n = 0; it('is flaky', { retry: 1 }, () => expect(++n).toBe(2));`, 'is flaky'],
+    ['a test is meant to fail', `it.fails('is wrong', () => expect(1).toBe(2));`, 'is wrong'],
+    ['a table of tests is empty', `it.each([])('never runs', () => {});`, 'has no rows'],
+    ['a table of groups is empty', `describe.for([])('never runs', () => {});`, 'has no rows'],
+  ])('fails, and says why, if %s', (_, line, says) => {
+    expect(runWith(line, { CI: 'true' })).toMatchObject({ status: 1, stderr: expect.stringContaining(says) });
+  });
+});
+
+it('A run with a filter fails only if no name fits', () => {
+  expect(['passes', 'renamed'].map((name) => runWith('', {}, '-t', name).status)).toEqual([0, 1]);
 });
 
 it('Outside CI, a run with a skipped test passes, and says how to run it', () => {

@@ -1,0 +1,17 @@
+// Set up before each file. A table without rows declares no test, so no report would miss one.
+import { describe, it } from 'vitest';
+
+type Declare = ((this: unknown, rows: unknown, ...rest: unknown[]) => unknown) & { isWatched?: true };
+
+for (const api of [it, describe] as unknown as Record<'each' | 'for', Declare>[])
+  for (const name of ['each', 'for'] as const) {
+    const declare = api[name];
+    // Files share their process.
+    if (declare.isWatched) continue;
+    api[name] = function (rows, ...rest) {
+      if (process.env['CI'] && Array.isArray(rows) && rows.length === 0)
+        throw new Error('A table of tests has no rows.');
+      return declare.call(this, rows, ...rest);
+    };
+    api[name].isWatched = true;
+  }
