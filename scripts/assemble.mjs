@@ -202,7 +202,7 @@ export function assemble(compatible, to = root) {
  */
 function* marked(code) {
   const hash = createHash('sha256');
-  for (const file of [...code.keys()].toSorted()) hash.update(code.get(file));
+  for (const file of [...code.keys()].toSorted((a, b) => (a < b ? -1 : 1))) hash.update(code.get(file));
   const build = `${version}+${hash.digest('hex').slice(0, 12)}`;
   const late = new Set(places().values());
   for (const [file, text] of code)
