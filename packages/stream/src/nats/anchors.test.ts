@@ -1,3 +1,4 @@
+import { ClusterError } from '@muster/base';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
 import { lacks } from '../../../store/src/testing/servers.ts';
@@ -83,5 +84,50 @@ describe.skipIf(lacks('nats-server'))('While a NATS account has room for a small
     // It has a whole life to write a lost record again.
     if (state === 'lost') found.push(await overAt(2 * life + grace));
     expect(found).not.toContain(true);
+  });
+});
+
+describe.skipIf(lacks('nats-server'))('On NATS, a producer that has been silent for long', () => {
+  const { life, grace } = producerTimes;
+
+  /** Its successor has come after the silence. `overAt` looks so many ms after that; without a time, the account is full. */
+  async function lateSuccessor() {
+    const account = 'accounts { A { jetstream { max_file: 9000 }, users: [{ user: a, password: p }] } }';
+    const { places, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
+    await producers.note('one', undefined);
+    await producers.add('three', undefined);
+    await producers.end('three');
+    const [recorded, serverTime] = [places.recorded.bind(places), places.serverTime.bind(places)];
+    vi.spyOn(places, 'recorded').mockImplementation(async (topic, name) => {
+      const record = await recorded(topic, name);
+      if (record === undefined || name !== 'one') return record;
+      return Object.create(record, { time: { value: new Date(record.time.getTime() - 2 * life) } }) as typeof record;
+    });
+    const overAt = (ms?: number): Promise<boolean> => {
+      vi.spyOn(places, 'serverTime').mockImplementation(async (room) => {
+        if (ms === undefined) throw new ClusterError('overloaded', 'It is full.');
+        return (await serverTime(room)) + ms;
+      });
+      return producers.areOver();
+    };
+    return { places, overAt };
+  }
+
+  it('gets its grace from the first look of a reader, since the server may have been away after its successor came', async () => {
+    const { overAt } = await lateSuccessor();
+    expect([await overAt(life), await overAt(life + grace)]).toEqual([false, true]);
+  });
+
+  it('gets its grace again after the account was full', async () => {
+    const { overAt } = await lateSuccessor();
+    const found = [await overAt(0), await overAt(), await overAt(grace), await overAt(2 * grace)];
+    expect(found).toEqual([false, false, false, true]);
+  });
+
+  it('is succeeded although the account has little more room than a sign of life takes', async () => {
+    const { places, overAt } = await lateSuccessor();
+    const { storage = 0 } = (await places.asked((manager) => manager.getAccountInfo())) ?? {};
+    await places.record('other', 'large', new Uint8Array(8_500 - storage));
+    expect([await overAt(0), await overAt(grace)]).toEqual([false, true]);
   });
 });

@@ -20,6 +20,7 @@ async function topic(budget?: number) {
   return {
     places,
     nats,
+    events,
     /** Records the draft of an object whose key is the producer's name. Returns what publishes its event. */
     async draft(producer: string): Promise<() => Promise<unknown>> {
       if (!opened.has(producer)) await events.open('t', { groups: ['a'], producer });
@@ -144,5 +145,19 @@ describe.skipIf(lacks('nats-server'))('After NATS has lost its data, a producer'
     await wipe();
     await publish();
     expect(await stored()).toBe(1);
+  });
+});
+
+describe.skipIf(lacks('nats-server'))('On NATS, more drafts than the budget takes', () => {
+  it('are refused with what to do, and leave the room to others', async () => {
+    const { places, events, draft } = await topic(10_000);
+    await events.open('t', { producer: 'many' });
+    const drafts = Array.from({ length: 100 }, (_, number) => ({ number, bytes: Buffer.from('key') }));
+    await expect(events.draft?.('t', drafts, { producer: 'many' })).rejects.toMatchObject({
+      code: 'overloaded',
+      message: expect.stringContaining('100 stored values of "t": send fewer at a time') as string,
+    });
+    await draft('other');
+    expect(await places.records('t', '*.*')).toEqual(['other.0']);
   });
 });

@@ -3,6 +3,7 @@
  * out. So each side first writes, and then reads what the other one writes: the reader marks the drafts and then looks for their events,
  * and the producer publishes and then looks for marks. At least one of them sees the other.
  */
+import { reasonOf } from '@muster/backends';
 import { isAnswer } from '@muster/backends/nats';
 import { ClusterError, wallClock } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
@@ -38,9 +39,21 @@ export class OwnDrafts {
   async record(drafts: readonly Draft[]): Promise<void> {
     for (const { number } of drafts) this.#isOpen.set(number, true);
     await this.#places.claim(this.#topic);
-    const record = async ({ number, bytes }: Draft): Promise<void> =>
-      void this.#sequences.set(number, await this.#places.record(this.#topic, this.#name(number), bytes));
-    await Promise.all(drafts.map(record));
+    const written: number[] = [];
+    const errors: unknown[] = [];
+    const record = async ({ number, bytes }: Draft): Promise<void> => {
+      const sequence = await this.#places.record(this.#topic, this.#name(number), bytes);
+      this.#sequences.set(number, sequence);
+      written.push(sequence);
+    };
+    await Promise.all(drafts.map((draft) => record(draft).catch((error: unknown) => errors.push(error))));
+    if (errors.length === 0) return;
+    const cause = errors.find(isFull);
+    if (cause === undefined) throw errors[0];
+    // None of their objects is stored, and those that have fitted would keep the stream full for all topics.
+    await this.#places.dropRecords(written);
+    const text = `NATS has no room in its stream of producers to note ${drafts.length} stored values of "${this.#topic}": send fewer at a time, or raise "budget" or the account's limit. ${reasonOf(cause)}`;
+    throw new ClusterError('overloaded', text, { detail: this.#topic, cause });
   }
 
   /** @throws ClusterError `fenced` if a reader has marked the draft of one of these messages, and so may remove its object */
@@ -120,7 +133,7 @@ async function mark(places: Places, topic: string, drafts: readonly Found[]): Pr
     // The mark is a new sequence. The record keeps its bytes, in case this reader dies.
     return await whichOf(drafts, (record) => places.recordAgain(record));
   } catch (error) {
-    if (!(error instanceof ClusterError && error.code === 'overloaded')) throw error;
+    if (!isFull(error)) throw error;
     // A full account or server gets room when readers go on.
     if (!isAnswer(error, 'notStored')) return [];
   }
@@ -133,6 +146,10 @@ async function mark(places: Places, topic: string, drafts: readonly Found[]): Pr
 async function whichOf(drafts: readonly Found[], change: (record: StoredMsg) => Promise<boolean>): Promise<Found[]> {
   const areChanged = await Promise.all(drafts.map(({ record }) => change(record)));
   return drafts.filter((_, at) => areChanged[at]);
+}
+
+export function isFull(error: unknown): boolean {
+  return error instanceof ClusterError && error.code === 'overloaded';
 }
 
 function isRecent({ time }: StoredMsg): boolean {

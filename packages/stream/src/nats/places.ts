@@ -523,6 +523,11 @@ export class Places {
     return isDeleted === true;
   }
 
+  async dropRecords(sequences: readonly number[]): Promise<void> {
+    for (let at = 0; at < sequences.length; at += dropsAtOnce)
+      await Promise.all(sequences.slice(at, at + dropsAtOnce).map((sequence) => this.dropRecord(sequence)));
+  }
+
   /** A subject on which readers hear that a producer has ended the topic. */
   changes(topic: string): string {
     return `${this.#nats.prefix}.changes.${this.#token(topic)}`;

@@ -1,7 +1,7 @@
-import { ClusterError, encodeName } from '@muster/base';
+import { encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
-import { draftLife } from './drafts.ts';
+import { draftLife, isFull } from './drafts.ts';
 import { anchor, type Places } from './places.ts';
 
 /** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
@@ -20,8 +20,6 @@ interface Registered extends Registration {
 
 const unnamed = '=';
 const over = '=over';
-/** Bytes that are enough for the record of a producer without a name, with its subject and padding. */
-const recordRoom = 1_024;
 
 /**
  * Which producers keep a topic open. The record of one that was succeeded stays for an hour unless it has left: its drafts would count
@@ -126,7 +124,9 @@ export class Producers {
     if (name !== unnamed) return true;
     if (hasLeft || latest.seq < record.seq) return false;
     // A server without room for a sign of life tells no time. Consumers must go on, since they make room.
-    const now = await this.#places.serverTime(recordRoom).catch((error: unknown) => {
+    const room = Buffer.byteLength(record.subject) + record.data.length;
+    const now = await this.#places.serverTime(room).catch((error: unknown) => {
+      this.#missed = 0; // The producer cannot be heard either, so its grace begins again.
       if (isFull(error)) return 0;
       throw error;
     });
@@ -134,9 +134,8 @@ export class Producers {
     if (isLost && (now === 0 || !this.#lostAt.get(producer))) this.#lostAt.set(producer, now);
     const overdue = (this.#lostAt.get(producer) ?? record.time.getTime()) + producerTimes.life - grace;
     if (now <= overdue) return false;
-    // The server may have been away until now. The record of a late successor shows that it was not.
-    if (this.#missed <= overdue) this.#missed = latest.time.getTime() > overdue ? latest.time.getTime() : now;
-    else if (now - this.#looked > producerTimes.gap) this.#missed = now;
+    // The server may have been away or full until now.
+    if (this.#missed <= overdue || now - this.#looked > producerTimes.gap) this.#missed = now;
     this.#looked = now;
     return now - Math.max(this.#missed, latest.time.getTime()) >= grace;
   }
@@ -156,10 +155,6 @@ export class Producers {
     };
     return (await Promise.all(producers.map(read))).flat();
   }
-}
-
-function isFull(error: unknown): boolean {
-  return error instanceof ClusterError && error.code === 'overloaded';
 }
 
 function recordOf(name: string | undefined, hasLeft: boolean): string {
