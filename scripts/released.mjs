@@ -1,6 +1,9 @@
 // Builds the released commits ahead of the tests that need them, with the tests' own code.
+import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { runnerImport } from 'vite';
 
 const { module } = await runnerImport(fileURLToPath(new URL('../test/harness/released-build.ts', import.meta.url)));
+// nx runs this only if something has changed, and what is there would be kept.
+rmSync(module.cache, { recursive: true, force: true });
 for (const commit of module.released) if (!module.lacksRelease(commit)) await module.releasedBuild(commit);

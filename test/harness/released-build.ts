@@ -26,7 +26,7 @@ export interface Build {
 }
 
 const releases = join(root, 'test/released');
-const cache = join(root, 'node_modules/.cache/muster-released');
+export const cache: string = join(root, 'node_modules/.cache/muster-released');
 const packages = ['rexi', 'store', 'worker', 'coordinator', 'muster'];
 
 /** The commits that have a folder in test/released, the oldest first. */

@@ -32,7 +32,7 @@ export class Report implements Reporter {
       fail(`These tests may fail unnoticed, so take away retry or fails:\n${indented(forgiven)}`);
     if (this.#isFiltered) {
       const hasRun = modules.some(({ children }) => [...children.allTests()].some((test) => test.diagnostic()));
-      if (!hasRun) fail('No test has a name that fits the filter.');
+      if (!hasRun) fail('No test has run: none fits the filter, or all that do are skipped.');
       return;
     }
     const unlisted = modules.flatMap(unlistedSkips);
