@@ -3,7 +3,6 @@
  * thread, it starts while this one loads what else there is.
  */
 import { loadAddon } from '../addon/load-addon.ts';
-import { keptRoot } from '../imprint/own-build.ts';
 import { useCompiled } from './compile-cache.ts';
 import { ignoreSignals } from './ignore-signals.ts';
 import { startWatchdog } from '../watchdog/watchdog.ts';
@@ -15,6 +14,4 @@ if (workIn !== undefined) process.chdir(workIn);
 const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
 const { serve } = await import('./serve.ts');
-// Behind all modules of ours: each that is loaded later costs two threads some time.
-if (keptRoot !== undefined) (await import('../imprint/follow-build.ts')).followBuild();
 serve(watchdog);

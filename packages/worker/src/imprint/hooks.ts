@@ -2,7 +2,7 @@
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Imprint } from './imprint.ts';
 import { copyOf, edge, readImprint } from './imprint.ts';
-import { isOwn } from './own-build.ts';
+import { isKept } from './own-build.ts';
 import type { Hook } from './register.ts';
 import { after } from './register.ts';
 
@@ -15,7 +15,7 @@ export function initialize(from: string): void {
 }
 
 export const resolve: Hook = (name, context, next) => {
-  if (isOwn(name) || isRequired(context)) return next(name, context);
+  if (isKept(name) || isRequired(context)) return next(name, context);
   const url = imprint?.imports[edge(pathOf(context.parentURL), name)] ?? name;
   const copy = copyAt(url);
   // Node derives the module type from the name of the copy.

@@ -2,6 +2,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Imprint } from './imprint.ts';
 import { changedMeanwhile, isCurrent, readImprint } from './imprint.ts';
+import { findsOtherCopy } from './own-build.ts';
 import { importModule } from './typescript.ts';
 
 /**
@@ -10,19 +11,19 @@ import { importModule } from './typescript.ts';
  */
 export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   const imprint = readImprint(dir);
-  if (imprint === undefined) return importModule(jobs);
+  if (imprint === undefined) return importJobs(jobs);
   if (isCurrent(imprint, dir)) {
     // Neither the jobs nor the error of changed files are those of this version.
-    return importModule(imprint.entry).finally(() => {
+    return importJobs(imprint.entry).finally(() => {
       if (!isCurrent(imprint, dir)) throw new Error(changedMeanwhile);
     });
   }
   const doubt = join(dir, 'doubt');
   const isDoubted = existsSync(doubt);
   try {
-    if (isDoubted) return await importModule(jobs);
+    if (isDoubted) return await importJobs(jobs);
     await useCopies(imprint, dir);
-    return await importModule(imprint.entry);
+    return await importJobs(imprint.entry);
   } catch (error) {
     // If the old version cannot be loaded, the next executor tries the current files, and the one after it the old
     // version again, until one of them loads.
@@ -30,6 +31,13 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
     else writeFileSync(doubt, '');
     throw error;
   }
+}
+
+/** Imports a jobs module, which gets the Muster that this process runs. */
+export async function importJobs(url: string): Promise<object> {
+  // Loaded only when needed, and behind all modules of ours: each that is loaded later costs two threads some time.
+  if (findsOtherCopy(url)) (await import('./follow-build.ts')).followBuild(url);
+  return importModule(url);
 }
 
 let replaying: Promise<void> | undefined;

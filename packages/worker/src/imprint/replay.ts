@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import * as hooks from './hooks.ts';
 import type { Imprint } from './imprint.ts';
 import { copyOf, edge } from './imprint.ts';
-import { isOwn } from './own-build.ts';
+import { isKept } from './own-build.ts';
 import { registerHooks } from './register.ts';
 import { prepareFor } from './typescript.ts';
 
@@ -31,7 +31,7 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
     return url !== undefined && /\.(?:[cm]?ts|tsx)$/.test(url) ? fileURLToPath(url) : undefined;
   };
   commonJs._resolveFilename = (name, parent, ...more) =>
-    (isOwn(name) ? resolve(name, parent, ...more) : undefined) ??
+    (isKept(name) ? resolve(name, parent, ...more) : undefined) ??
     imprint.requires[edge(parent?.filename ?? '', name)] ??
     (isCompiled ? imported(edge(parent?.filename ?? '', name)) : undefined) ??
     (Object.hasOwn(imprint.copies, name) ? name : resolve(name, parent, ...more));
