@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { installMuster } from '../harness/installed.ts';
@@ -10,7 +10,18 @@ afterAll(() => lab.close());
 const { outputOf } = packedIn(lab);
 
 const jobs = `
+  import { createRequire } from 'node:module';
+  import { ObjectRef } from 'muster';
+  import { actor } from 'muster/jobs';
   import { count, partials } from 'muster/reduce';
+  export const knowsRefs = async (_, ctx) => (await ctx.store.put(1)) instanceof ObjectRef;
+  export const requiresSame = async () => createRequire(import.meta.url)('muster').ObjectRef === ObjectRef;
+  export const total = actor({
+    durable: true,
+    init: () => ({ sum: 0 }),
+    apply: (state, n) => void (state.sum += n),
+    handlers: { add: async (state, n, ctx) => (ctx.record(n), state.sum) },
+  });
   export async function* keys(_, ctx) {
     yield* partials(ctx, [1, 2, 1], { by: (key) => [key], of: { n: count() } });
   }`;
@@ -62,4 +73,35 @@ it('A node replaces an executor that has missed the code for groups while the pa
     await cluster.close();`,
   );
   expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^.*code for groups cannot be loaded.*\n2\n$/);
+});
+
+it('Jobs share their classes with their executor, although another copy of Muster is installed beside them', async () => {
+  const folder = project(
+    'copies',
+    `import { Cluster } from 'muster';
+    const cluster = await Cluster.local({ jobs: new URL('release/jobs.mjs', import.meta.url), nodes: 1, spares: 0 });
+    console.log(await cluster.jobs.knowsRefs(), await cluster.jobs.requiresSame());
+    await cluster.close();`,
+  );
+  cpSync(join(folder, 'node_modules/muster'), join(folder, 'release/node_modules/muster'), { recursive: true });
+  writeFileSync(join(folder, 'release/jobs.mjs'), jobs);
+  // Node 20 and 22 warn when an ES module is required.
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^true true\n/);
+});
+
+it('After an upgrade, a node has its first groups and its first durable actor without a failure', async () => {
+  const folder = project(
+    'upgraded',
+    `import { Cluster } from 'muster';
+    const shards = [{ id: 0, nodes: ['n1'] }];
+    const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, shards });
+    await cluster.jobs.knowsRefs();
+    // The node begins to read its build a second after its start, and nothing tells when it has it.
+    await new Promise((resolve) => setTimeout(resolve, 8_000));
+    move(lib, 'old');
+    move('next', lib);
+    console.log((await cluster.jobs.keys.groups().toArray()).length, await cluster.actor('total', 'a').call('add', 3));
+    await cluster.close();`,
+  );
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('2 3\n');
 });

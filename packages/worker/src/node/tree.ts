@@ -27,6 +27,7 @@ import type { Supervisor } from '../supervisor/supervisor.ts';
 import { errorOf, startSupervisor } from '../supervisor/supervisor.ts';
 import { StoreError } from '@muster/store';
 import { ActorLogs } from '../actor/actor-logs.ts';
+import { loadLogCode } from '../actor/log-code.ts';
 import { fileMemory } from '../actor/store-memory.ts';
 import type { Snapshots } from '../actor/snapshots.ts';
 import { fileSnapshots } from '../actor/snapshots.ts';
@@ -52,6 +53,9 @@ import { QueueRunner } from './queue-runner.ts';
 import type { Shell } from './requests/requested-node.ts';
 import { holdingsFile } from './shards/holdings-file.ts';
 import { PoolWatch } from './health/pool-watch.ts';
+
+/** Other things are more urgent at the start of a node. */
+const logCodeDelayMs = 1_000;
 
 /** If a part of a node fails, restarting it would not help. The node ends and reports the reason. */
 const rules: SupervisorRules = { strategy: 'one-for-one', intensity: { maxRestarts: 0, withinMs: 1 } };
@@ -367,6 +371,7 @@ export class NodeTree {
 
   #actorLogs(): ActorLogs {
     const { dataDir, logs = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = this.#options;
+    if ('kind' in logs) this.#clock.after(logCodeDelayMs, () => loadLogCode(logs.kind));
     return new ActorLogs(this.identity.id, logs, { memory: fileMemory(dataDir, logs), entropy: this.#entropy });
   }
 

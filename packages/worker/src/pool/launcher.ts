@@ -121,6 +121,10 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     return new ExecutorProcess({ id, make, spawned, ...around });
   }
 
+  wasReplaced(): boolean {
+    return this.#modules.wasReplaced();
+  }
+
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
     const { node, dataDir, jobs } = this.#options;
     // Nothing was started before.

@@ -43,6 +43,8 @@ export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
   load(executor: E, anew: boolean): Promise<void>;
   /** From now on, executors load the same version of the jobs module as this one. */
   follow(executor: E): void;
+  /** True once, after the files of Muster that earlier executors have started from were removed or replaced. */
+  wasReplaced?(): boolean;
   /** Whether processes started by its jobs may still run. */
   hasDescendants(executor: E): boolean;
   /** Removes the files of an ended executor. */

@@ -177,6 +177,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     };
     if (wish.make !== this.#defaultMake) this.#makes.add(wish.make);
     if (this.#closing !== undefined) return Promise.reject(this.#unavailable('The node is closing.'));
+    if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
     const { limits } = this.#settings;
     if (aside && !this.#own.admits(incarnation, this.#waiters.wishes, limits)) {
       const text = `Runs and catalogs have ${maxBusy(limits)} busy processes on this node. Raise --executors, or add nodes.`;
@@ -435,12 +436,23 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#reload = undefined;
     this.#jobs = new Map(entries.map((entry) => [entry.name, entry]));
     this.#starts.succeeded();
+    this.#spoilAllBut(reload?.slot);
+    reload?.passed();
+  }
+
+  /** Executors could not load the parts of Muster that they have not used yet. New ones start from the kept files. */
+  #leaveInstalledBuild(): void {
+    this.#spoilAllBut(undefined);
+    const shared = [...this.#slots].filter(({ state }) => state.is === 'shared');
+    for (const slot of shared) this.#replace(slot);
+  }
+
+  #spoilAllBut(kept: PoolSlot | undefined): void {
     for (const slot of this.#slots) {
-      if (slot === reload?.slot) continue;
+      if (slot === kept) continue;
       slot.spoiled = true;
       this.#endIfDone(slot);
     }
-    reload?.passed();
   }
 
   /** User code shares the socket, so this is accepted only while the module loads. */

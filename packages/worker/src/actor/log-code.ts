@@ -1,0 +1,16 @@
+const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () => Promise<unknown>>([
+  ['lmdb', () => import('@muster/log/lmdb')],
+  ['nats', () => import('@muster/log/nats')],
+  ['postgres', () => import('@muster/log/postgres')],
+  ['redis', () => import('@muster/log/redis')],
+]);
+
+/**
+ * Loads the code of a kind of log store. A node may first need it when a neighbour drains for an upgrade, and then another build is
+ * installed. If this fails, opening the store says why.
+ */
+export function loadLogCode(kind: string): void {
+  void loaders
+    .get(kind)?.()
+    .catch(() => undefined);
+}
