@@ -25,8 +25,9 @@ export function isKept(name: string): boolean {
  * neither classes nor stores.
  */
 export function findsOtherCopy(url: string): boolean {
+  const name = 'muster';
   try {
-    return keptRoot !== undefined || import.meta.resolve('muster', url) !== import.meta.resolve('muster');
+    return keptRoot !== undefined || import.meta.resolve(name, url) !== import.meta.resolve(name);
   } catch {
     return false; // It does without Muster.
   }

@@ -2,9 +2,10 @@ import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
 import { changedMeanwhile } from '../imprint/imprint.ts';
+import { Demand } from './demand.ts';
 import { Launcher } from './launcher.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
-import { processOf, isUp, isUsedSpare } from './pool-slot.ts';
+import { processOf, isUp } from './pool-slot.ts';
 import { keyOf, Starts, Trial } from './starts.ts';
 import { oneLine } from '../log/log.ts';
 import type { PoolOptions, PoolSettings } from './pool-options.ts';
@@ -67,8 +68,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #trim: Trim;
   readonly #metrics: PoolMetrics;
   readonly #defaultMake: string;
-  /** Other start options in use. One spare executor is kept for each. */
-  readonly #makes: Set<string> = new Set();
+  readonly #demand: Demand;
   #jobs: ReadonlyMap<string, JobEntry> = new Map();
   #opening: { resolve(): void; reject(error: Error): void } | undefined;
   /** The executor that tries to load a new version of the jobs module. Its success decides for all others. */
@@ -84,9 +84,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#launcher = launcher;
     this.#metrics = new PoolMetrics(settings.clock, this.#slots, settings.metrics);
     this.#defaultMake = keyOf(settings.make ?? {});
+    this.#demand = new Demand(this.#defaultMake, settings.spares);
     this.#trim = new Trim({
       ...settings,
-      spares: (make) => this.#sparesOf(make),
+      spares: (make) => this.#demand.sparesOf(make),
       slots: this.#slots,
       end: (slot, why) => this.#end(slot, why),
     });
@@ -104,8 +105,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       launcher,
       slots: this.#slots,
       hasRoom: () => this.#room > 0,
-      wanted: () => this.#wanted(),
-      isUrgent: () => this.#waiters.size > 0 && (this.#room > 0 || this.#makes.size > 0),
+      wanted: () => this.#demand.wanted(this.#waiters.wishes, this.#slots),
+      isUrgent: () => this.#waiters.size > 0 && (this.#room > 0 || this.#demand.hasOtherMakes),
       makeRoom: (make) => this.#makeRoom(make),
       keeper: (slot) => this.#keeperOf(slot),
       launched: (slot, executor) => this.#launched(slot, executor),
@@ -175,7 +176,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       leavesRoom,
       make: make === undefined ? this.#defaultMake : keyOf(make),
     };
-    if (wish.make !== this.#defaultMake) this.#makes.add(wish.make);
+    this.#demand.note(wish.make);
     if (this.#closing !== undefined) return Promise.reject(this.#unavailable('The node is closing.'));
     if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
     const { limits } = this.#settings;
@@ -339,22 +340,6 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       left.push(wish);
       return false;
     });
-  }
-
-  #sparesOf(make: string): number {
-    return make === this.#defaultMake ? this.#settings.spares : Math.min(1, this.#settings.spares);
-  }
-
-  /** Number of executors per start options, beginning with those that jobs wait for. */
-  #wanted(): ReadonlyMap<string, number> {
-    const { wishes } = this.#waiters;
-    const makes = [...new Set([...wishes.map(({ make }) => make), this.#defaultMake, ...this.#makes])];
-    const count = (make: string): number => {
-      const own = wishes.filter((wish) => wish.make === make);
-      const used = own.some(({ fresh }) => fresh) ? [...this.#slots].filter(isUsedSpare).length : 0;
-      return Math.max(used, this.#sparesOf(make)) + executorsFor(own);
-    };
-    return new Map(makes.map((make) => [make, count(make)]));
   }
 
   /** Ends spares with other start options for waiting jobs, then asks idle users to give back theirs. */
