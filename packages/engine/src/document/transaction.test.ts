@@ -110,6 +110,16 @@ describe('Transactions at the same time', () => {
     expect(commits).toBeGreaterThan(40);
   });
 
+  it('conflict if their first question has found nothing, and that has come while the owner started again', async () => {
+    const { document, restart } = restartable();
+    const change = document.begin();
+    await expect(change.substitute('%{/a.n}')).rejects.toMatchObject({ code: 'not_found' });
+    await document.update((other) => other.insert(other.root, { name: 'a', fields: { n: 1 } }));
+    restart();
+    const goOn = change.ensure('/lacks-a').then(() => change.commit());
+    await expect(goOn).rejects.toMatchObject({ code: 'conflict' });
+  });
+
   it('go on after the owner started again, if what they have read is still so', async () => {
     const { document, restart } = restartable();
     await document.update((change) => change.insert(change.root, { name: 'a', fields: { n: 1, m: 1 } }));

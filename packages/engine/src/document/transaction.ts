@@ -260,16 +260,28 @@ export class Transaction extends Reader {
     this.#sets.clear();
     // Questions wait for one that carries operations, or each of them would carry those again.
     const reply = this.#turns.take(
-      () => this.#send(question, at),
+      () => (this.#base === undefined ? this.#sendFirst(question, at) : this.#send(question, at)),
       () => at > this.#told,
     );
     this.#seams.onAsk?.(reply);
     return await reply;
   }
 
+  /** An error does not say of which revision it is. An owner that forgets this transaction would begin it anew, and never ask again. */
+  async #sendFirst(question: Question, made: number): Promise<Answer> {
+    try {
+      return await this.#send(question, made);
+    } catch (error) {
+      if (!(error instanceof EngineError && error.code === 'not_found')) throw error;
+      await this.#send({ is: 'revision' }, made);
+      return this.#send(question, made);
+    }
+  }
+
   /** `made`: the number of its operations when it was asked. */
   async #send(question: Question, made: number): Promise<Answer> {
     let at = 0;
+    const hasBase = this.#base !== undefined;
     const send = async (whole: boolean, hasReadings: boolean): Promise<OwnerReply> => {
       at = this.#sent = whole ? this.#operations.length : Math.max(made, this.#sent);
       this.#hasMoved ||= hasReadings;
@@ -279,7 +291,7 @@ export class Transaction extends Reader {
         const code = error instanceof EngineError ? error.code : undefined;
         if (code === 'gone' && !hasReadings && !this.#seams.isReadOnly) return send(true, true);
         // That something is not there is an answer as well.
-        if (code === 'not_found') this.#readings.missed(at, question);
+        if (code === 'not_found' && hasBase) this.#readings.missed(at, question);
         throw error;
       }
     };
