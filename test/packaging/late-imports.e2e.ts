@@ -16,6 +16,7 @@ const jobs = `
   import { count, partials } from 'muster/reduce';
   export const knowsRefs = async (_, ctx) => (await ctx.store.put(1)) instanceof ObjectRef;
   export const requiresSame = async () => createRequire(import.meta.url)('muster').ObjectRef === ObjectRef;
+  export const pid = async () => process.pid;
   export const total = actor({
     durable: true,
     init: () => ({ sum: 0 }),
@@ -89,19 +90,22 @@ it('Jobs share their classes with their executor, although another copy of Muste
   expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^true true\n/);
 });
 
-it('After an upgrade, a node has its first groups and its first durable actor without a failure', async () => {
+it('A node keeps its executors while its packages are away, and after an upgrade its first groups and durable actor work', async () => {
   const folder = project(
     'upgraded',
     `import { Cluster } from 'muster';
     const shards = [{ id: 0, nodes: ['n1'] }];
-    const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, shards });
-    await cluster.jobs.knowsRefs();
+    const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, shards });
     // The node begins to read its build a second after its start, and nothing tells when it has it.
     await new Promise((resolve) => setTimeout(resolve, 8_000));
+    const look = () => new Promise((resolve) => setTimeout(resolve, 200)).then(() => cluster.jobs.pid());
+    const before = await look();
     move(lib, 'old');
+    console.log((await look()) === before);
     move('next', lib);
+    await look();
     console.log((await cluster.jobs.keys.groups().toArray()).length, await cluster.actor('total', 'a').call('add', 3));
     await cluster.close();`,
   );
-  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('2 3\n');
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\n2 3\n');
 });

@@ -22,9 +22,10 @@ describe.each(['in the thread that loads', 'in a thread of its own'])('The hook 
     expect(await placeOf('@muster/testkit', jobs, jobs)).toBe(jobs);
   });
 
-  it('looks beside the jobs for a library that a kept build does not find', async () => {
+  it('looks beside the jobs for a library that its own build does not find', async () => {
     expect(await placeOf('pg', kept, kept, jobs)).toBe(kept);
     expect(await placeOf('pg', kept, jobs)).toBe(jobs);
+    expect(await placeOf('pg', insideOwn, jobs)).toBe(jobs);
     await expect(placeOf('pg', 'file:///library/index.js', jobs)).rejects.toThrow('It is missing.');
   });
 });

@@ -1,7 +1,9 @@
-/** Makes jobs import the muster packages that their executor runs, and lets a kept build find the libraries of the jobs. */
+/** Makes jobs import the muster packages that their executor runs, and lets those find the libraries of the jobs. */
 import { insideOwn, isMuster, keptFolder } from './own-build.ts';
 import type { Hook } from './register.ts';
 
+/** `lib/` of the installed package. */
+const ownFolder = insideOwn.replace(/(?:[^/]+\/){2}[^/]+$/, '');
 let jobs = '';
 
 /** `from`: the URL of the jobs module. */
@@ -14,8 +16,8 @@ export const resolve: Hook = (name, context, next) => {
   const from = (parentURL: string) => (): unknown => next(name, { ...context, parentURL });
   // A package that no node needs is not kept.
   if (isMuster(name)) return either(from(insideOwn), from(asking));
-  // pnpm puts the clients of stores beside the installed build, and removes them with it.
-  const isLibrary = asking.includes(`/${keptFolder}/`) && !name.startsWith('.');
+  // A new release may bring the client of a store. And pnpm removes clients with the build that they were installed for.
+  const isLibrary = (asking.startsWith(ownFolder) || asking.includes(`/${keptFolder}/`)) && !name.startsWith('.');
   return isLibrary ? either(from(asking), from(jobs)) : next(name, context);
 };
 

@@ -1,4 +1,4 @@
-import { mkdirSync, statSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '@muster/rexi';
@@ -20,8 +20,7 @@ export class OwnModules {
   #kept: KeptBuild | undefined;
   /** The folder of the copy. */
   #root: string | undefined;
-  /** When a file of the installed build was made, and when that was last asked. */
-  #installedAt = installedAt();
+  readonly #beginning = installedBeginning();
   #lookedAt = -Infinity;
   #hasTold = false;
 
@@ -39,13 +38,13 @@ export class OwnModules {
     return this.#kept.pathIn(this.#root, module);
   }
 
-  /** True once, after the installed build has gone. It is asked for each job, so it looks at one file until that changes. */
+  /** True once, after another build was installed. It is asked for each job, so it looks at one file, which names its build. */
   wasReplaced(): boolean {
     const now = this.#clock.now();
     if (this.#hasTold || this.#kept === undefined || now - this.#lookedAt < lookMs) return false;
-    const before = this.#installedAt;
-    [this.#lookedAt, this.#installedAt] = [now, installedAt()];
-    this.#hasTold = this.#installedAt !== before && !this.#kept.isInstalled;
+    this.#lookedAt = now;
+    // While the file is away or half written, the same build may come back, and executors that have loaded their packages can go on.
+    this.#hasTold = !this.#beginning.startsWith(installedBeginning());
     return this.#hasTold;
   }
 
@@ -57,10 +56,16 @@ export class OwnModules {
   }
 }
 
-function installedAt(): number | undefined {
+/** The first bytes of this module's file as it is installed now. Empty if there is none. */
+function installedBeginning(): string {
   try {
-    return statSync(new URL(import.meta.url)).ctimeMs;
+    const [file, bytes] = [openSync(new URL(import.meta.url), 'r'), Buffer.alloc(256)];
+    try {
+      return bytes.toString('latin1', 0, readSync(file, bytes));
+    } finally {
+      closeSync(file);
+    }
   } catch {
-    return undefined;
+    return '';
   }
 }

@@ -43,7 +43,7 @@ export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
   load(executor: E, anew: boolean): Promise<void>;
   /** From now on, executors load the same version of the jobs module as this one. */
   follow(executor: E): void;
-  /** True once, after the files of Muster that earlier executors have started from were removed or replaced. */
+  /** True once, after another build of Muster was installed over the one that executors have started from. */
   wasReplaced?(): boolean;
   /** Whether processes started by its jobs may still run. */
   hasDescendants(executor: E): boolean;

@@ -421,20 +421,20 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#reload = undefined;
     this.#jobs = new Map(entries.map((entry) => [entry.name, entry]));
     this.#starts.succeeded();
-    this.#spoilAllBut(reload?.slot);
+    this.#spoil([...this.#slots].filter((slot) => slot !== reload?.slot));
     reload?.passed();
   }
 
   /** Executors could not load the parts of Muster that they have not used yet. New ones start from the kept files. */
   #leaveInstalledBuild(): void {
-    this.#spoilAllBut(undefined);
-    const shared = [...this.#slots].filter(({ state }) => state.is === 'shared');
-    for (const slot of shared) this.#replace(slot);
+    // Those of queues and runs never end, so they would leave no room to replace the others.
+    const old = [...this.#slots].filter(({ isAside }) => !isAside);
+    this.#spoil(old);
+    for (const slot of old) if (slot.state.is === 'shared') this.#replace(slot);
   }
 
-  #spoilAllBut(kept: PoolSlot | undefined): void {
-    for (const slot of this.#slots) {
-      if (slot === kept) continue;
+  #spoil(slots: readonly PoolSlot[]): void {
+    for (const slot of slots) {
       slot.spoiled = true;
       this.#endIfDone(slot);
     }
