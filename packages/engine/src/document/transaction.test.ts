@@ -138,6 +138,14 @@ describe('Transactions at the same time', () => {
 });
 
 describe('A transaction', () => {
+  it('does not answer its first question with a change that it has made later', async () => {
+    const { document } = restartable();
+    const change = document.begin();
+    const before = change.substitute('%{/a.n}').catch(({ code }: EngineError) => code);
+    change.insert(change.root, { name: 'a', fields: { n: 1 } });
+    expect(await Promise.all([before, change.values('/a.n')])).toEqual(['not_found', [1]]);
+  });
+
   it('refuses at once what no message can carry, and keeps the rest', async () => {
     const { document } = restartable();
     const change = document.begin();

@@ -258,10 +258,10 @@ export class Transaction extends Reader {
     this.#check();
     const at = this.#operations.length;
     this.#sets.clear();
-    // Questions wait for one that carries operations, or each of them would carry those again.
+    // Questions wait for one that carries operations, or each of them would carry those again. And for the first, which may be repeated.
     const reply = this.#turns.take(
       () => (this.#base === undefined ? this.#sendFirst(question, at) : this.#send(question, at)),
-      () => at > this.#told,
+      () => at > this.#told || this.#base === undefined,
     );
     this.#seams.onAsk?.(reply);
     return await reply;
