@@ -17,6 +17,7 @@ const jobs = `
   export const knowsRefs = async (_, ctx) => (await ctx.store.put(1)) instanceof ObjectRef;
   export const requiresSame = async () => createRequire(import.meta.url)('muster').ObjectRef === ObjectRef;
   export const pid = async () => process.pid;
+  export const imports = async () => typeof (await import('muster/stream')).StreamProducer;
   export const total = actor({
     durable: true,
     init: () => ({ sum: 0 }),
@@ -108,4 +109,20 @@ it('A node keeps its executors while its packages are away, and after an upgrade
     await cluster.close();`,
   );
   expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\n2 3\n');
+});
+
+it('A node replaces an executor that has imported a package while a part of that was away', async () => {
+  const folder = project(
+    'half',
+    `import { Cluster } from 'muster';
+    const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, output: false });
+    const imports = () => cluster.jobs.imports().catch(({ code }) => code);
+    const part = lib + '/stream/shared';
+    move(part, 'away');
+    const during = await imports();
+    move('away', part);
+    console.log(during, await imports());
+    await cluster.close();`,
+  );
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('job_failed function\n');
 });
