@@ -96,9 +96,15 @@ it('A node keeps its executors while its packages are away, and after an upgrade
     'upgraded',
     `import { Cluster } from 'muster';
     const shards = [{ id: 0, nodes: ['n1'] }];
+    process.env.NODE_DEBUG = 'muster';
+    const said = new Promise((resolve) => (process.stderr.write = resolve));
     const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, shards });
-    // The node begins to read its build a second after its start, and nothing tells when it has it.
-    await new Promise((resolve) => setTimeout(resolve, 8_000));
+    // An idle cluster keeps no process alive.
+    const deadline = setTimeout(() => undefined, 60_000);
+    console.log((await said).includes('The node keeps its build.'));
+    clearTimeout(deadline);
+    delete process.stderr.write;
+    // The node looks at the disk at most every 100 ms.
     const look = () => new Promise((resolve) => setTimeout(resolve, 200)).then(() => cluster.jobs.pid());
     const before = await look();
     move(lib, 'old');
@@ -108,7 +114,7 @@ it('A node keeps its executors while its packages are away, and after an upgrade
     console.log((await cluster.jobs.keys.groups().toArray()).length, await cluster.actor('total', 'a').call('add', 3));
     await cluster.close();`,
   );
-  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\n2 3\n');
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\ntrue\n2 3\n');
 });
 
 it('A node replaces an executor that has imported a package while a part of that was away', async () => {

@@ -3,7 +3,6 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { childrenOf, isAlive } from '../harness/machine.ts';
@@ -121,21 +120,21 @@ describe.skipIf(isMissing)('While a node works', () => {
   });
   afterAll(() => lab.close());
 
-  async function start(id: string, build: Build): Promise<{ folder: Folder; pid: number; address: string }> {
+  async function start(id: string, build: Build) {
     const folder = new Folder(join(lab.dir, id));
     folder.put(build);
     writeFileSync(join(folder.path, 'jobs.mjs'), jobs);
     writeFileSync(join(folder.path, 'service.mjs'), service);
-    const { pid, address } = await lab.node(id, { command: folder.command, jobs: join(folder.path, 'jobs.mjs') });
-    return { folder, pid, address };
+    const env = { ...lab.env, NODE_DEBUG: 'muster' };
+    const node = await lab.node(id, { command: folder.command, jobs: join(folder.path, 'jobs.mjs'), env });
+    return { folder, node, pid: node.pid, address: node.address };
   }
 
   it('its build can be removed and replaced by an older one: executors, reapers and guardians start as before', async () => {
-    const { folder, pid, address } = await start('a', ownBuild);
+    const { folder, node, pid, address } = await start('a', ownBuild);
     const child = fork(join(folder.path, 'service.mjs'), [lab.secret, address], { env: lab.env, execArgv: [] });
     await once(child, 'message');
-    // Both begin to read their build a second after their start, and nothing tells when they have it.
-    await pause(8_000);
+    await until('the node has read its build', () => node.errors.includes('The node keeps its build.'));
     const stop = load(await lab.cluster([address]));
     for (const [x, replace] of [() => folder.remove(), () => folder.put(old)].entries()) {
       replace();

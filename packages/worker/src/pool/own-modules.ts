@@ -1,6 +1,7 @@
 import { closeSync, mkdirSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { debuglog } from 'node:util';
 import type { Clock } from '@muster/rexi';
 import { KeptBuild } from '@muster/rexi';
 import { keptFolder } from '../imprint/own-build.ts';
@@ -27,7 +28,12 @@ export class OwnModules {
   constructor(scratch: string, clock: Clock) {
     this.#scratch = scratch;
     this.#clock = clock;
-    clock.after(copyDelayMs, () => void KeptBuild.take(import.meta.url).then((kept) => (this.#kept = kept)));
+    clock.after(copyDelayMs, () => void this.#keep());
+  }
+
+  async #keep(): Promise<void> {
+    this.#kept = await KeptBuild.take(import.meta.url);
+    debuglog('muster')(this.#kept === undefined ? 'The node cannot keep its build.' : 'The node keeps its build.');
   }
 
   /** The path of a muster module for a new process. */
