@@ -57,9 +57,12 @@ const filesIn = (...folders: readonly string[]): string[] => folders.map((name) 
 /** Folders whose files run side by side. Those with long files come first, so that no processor is idle at the end. */
 const sideBySide = ['browser', 'packaging', 'faults', 'behaviour'];
 
+/** Files named `large-*` come before all others. Node collects its whole heap for every 64 MB of buffers, and that heap is still small then. */
+const rank = ({ moduleId }: TestSpecification): number =>
+  basename(moduleId).startsWith('large-') ? -2 : sideBySide.indexOf(basename(dirname(moduleId)));
+
 class ByFolder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => sideBySide.indexOf(basename(dirname(moduleId)));
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }

@@ -33,7 +33,7 @@ function launch({ within = [], args = [], env, ...files }: Surroundings = {}): C
   nodes += 1;
   const { secretFile = lab.secretFile, dataDir = join(lab.dir, `data-${nodes}`) } = files;
   const own = ['--id', `n${nodes}`, '--jobs', jobs, '--secret', secretFile, '--data-dir', dataDir];
-  const [program = '', ...words] = [...within, process.execPath, command, ...own, ...args];
+  const [program = '', ...words] = [...within, process.execPath, command, ...own, '--spares', '0', ...args];
   const child = spawn(program, words, { cwd: lab.dir, env: { ...lab.env, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
   child.stdin.on('error', () => undefined).end('\n');
   return new Child(child);
