@@ -10,11 +10,12 @@ import type { DocumentPort } from './port.ts';
 import { localPort } from './port.ts';
 import type { Transaction } from './transaction.ts';
 
-/** A document whose owner can be started again, and then knows nothing but the newest revision. */
-function restartable(): { readonly document: Document; readonly restart: () => void } {
+/** A document whose owner can be started again, and then knows nothing but the newest revision. Questions and answers wait for `travel`. */
+function restartable(travel?: () => Promise<unknown>): { readonly document: Document; readonly restart: () => void } {
   let owner = new DocumentOwner();
+  const ask: DocumentPort['ask'] = (question, draft) => localPort(owner).ask(question, draft);
   const port: DocumentPort = {
-    ask: (question, draft) => localPort(owner).ask(question, draft),
+    ask: travel === undefined ? ask : (...words) => travel().then(() => ask(...words).finally(travel)),
     commit: (draft) => localPort(owner).commit(draft),
     abort: (draft) => localPort(owner).abort(draft),
     watch: (after, signal) => owner.watch(after, signal),
@@ -144,6 +145,32 @@ describe('A transaction', () => {
     const before = change.substitute('%{/a.n}').catch(({ code }: EngineError) => code);
     change.insert(change.root, { name: 'a', fields: { n: 1 } });
     expect(await Promise.all([before, change.values('/a.n')])).toEqual(['not_found', [1]]);
+  });
+
+  it('answers each question without its later changes, in whatever order messages arrive and the owner starts again', async () => {
+    const steps = fc.array(fc.constantFrom('set', 'ask', 'miss', 'restart', 'other'), { minLength: 10, maxLength: 30 });
+    const property = fc.asyncProperty(fc.scheduler(), steps, async (scheduler, all) => {
+      const travel = (): Promise<unknown> => scheduler.schedule(Promise.resolve());
+      const { document, restart } = restartable(travel);
+      const other = (): Promise<unknown> => document.update((change) => change.insert(change.root, {}));
+      const change = document.begin();
+      const id = change.insert(change.root, { name: 'a', fields: { n: 0 } });
+      const [answers, expected]: [Promise<unknown>[], unknown[]] = [[], []];
+      let n = 0;
+      for (const step of all) {
+        if (step === 'set') change.set(id, { n: (n += 1) });
+        else if (step === 'restart') void travel().then(restart);
+        else if (step === 'other') void travel().then(other);
+        else {
+          answers.push(
+            change.substitute(step === 'ask' ? '%{/a.n}' : '%{/b.n}').catch(({ code }: EngineError) => code),
+          );
+          expected.push(step === 'ask' ? String(n) : 'not_found');
+        }
+      }
+      assert.deepEqual(await scheduler.waitFor(Promise.all(answers)), expected);
+    });
+    await fc.assert(property, { numRuns: rounds(100) });
   });
 
   it('refuses at once what no message can carry, and keeps the rest', async () => {

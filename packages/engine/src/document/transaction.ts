@@ -68,8 +68,6 @@ export class Transaction extends Reader {
   readonly #operations: Operation[];
   /** Number of operations that the owner has received. */
   #told: number = 0;
-  /** Number of those that have left for it. No later answer can be without them. */
-  #sent: number = 0;
   readonly #turns: Turns = new Turns();
   /** By node, the `set` that can take more fields: it has not left this object, and no path has changed since. */
   readonly #sets: Map<string, Assign> = new Map();
@@ -258,7 +256,8 @@ export class Transaction extends Reader {
     this.#check();
     const at = this.#operations.length;
     this.#sets.clear();
-    // Questions wait for one that carries operations, or each of them would carry those again. And for the first, which may be repeated.
+    // The first question travels alone, and so does one that carries operations: an earlier one that is repeated must not see those,
+    // and later ones would carry them again.
     const reply = this.#turns.take(
       () => (this.#base === undefined ? this.#sendFirst(question, at) : this.#send(question, at)),
       () => at > this.#told || this.#base === undefined,
@@ -268,25 +267,25 @@ export class Transaction extends Reader {
   }
 
   /** An error does not say of which revision it is. An owner that forgets this transaction would begin it anew, and never ask again. */
-  async #sendFirst(question: Question, made: number): Promise<Answer> {
+  async #sendFirst(question: Question, at: number): Promise<Answer> {
     try {
-      return await this.#send(question, made);
+      return await this.#send(question, at);
     } catch (error) {
       if (!(error instanceof EngineError && error.code === 'not_found')) throw error;
-      await this.#send({ is: 'revision' }, made);
-      return this.#send(question, made);
+      await this.#send({ is: 'revision' }, at);
+      return this.#send(question, at);
     }
   }
 
-  /** `made`: the number of its operations when it was asked. */
-  async #send(question: Question, made: number): Promise<Answer> {
-    let at = 0;
+  /** `at`: the number of its operations when it was asked. */
+  async #send(question: Question, at: number): Promise<Answer> {
     const hasBase = this.#base !== undefined;
     const send = async (whole: boolean, hasReadings: boolean): Promise<OwnerReply> => {
-      at = this.#sent = whole ? this.#operations.length : Math.max(made, this.#sent);
       this.#hasMoved ||= hasReadings;
+      const draft = this.#draft(whole, hasReadings, at);
       try {
-        return await this.#seams.port.ask(question, this.#draft(whole, hasReadings, at));
+        // Only readings let the owner go on with a newer revision, even if there are none.
+        return await this.#seams.port.ask(question, hasReadings ? { read: '[]', ...draft } : draft);
       } catch (error) {
         const code = error instanceof EngineError ? error.code : undefined;
         if (code === 'gone' && !hasReadings && !this.#seams.isReadOnly) return send(true, true);
