@@ -25,7 +25,8 @@ const step = fc.oneof(
   { arbitrary: fc.record({ do: fc.constantFrom('over' as const, 'give up' as const) }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constantFrom('end' as const), why: fc.constantFrom('moved', 'linked') }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constant('hold' as const), held: fc.boolean() }), weight: 1 },
-  { arbitrary: fc.record({ do: fc.constant('checked' as const), fails: fc.boolean() }), weight: 1 },
+  { arbitrary: fc.record({ do: fc.constantFrom('checked', 'prepared'), fails: fc.boolean() }), weight: 2 },
+  { arbitrary: fc.record({ do: fc.constant('move' as const) }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constant('pass' as const), ms: fc.constantFrom(1, 50, 100) }), weight: 2 },
 );
 type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
@@ -44,6 +45,9 @@ class World {
   forgotten = false;
   held = false;
   checking = false;
+  /** Whether the instance that is up has offered to move, and whether it was told to prepare. */
+  offered = false;
+  preparing = false;
   readonly running: Message[] = [];
   readonly waiting: Message[] = [];
   readonly fates: Map<number, string[]> = new Map();
@@ -76,9 +80,17 @@ class World {
         if (!this.checking) return;
         this.checking = false;
         return this.perform(this.core.checked(next.fails ? 'it fails' : undefined, this.now));
+      case 'move':
+        // The offer of an instance may take effect after its crash.
+        this.offered ||= this.up;
+        return this.perform(this.supervised ? this.core.move(this.now) : []);
+      case 'prepared':
+        if (!this.preparing) return;
+        this.preparing = false;
+        return this.perform(this.core.prepared(!next.fails, this.now));
       case 'crash':
         if (!this.up || this.stopping) return;
-        this.up = this.checking = false;
+        this.up = this.checking = this.offered = this.preparing = false;
         this.perform(this.core.crashed('it crashed'));
         // As an executor tells it: each message that ran there has ended.
         for (const message of [...this.running]) this.leave(message);
@@ -102,7 +114,7 @@ class World {
     if (!this.supervised || (failed ? this.up || this.stopping : !this.stopping)) return;
     this.supervised = false;
     this.up = false;
-    this.stopping = this.checking = false;
+    this.stopping = this.checking = this.offered = this.preparing = false;
     this.perform(this.core.over(failed ? 'it gave up' : undefined, this.now));
   }
 
@@ -118,7 +130,7 @@ class World {
     if (this.overflow !== 'wait') assert.ok(this.waiting.length <= this.size);
     assert.deepEqual([this.core.running, this.core.waiting], [this.running.length, this.waiting.length]);
     // Nothing waits that could run.
-    if (this.core.phase === 'ready' && !this.checking) assert.deepEqual(this.waiting, []);
+    if (this.core.phase === 'ready' && !this.checking && !this.preparing) assert.deepEqual(this.waiting, []);
   }
 
   do(effect: ActorEffect<Message>): void {
@@ -134,8 +146,10 @@ class World {
     } else if (effect.do === 'check') {
       assert.deepEqual([this.up, this.checking, this.running], [true, false, []]);
       this.checking = true;
-    } else if (effect.do === 'prepare') assert.fail('nobody has asked it to move');
-    else this.settle(effect);
+    } else if (effect.do === 'prepare') {
+      assert.deepEqual([this.offered, this.preparing, this.running], [true, false, []]);
+      this.preparing = true;
+    } else this.settle(effect);
   }
 
   settle(effect: Extract<ActorEffect<Message>, { message: Message }>): void {
@@ -145,7 +159,7 @@ class World {
     // Once, and of something that was waiting: what has run is not run again, nor refused.
     assert.deepEqual([fates, this.waiting.includes(message)], [[], true]);
     if (effect.do === 'run') {
-      assert.deepEqual([this.up, this.stopping, this.checking], [true, false, false]);
+      assert.deepEqual([this.up, this.stopping, this.checking, this.preparing], [true, false, false, false]);
       const first = this.waiting.find(({ concurrent }) => concurrent === message.concurrent);
       assert.equal(first, message);
       this.running.push(message);
@@ -165,6 +179,7 @@ it('whatever happens to an actor, each message runs once in its order or is refu
         world.take({ do: 'up' });
         for (const message of [...world.running]) world.leave(message);
         world.take({ do: 'checked', fails: false });
+        world.take({ do: 'prepared', fails: false });
         world.take({ do: 'over' });
         world.take({ do: 'pass', ms: 100 });
       }

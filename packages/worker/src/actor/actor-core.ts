@@ -205,7 +205,8 @@ export class ActorCore<M extends Letter> {
    * While it is held, it stays: the other actor of a link would end with it.
    */
   move(now: number): ActorEffect<M>[] {
-    if (this.#move === 'none') this.#move = 'wanted';
+    // The offer of an instance that has crashed meanwhile does not hold for the next one, which would never answer.
+    if (this.#move === 'none' && this.#phase === 'ready') this.#move = 'wanted';
     return this.#next(now);
   }
 
