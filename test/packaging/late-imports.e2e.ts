@@ -1,9 +1,10 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
 import { packedIn } from '../harness/packed.ts';
+import { until } from '../harness/wait.ts';
 
 const lab = new Lab();
 afterAll(() => lab.close());
@@ -117,18 +118,16 @@ it('A node keeps its executors while its packages are away, and after an upgrade
   expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\ntrue\n2 3\n');
 });
 
-it('A node replaces an executor that has imported a package while a part of that was away', async () => {
-  const folder = project(
-    'half',
-    `import { Cluster } from 'muster';
-    const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, output: false });
-    const imports = () => cluster.jobs.imports().catch(({ code }) => code);
-    const part = lib + '/stream/shared';
-    move(part, 'away');
-    const during = await imports();
-    move('away', part);
-    console.log(during, await imports());
-    await cluster.close();`,
-  );
-  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('job_failed function\n');
+it('A reload mends a job that has imported a package while a part of that was away', async () => {
+  const folder = project('half', '');
+  const command = join(folder, 'node_modules/.bin/muster-worker');
+  const node = await lab.node('half', { command, jobs: join(folder, 'jobs.mjs'), args: ['--spares', '0'] });
+  const cluster = await lab.cluster([node.address]);
+  const [part, away] = [join(folder, 'node_modules/muster/lib/stream/shared'), join(folder, 'away')];
+  renameSync(part, away);
+  await expect(cluster.call('imports')).rejects.toThrow('Cannot find module');
+  renameSync(away, part);
+  process.kill(node.pid, 'SIGHUP');
+  await until('it has been reloaded', () => node.lines('jobs-reloaded').length > 0);
+  expect(await cluster.call('imports')).toBe('function');
 });

@@ -39,11 +39,3 @@ function explain(error: Error, path: string): void {
   // What is printed of an error is its stack.
   if (stack?.includes(message)) error.stack = stack.replace(message, () => message + hint);
 }
-
-/**
- * Whether a message says that a module of an installed package was missing. Node remembers most such failures for the life of the process,
- * although the module may be back after `npm ci`.
- */
-export function lacksPackage(message: string): boolean {
-  return /^(?:Cannot find (?:package|module) |ENOENT: .*\.[cm]?js'$)/.test(message) && message.includes('node_modules');
-}

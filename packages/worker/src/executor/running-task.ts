@@ -7,7 +7,6 @@ import { asError, failure, notSerializable, thrown } from './failure.ts';
 import type { Failure } from './executor.ts';
 import type { Host, HostedActor, HostedTask } from './host.ts';
 import type { Holder } from './job-contexts.ts';
-import { lacksPackage } from './missing-file.ts';
 import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
 import type { FromExecutor, RunMessage } from '../wire/messages.ts';
@@ -161,7 +160,6 @@ export abstract class RunningTask implements HostedTask {
   }
 
   #reportFailure(failure: Failure | Thrown): void {
-    if (lacksPackage(failure.message)) this.host.spoil(`it could not load a module: ${failure.message}`);
     if ('keys' in failure) this.keepObjects(failure.keys);
     this.finish({ type: 'failed', task: this.id, ...failure });
   }
