@@ -98,15 +98,15 @@ it('A node keeps its executors while its packages are away, and after an upgrade
     `import { Cluster } from 'muster';
     const shards = [{ id: 0, nodes: ['n1'] }];
     process.env.NODE_DEBUG = 'muster';
-    const said = new Promise((resolve) => (process.stderr.write = resolve));
+    let said = '';
+    process.stderr.write = (text) => (said += text);
     const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, shards });
-    // An idle cluster keeps no process alive.
-    const deadline = setTimeout(() => undefined, 60_000);
-    console.log((await said).includes('The node keeps its build.'));
-    clearTimeout(deadline);
-    delete process.stderr.write;
     // The node looks at the disk at most every 100 ms.
     const look = () => new Promise((resolve) => setTimeout(resolve, 200)).then(() => cluster.jobs.pid());
+    const isPrepared = () => said.includes('keeps its build') && said.includes('has the code of its log store');
+    for (let looks = 0; looks < 300 && !isPrepared(); looks += 1) await look();
+    delete process.stderr.write;
+    console.log(isPrepared() || said);
     const before = await look();
     move(lib, 'old');
     console.log((await look()) === before);

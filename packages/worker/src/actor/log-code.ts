@@ -1,3 +1,5 @@
+import { debuglog } from 'node:util';
+
 const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () => Promise<unknown>>([
   ['lmdb', () => import('@muster/log/lmdb')],
   ['nats', () => import('@muster/log/nats')],
@@ -12,5 +14,6 @@ const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () 
 export function loadLogCode(kind: string): void {
   void loaders
     .get(kind)?.()
+    .then(() => debuglog('muster')('The node has the code of its log store.'))
     .catch(() => undefined);
 }
