@@ -3,7 +3,10 @@ import { describe, it } from 'vitest';
 
 type Declare = ((this: unknown, rows: unknown, ...rest: unknown[]) => unknown) & { isWatched?: true };
 
-for (const api of [it, describe] as unknown as Record<'each' | 'for', Declare>[])
+type Api = Record<'each' | 'for', Declare> & { readonly fn: Api };
+
+// Chains such as `it.concurrent` copy their functions from `fn`.
+for (const api of ([it, describe] as unknown as Api[]).flatMap((one) => [one, one.fn]))
   for (const name of ['each', 'for'] as const) {
     const declare = api[name];
     // Files share their process.

@@ -47,6 +47,7 @@ describe('In CI, a run', () => {
     ['a test is tried again', `let n = 0; it('is flaky', { retry: 1 }, () => expect(++n).toBe(2));`, 'is flaky'],
     ['a test is meant to fail', `it.fails('is wrong', () => expect(1).toBe(2));`, 'is wrong'],
     ['a table of tests is empty', `it.each([])('never runs', () => {});`, 'has no rows'],
+    ['a table of concurrent tests is empty', `it.concurrent.for([])('never runs', () => {});`, 'has no rows'],
     ['a table of groups is empty', `describe.for([])('never runs', () => {});`, 'has no rows'],
   ])('fails, and says why, if %s', (_, line, says) => {
     expect(runWith(line, { CI: 'true' })).toMatchObject({ status: 1, stderr: expect.stringContaining(says) });
