@@ -121,6 +121,23 @@ describe('Transactions at the same time', () => {
     await expect(goOn).rejects.toMatchObject({ code: 'conflict' });
   });
 
+  it('conflict over an answer that was still on its way at the commit', async () => {
+    const { document } = restartable();
+    const id = await document.update((change) =>
+      change.insert(change.root, { name: 'c', fields: { a: 'on', b: 'on' } }),
+    );
+    const turnOff = (own: string, other: string): Promise<unknown> => {
+      const change = document.begin();
+      const seen = change.substitute(`%{/c.${other}}`);
+      change.set(id, { [own]: 'off' });
+      return change.commit().then(
+        () => seen,
+        ({ code }: EngineError) => code,
+      );
+    };
+    expect(await Promise.all([turnOff('a', 'b'), turnOff('b', 'a')])).toEqual(['on', 'conflict']);
+  });
+
   it('go on after the owner started again, if what they have read is still so', async () => {
     const { document, restart } = restartable();
     await document.update((change) => change.insert(change.root, { name: 'a', fields: { n: 1, m: 1 } }));
@@ -168,7 +185,9 @@ describe('A transaction', () => {
           expected.push(step === 'ask' ? String(n) : 'not_found');
         }
       }
-      assert.deepEqual(await scheduler.waitFor(Promise.all(answers)), expected);
+      change.set(id, { n: 'last' });
+      const [seen] = await scheduler.waitFor(Promise.all([Promise.all(answers), change.commit()]));
+      assert.deepEqual(seen, expected);
     });
     await fc.assert(property, { numRuns: rounds(100) });
   });

@@ -82,6 +82,8 @@ export class Transaction extends Reader {
   #base: number | undefined;
   /** The owner has lost that revision, so later answers are of another one. */
   #hasMoved: boolean = false;
+  /** A question has failed with it. Its caller may start again, so this transaction must not commit. */
+  #conflict: EngineError | undefined;
   #state: 'open' | 'committed' | 'aborted' = 'open';
 
   /** `before`: changes that it sees as its own. */
@@ -176,7 +178,7 @@ export class Transaction extends Reader {
     const nameless = name.startsWith('~') ? await this.get(name.slice(1)) : undefined;
     if (nameless?.parent === parent && nameless.name === '') return nameless.id;
     const question = { is: 'children', id: parent, filter: { name }, orId: true } as const;
-    const { value, at } = await this.#answer(question);
+    const { value, at } = await this.#answer(question, false);
     const nodes = typeof value === 'string' ? [] : (value as DocumentNode[]);
     const [node] = nodes;
     if (node !== undefined) this.#readings.answered(at, question, nodes);
@@ -202,11 +204,17 @@ export class Transaction extends Reader {
     if (this.#state === 'aborted') throw new EngineError('bad_options', { detail: 'the transaction was aborted' });
     this.#state = 'committed';
     if (this.#seams.isOfCheckpoint) return this.#base ?? 0;
-    const draft = this.draft();
-    const first = await this.#turns.take(
-      async () => await this.#seams.port.commit(draft),
-      () => false,
+    this.#checkEnsured();
+    // What earlier questions read counts too.
+    return await this.#turns.take(
+      () => this.#commit(),
+      () => true,
     );
+  }
+
+  async #commit(): Promise<number> {
+    if (this.#conflict !== undefined) throw this.#conflict;
+    const first = await this.#seams.port.commit(this.draft());
     if (typeof first === 'number') return first;
     this.#told = 0;
     const second = await this.#seams.port.commit(this.draft());
@@ -224,11 +232,15 @@ export class Transaction extends Reader {
   /** What a commit needs: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
   draft(whole: boolean = false): Draft {
     if (this.#state === 'aborted') return { id: this.id, from: 0, operations: [] };
+    this.#checkEnsured();
+    return this.#draft(whole, this.#operations.length > 0 || this.#hasMoved);
+  }
+
+  #checkEnsured(): void {
     if (this.#unfinished > 0)
       throw new EngineError('bad_options', {
         detail: 'the transaction ended before its `ensure`, so an `await` is missing; `forEach` awaits nothing',
       });
-    return this.#draft(whole, this.#operations.length > 0 || this.#hasMoved);
   }
 
   #draft(whole: boolean, hasReadings: boolean, to?: number): Draft {
@@ -243,23 +255,27 @@ export class Transaction extends Reader {
   }
 
   protected override async ask(question: Question): Promise<unknown> {
-    const { value, at } = await this.#answer(question);
     const { isReadOnly } = this.#seams;
-    if (!isReadOnly) this.#readings.answered(at, question, value);
+    const { value, at } = await this.#answer(question, !isReadOnly);
     if (!hasNodes(question)) return value;
     return (value as (DocumentNode | undefined)[]).map(
       (node) => node && { ...node, fields: isReadOnly ? givenFields(node.fields) : this.#readings.watched(at, node) },
     );
   }
 
-  async #answer(question: Question): Promise<Answer> {
+  /** `isNoted`: whether the answer is among the readings before the next turn, which may be the commit. */
+  async #answer(question: Question, isNoted: boolean): Promise<Answer> {
     this.#check();
     const at = this.#operations.length;
     this.#sets.clear();
     // The first question travels alone, and so does one that carries operations: an earlier one that is repeated must not see those,
     // and later ones would carry them again.
     const reply = this.#turns.take(
-      () => (this.#base === undefined ? this.#sendFirst(question, at) : this.#send(question, at)),
+      async () => {
+        const answer = await (this.#base === undefined ? this.#sendFirst(question, at) : this.#send(question, at));
+        if (isNoted) this.#readings.answered(at, question, answer.value);
+        return answer;
+      },
       () => at > this.#told || this.#base === undefined,
     );
     this.#seams.onAsk?.(reply);
@@ -289,6 +305,7 @@ export class Transaction extends Reader {
       } catch (error) {
         const code = error instanceof EngineError ? error.code : undefined;
         if (code === 'gone' && !hasReadings && !this.#seams.isReadOnly) return send(true, true);
+        if (code === 'conflict') this.#conflict = error as EngineError;
         // That something is not there is an answer as well.
         if (code === 'not_found' && hasBase) this.#readings.missed(at, question);
         throw error;
