@@ -23,7 +23,13 @@ const step = fc.oneof(
   { arbitrary: fc.record({ do: fc.constant('leave' as const), which: fc.nat() }), weight: 4 },
   { arbitrary: fc.record({ do: fc.constantFrom('up' as const, 'crash' as const) }), weight: 3 },
   { arbitrary: fc.record({ do: fc.constantFrom('over' as const, 'give up' as const) }), weight: 1 },
-  { arbitrary: fc.record({ do: fc.constantFrom('end' as const), why: fc.constantFrom('moved', 'linked') }), weight: 1 },
+  {
+    arbitrary: fc.record({
+      do: fc.constantFrom('end' as const),
+      why: fc.constantFrom('moved', 'linked', 'idle', 'reloaded', 'deleted'),
+    }),
+    weight: 1,
+  },
   { arbitrary: fc.record({ do: fc.constant('hold' as const), held: fc.boolean() }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constantFrom('checked', 'prepared'), fails: fc.boolean() }), weight: 2 },
   { arbitrary: fc.record({ do: fc.constant('move' as const) }), weight: 1 },
@@ -99,6 +105,8 @@ class World {
       case 'give up':
         return this.over(next.do === 'give up');
       case 'end':
+        // Only an idle actor is asked to make room.
+        if (next.why === 'idle' && !this.core.isIdle) return;
         return this.perform(this.core.end(next.why, this.now));
       case 'hold':
         this.held = next.held;
@@ -170,7 +178,7 @@ class World {
 
 it('whatever happens to an actor, each message runs once in its order or is refused once, and nothing runs in one that is not up', () => {
   fc.assert(
-    fc.property(manner, fc.array(step, { maxLength: 60 }), (made, steps) => {
+    fc.property(manner, fc.array(step, { maxLength: 60, size: 'max' }), (made, steps) => {
       const world = new World(made);
       for (const next of steps) world.take(next);
       // In the end, with everything coming up and ending well, nobody waits and nothing is left.

@@ -258,11 +258,13 @@ export class ActorCore<M extends Letter> {
     const isFree = this.#phase === 'ready' && this.running === 0 && !this.#held && this.#ending === undefined;
     if (this.#move === 'wanted' && isFree) {
       this.#move = 'preparing';
+      this.#idleSince = undefined;
       return [{ do: 'prepare' }];
     }
     const effects = [...this.#turns()];
     const isIdle = this.#phase === 'ready' && this.running === 0 && this.waiting === 0 && !this.#held;
-    this.#idleSince = isIdle ? now : undefined;
+    // The check before an idle end must not overlap with the preparation of a move.
+    this.#idleSince = isIdle && this.#move !== 'preparing' ? now : undefined;
     if (this.#ending === undefined || this.running > 0 || !mayStop.has(this.#phase)) return effects;
     if (this.#ending !== 'idle' || this.#phase !== 'ready' || this.#check === 'none')
       return [...effects, ...this.#stop()];
