@@ -95,6 +95,16 @@ describe('An idle actor', () => {
     expect([actors(), await call('deposit', 5)]).toEqual([0, 15]);
   });
 
+  it.each([400, 60_000])('stays if its snapshot fails, also while a timer runs for %i ms', async (ms) => {
+    const init = (_key: string, ctx: ActorContext): Account => (
+      ctx.after(50, () => scene.sleep(ms)),
+      { balance: 0, extra: () => undefined }
+    );
+    const { scene, call } = await start({ init });
+    await scene.world.clock.pass(70_000);
+    expect([await call('deposit', 5), await call('deposit', 5)]).toEqual([expect.stringMatching(/extra/), 10]);
+  });
+
   it('stays if its snapshot takes longer than stopMs', async () => {
     const { scene, call } = await start({ snapshot: () => new Promise(() => undefined) });
     await scene.world.clock.pass(20_000);

@@ -171,8 +171,9 @@ export class Instance implements Running {
   check(): void {
     const { clock, rules, hung } = this.#options;
     this.executor.answer(this.#checkRequest ?? 0, true, empty);
-    // The executor gives up after `stopMs`, unless it is blocked.
-    this.#checkLimit = clock.after(rules.stopMs + maxPackingMs, () => hung(this, 'its snapshot blocks its process'));
+    // The executor waits half of `stopMs` for a timer and `stopMs` for the snapshot, unless it is blocked.
+    const ms = 1.5 * rules.stopMs + maxPackingMs;
+    this.#checkLimit = clock.after(ms, () => hung(this, 'its snapshot blocks its process'));
   }
 
   #checked(request: number, payload: Uint8Array): void {

@@ -26,12 +26,23 @@ export async function answerChecks(actor: HostedTask, gate: Gate, snapshot: () =
       () => false,
     );
   while (await isAsked()) {
-    // A running timer may last until the signal is aborted.
-    if (gate.isOccupied) continue;
-    gate.enter(snapshot, () => undefined);
-    cause = await failureOf(actor, snapshot);
-    gate.leave(snapshot);
+    const leave = await afterOwnWork(actor, gate);
+    if (actor.state === 'open') cause = await failureOf(actor, snapshot);
+    leave();
   }
+}
+
+/**
+ * Waits for a running timer, which may be half way through a change, and holds back others. One that lasts longer leaves half of
+ * `stopMs` for the snapshot. Resolves with the function that lets them go on.
+ */
+export function afterOwnWork({ host, job }: HostedTask, gate: Gate): Promise<() => void> {
+  const { stopMs = 0 } = job.actor?.rules ?? {};
+  return new Promise((resolve) => {
+    const goOn = (): void => (timer.cancel(), resolve(() => gate.leave(timer)));
+    const timer = host.clock.after(stopMs / 2, goOn);
+    gate.enter(timer, goOn);
+  });
 }
 
 /** Empty: the snapshot succeeds. */
