@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { rounds } from '@muster/rexi/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -8,7 +9,7 @@ import type { NewNode } from './new-node.ts';
 import { DocumentOwner } from './owner.ts';
 import type { DocumentPort } from './port.ts';
 import { localPort } from './port.ts';
-import type { Transaction } from './transaction.ts';
+import { Transaction } from './transaction.ts';
 
 /** A document whose owner can be started again, and then knows nothing but the newest revision. Questions and answers wait for `travel`. */
 function restartable(travel?: () => Promise<unknown>): { readonly document: Document; readonly restart: () => void } {
@@ -190,6 +191,44 @@ describe('A transaction', () => {
       assert.deepEqual(seen, expected);
     });
     await fc.assert(property, { numRuns: rounds(100) });
+  });
+
+  it('has nothing to commit after its abort, although the owner still knows its changes', async () => {
+    const port = localPort();
+    const change = new Transaction({ port, newId: randomUUID, isOfCheckpoint: true });
+    change.insert(change.root, { name: 'a' });
+    await Promise.all([change.find('/a'), change.abort()]);
+    await port.commit(change.draft(true));
+    expect(await new Document(port).find('/a')).toEqual([]);
+  });
+
+  it('of a checkpoint has the answers to its questions when its commit resolves', async () => {
+    const change = new Transaction({ port: localPort(), newId: randomUUID, isOfCheckpoint: true });
+    void change.find('/a');
+    change.insert(change.root, { name: 'b' });
+    await change.commit();
+    expect(change.draft(true).read).toContain('/a');
+  });
+
+  it('is applied once, however late it is committed again', async () => {
+    const { document, restart } = restartable();
+    const id = await document.update((other) => other.insert(other.root, { name: 'a' }));
+    const change = document.begin();
+    change.set(id, { n: 'old' });
+    const revision = await change.commit();
+    await document.update((other) => other.set(id, { n: 'new' }));
+    restart();
+    expect([await change.commit(), await document.values('/a.n')]).toEqual([revision, ['new']]);
+  });
+
+  it('stays open if its commit is refused for an `ensure` that is under way', async () => {
+    const document = new Document();
+    const change = document.begin();
+    const ensured = change.ensure('/a/b');
+    await expect(change.commit()).rejects.toThrow('`await` is missing');
+    await ensured;
+    await change.commit();
+    expect(await document.find('/a/b')).toHaveLength(1);
   });
 
   it('refuses at once what no message can carry, and keeps the rest', async () => {

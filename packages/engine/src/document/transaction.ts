@@ -84,6 +84,8 @@ export class Transaction extends Reader {
   #hasMoved: boolean = false;
   /** A question has failed with it. Its caller may start again, so this transaction must not commit. */
   #conflict: EngineError | undefined;
+  /** What its commit has resolved with. The owner forgets commits after a while. */
+  #revision: number | undefined;
   #state: 'open' | 'committed' | 'aborted' = 'open';
 
   /** `before`: changes that it sees as its own. */
@@ -202,18 +204,18 @@ export class Transaction extends Reader {
    */
   async commit(): Promise<number> {
     if (this.#state === 'aborted') throw new EngineError('bad_options', { detail: 'the transaction was aborted' });
-    this.#state = 'committed';
-    if (this.#seams.isOfCheckpoint) return this.#base ?? 0;
     this.#checkEnsured();
+    this.#state = 'committed';
     // What earlier questions read counts too.
     return await this.#turns.take(
-      () => this.#commit(),
+      async () => (this.#revision ??= await this.#commit()),
       () => true,
     );
   }
 
   async #commit(): Promise<number> {
     if (this.#conflict !== undefined) throw this.#conflict;
+    if (this.#seams.isOfCheckpoint) return this.#base ?? 0;
     const first = await this.#seams.port.commit(this.draft());
     if (typeof first === 'number') return first;
     this.#told = 0;
@@ -231,7 +233,8 @@ export class Transaction extends Reader {
 
   /** What a commit needs: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
   draft(whole: boolean = false): Draft {
-    if (this.#state === 'aborted') return { id: this.id, from: 0, operations: [] };
+    // Under its own id, the owner may still have the operations that questions have carried.
+    if (this.#state === 'aborted') return { id: `${this.id}-aborted`, from: 0, operations: [] };
     this.#checkEnsured();
     return this.#draft(whole, this.#operations.length > 0 || this.#hasMoved);
   }
