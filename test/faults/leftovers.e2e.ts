@@ -424,3 +424,12 @@ it('An actor keeps its state if its last snapshot takes longer to pack than it h
   await until('the idle actor has ended', () => hasEnded(pid));
   expect((await add()).count).toBe(2);
 });
+
+it('An idle actor stays, and says why, if its snapshot blocks for longer than it has to end', async (test) => {
+  const { cluster, node } = await nodes.useUp(test);
+  const actor = cluster.actor('blocksTooLong', 'one');
+  await actor.call('add');
+  await until('the trial has failed', () => node.lines('actor-stays').length > 0);
+  await expect(actor.call('add')).rejects.toThrow('longer than stopMs');
+  expect(await actor.call('add')).toBe(2);
+});

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type { ActorContext, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
@@ -80,7 +81,7 @@ describe('An idle actor', () => {
     const { ada, node } = await scene.start(plain({ idleMs: 100, ...options }));
     const call = (handler: string, amount?: number) => scene.outcome(ada.call(handler, amount));
     await call('deposit', 5);
-    return { scene, ada, call, actors: () => node.agent.jobs.actors.all.length };
+    return { scene, ada, node, call, actors: () => node.agent.jobs.actors.all.length };
   }
 
   it('stays while its snapshot fails, tells the next caller why, and ends when it is mended', async () => {
@@ -103,6 +104,47 @@ describe('An idle actor', () => {
     const { scene, call } = await start({ init });
     await scene.world.clock.pass(70_000);
     expect([await call('deposit', 5), await call('deposit', 5)]).toEqual([expect.stringMatching(/extra/), 10]);
+  });
+
+  it('ends at once although a timer waits for its signal', async () => {
+    const init = (_key: string, ctx: ActorContext): Account => (
+      ctx.after(50, () => once(ctx.signal, 'abort')),
+      { balance: 0 }
+    );
+    const { scene, call, actors } = await start({ init });
+    await scene.world.clock.pass(300);
+    expect([actors(), await call('deposit', 5)]).toEqual([0, 10]);
+  });
+
+  it('has the state of its trial if the last snapshot fails', async () => {
+    const init = (_key: string, ctx: ActorContext): Account => {
+      const state: Account = { balance: 0 };
+      ctx.signal.addEventListener('abort', () => (state.extra = () => undefined));
+      return state;
+    };
+    const { scene, call, actors } = await start({ init });
+    await scene.world.clock.pass(1_000);
+    expect([actors(), await call('deposit', 5)]).toEqual([0, 10]);
+  });
+
+  it.each([200, 2_400, 60_000])('loses nothing with a slow snapshot beside timers of %i ms', async (ms) => {
+    const init = (_key: string, ctx: ActorContext): Account => {
+      const poll = (): void => void ctx.after(50, () => scene.sleep(ms).then(poll));
+      poll();
+      return { balance: 0 };
+    };
+    const { scene, call } = await start({ init, snapshot: (state: Account) => scene.sleep(3_000).then(() => state) });
+    await scene.world.clock.pass(30_000);
+    // One message may be refused to say why it stays.
+    await call('mend');
+    expect(await call('deposit', 5)).toBe(10);
+  });
+
+  it('has all of stopMs for its last snapshot if its node closes during the trial', async () => {
+    const { scene, node } = await start({ snapshot: (state: Account) => scene.sleep(3_000).then(() => state) });
+    await scene.world.clock.pass(200);
+    await scene.world.run(node.agent.jobs.actors.close());
+    expect(await deposit(scene, plain(), 5)).toBe(10);
   });
 
   it('stays if its snapshot takes longer than stopMs', async () => {

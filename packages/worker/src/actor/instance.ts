@@ -171,8 +171,8 @@ export class Instance implements Running {
   check(): void {
     const { clock, rules, hung } = this.#options;
     this.executor.answer(this.#checkRequest ?? 0, true, empty);
-    // The executor waits half of `stopMs` for a timer and `stopMs` for the snapshot, unless it is blocked.
-    const ms = 1.5 * rules.stopMs + maxPackingMs;
+    // The executor takes two snapshots at most, and gives each `stopMs`, unless it is blocked.
+    const ms = 2 * (rules.stopMs + maxPackingMs);
     this.#checkLimit = clock.after(ms, () => hung(this, 'its snapshot blocks its process'));
   }
 

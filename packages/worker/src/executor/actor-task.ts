@@ -6,7 +6,7 @@ import type { LoadedJob } from '../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
-import { afterOwnWork, answerChecks, packSnapshot } from './last-snapshot.ts';
+import { answerChecks, atMost, packSnapshot, trial } from './last-snapshot.ts';
 import { packLine } from '../wire/notice.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
@@ -379,8 +379,8 @@ export class ActorTask extends RunningTask {
 
   async #terminate(): Promise<void> {
     // A snapshot that is under way changes nothing.
-    if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0)
-      await afterOwnWork(this, this.#gate);
+    this.#gate.leave(trial);
+    if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
     const needsNone = this.#why === 'crashed' || this.#durable !== undefined;
     if (!needsNone && this.#options.snapshot !== undefined) await this.#snapshot();
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
@@ -391,6 +391,12 @@ export class ActorTask extends RunningTask {
       this.#log('terminate failed', { error: described(error).message });
     }
     this.finish({ type: 'stopped', task: this.id });
+  }
+
+  /** A timer may be half way through a change. One that ignores the signal leaves half of the time for the snapshot. */
+  #ownWorkEnded(): Promise<void> {
+    const { stopMs = 0 } = this.job.actor?.rules ?? {};
+    return atMost(this.host, stopMs / 2, new Promise((resolve) => this.#gate.enter({}, resolve)));
   }
 
   /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
