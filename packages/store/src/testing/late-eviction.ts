@@ -42,8 +42,8 @@ export async function setAfterLateEviction(port: number, open: (port: number) =>
   far.unpipe(near);
   far.on('data', (bytes: Buffer) => ((answers += String(bytes)), near.write(bytes))).resume();
   far.write(Buffer.concat(held));
-  // The answer to the eviction, from Redis, NATS or PostgreSQL.
-  await poll(() => /^:[01]\r$|"purged"|DELETE [01]/m.test(answers) || undefined);
+  // The answer to the eviction, from Redis, NATS or PostgreSQL. There the connector's cancel may meet it, which is the error 57014.
+  await poll(() => /^:[01]\r$|"purged"|DELETE [01]|C57014/m.test(answers) || undefined);
   if (!isSet) await connector.set?.(key, Buffer.from('new'), { timeout: 30_000 });
   return String(await connector.get(key));
 }
