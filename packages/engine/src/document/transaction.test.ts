@@ -210,6 +210,15 @@ describe('A transaction', () => {
     expect(change.draft(true).read).toContain('/a');
   });
 
+  it('of a checkpoint can be aborted after its commit has failed', async () => {
+    const ask = () => Promise.reject(new EngineError('conflict', { detail: 'it has changed' }));
+    const change = new Transaction({ port: { ...localPort(), ask }, newId: randomUUID, isOfCheckpoint: true });
+    change.insert(change.root, { name: 'b' });
+    await expect(Promise.all([change.find('/a'), change.commit()])).rejects.toMatchObject({ code: 'conflict' });
+    await change.abort();
+    expect(change.draft(true).operations).toEqual([]);
+  });
+
   it('is applied once, however late it is committed again', async () => {
     const { document, restart } = restartable();
     const id = await document.update((other) => other.insert(other.root, { name: 'a' }));

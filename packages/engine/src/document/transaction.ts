@@ -224,9 +224,9 @@ export class Transaction extends Reader {
     throw new EngineError('unavailable', { detail: 'the owner has forgotten the transaction twice' });
   }
 
-  /** Drops the changes. May be called twice. */
+  /** Drops the changes, unless `commit()` has taken them. May be called twice. */
   async abort(): Promise<void> {
-    if (this.#state !== 'open') return;
+    if (this.#state === 'aborted' || (this.#state === 'committed' && this.#conflict === undefined)) return;
     this.#state = 'aborted';
     if (this.#base !== undefined) await this.#seams.port.abort(this.id);
   }
