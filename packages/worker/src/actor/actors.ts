@@ -7,7 +7,7 @@ import type { Draining, HandOver } from '../node/hand-over.ts';
 import type { Job } from '../node/jobs/job.ts';
 import { withKey } from './keyed-turn.ts';
 import { LiveActor } from './live-actor.ts';
-import type { MessageListener } from './live-actor.ts';
+import type { MessageListener } from './message.ts';
 import { Lives, notDurable, wakes } from './lives.ts';
 import type { DueActors } from './lives.ts';
 import { readAddress } from './address.ts';
@@ -190,6 +190,8 @@ export class Actors implements HandOver {
       actor?.exit(job, readExit(job.task.args));
       return told({ reason: 'told' });
     }
+    // It may still be trying to store its last snapshot.
+    if (order === 'move' && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
     if (actor === undefined || actor.isDown) return told({ reason: 'none' });
     this.#of.set(job, actor);
     actor.watch(job, told);

@@ -33,12 +33,19 @@ export class SnapshotWriter {
   /** A run has ended, and the next one may start at another node. So a failed write is repeated for some seconds. */
   async flush(): Promise<void> {
     await this.#writing;
-    for (const ms of retryDelaysMs) {
-      if (this.#failedSnapshot === undefined) return;
-      await new Promise<void>((resolve) => void this.#options.clock.after(ms, resolve));
-      if (this.#failedSnapshot !== undefined) this.store(this.#failedSnapshot);
-      await this.#writing;
-    }
+    for (const ms of retryDelaysMs) if (this.hasFailed) await this.retry(ms);
+  }
+
+  /** Whether only this object has the newest snapshot. */
+  get hasFailed(): boolean {
+    return this.#failedSnapshot !== undefined;
+  }
+
+  /** Repeats a failed write after a pause. */
+  async retry(ms: number): Promise<void> {
+    await new Promise<void>((resolve) => void this.#options.clock.after(ms, resolve));
+    if (this.#failedSnapshot !== undefined) this.store(this.#failedSnapshot);
+    await this.#writing;
   }
 
   /**

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/rexi';
 import type { Job } from '../node/jobs/job.ts';
-import type { MessageListener } from './live-actor.ts';
+import type { MessageListener } from './message.ts';
 
 /**
  * The listener for a message with an idempotency key. The executor finds the key in the address, and knows the replies.

@@ -1,6 +1,6 @@
 import type { ActorFacts, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
-import type { Executor, ExecutorEvents, Failure } from '../executor/executor.ts';
+import type { ExecutorEvents, Failure } from '../executor/executor.ts';
 import type { Job } from '../node/jobs/job.ts';
 import type { SupervisorEnd } from '../supervisor/spec.ts';
 import { errorOf, Supervisor } from '../supervisor/supervisor.ts';
@@ -9,7 +9,6 @@ import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
-import type { Reminder } from './agenda.ts';
 import type { MessageLife } from './held-events.ts';
 import { intensityOf, specOf } from './child-spec.ts';
 import { Crash } from './crash.ts';
@@ -20,7 +19,7 @@ import type { JournalLoss } from './journal.ts';
 import type { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
 import type { Life, Lives } from './lives.ts';
-import type { Letter } from './mailbox.ts';
+import type { Message, MessageListener } from './message.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
 import { homeOf, nameOf, remindOf, unreachable } from './orders.ts';
 import { mayBeEndless, Overstay } from './overstay.ts';
@@ -36,38 +35,6 @@ export interface LiveActorOptions extends ActorsOptions {
   readonly newRules: () => ActorRules | undefined;
   /** The actor has ended, and nobody waits for it. */
   readonly forget: () => void;
-}
-
-/** Where a message runs. */
-export interface Turn {
-  readonly executor: Executor;
-  /** The actor's task number. */
-  readonly actor: number;
-  /** The packed arguments of the handler. Absent: those of the message. */
-  readonly args?: Uint8Array;
-  /** The packed address, if the executor needs the idempotency key in it. */
-  readonly address?: Uint8Array;
-  /** Called when the handler has failed. */
-  readonly failed: (failure: Failure) => void;
-  /** Delays the output of the message until the actor's log is durable. Absent: no delay. */
-  readonly hold?: (events: ExecutorEvents) => ExecutorEvents;
-}
-
-/** Receives the start of a message or its refusal, exactly one of them, and synchronously. */
-export interface MessageListener {
-  readonly turn: (turn: Turn) => void;
-  /** `overloaded`, `unavailable`, `maintenance` or `executor_lost`. */
-  readonly refuse: (error: ClusterError) => void;
-}
-
-/** A message in the mailbox. */
-interface Message extends Letter, MessageListener {
-  readonly job: Job;
-  hasStarted?: boolean;
-  /** Its delayed events after its start, for a durable actor. */
-  held?: HeldEvents;
-  /** The reminder that it delivers. */
-  reminder?: Reminder;
 }
 
 /** One actor of this node. It carries out the decisions of `ActorCore`, and a supervisor restarts it. */
@@ -87,6 +54,10 @@ export class LiveActor {
   #rules: ActorRules;
   #supervisor: Supervisor | undefined;
   #why: ActorEnd = 'closing';
+  /** Its next run is on another node, whose snapshots a late write from here would undo. */
+  #isLeaving = false;
+  /** It has ended, and tries again to store its last snapshot. */
+  #isStoring = false;
   #instance: Instance | undefined;
   /** Withdraws the offer of its executor. */
   #withdraw: (() => void) | undefined;
@@ -201,7 +172,8 @@ export class LiveActor {
   end(why: Exclude<ActorEnd, 'crashed'>): Promise<void> {
     return new Promise((resolve) => {
       this.#exitListeners.push(resolve);
-      if (this.#supervisor === undefined) return this.#notifyExit();
+      this.#isLeaving ||= why === 'closing' || why === 'moved';
+      if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
       if (why === 'moved' && this.keeps) this.#overstay.endStreams();
       this.#perform(this.#core.end(why, this.#now));
     });
@@ -297,8 +269,17 @@ export class LiveActor {
       case 'check':
         return this.#instance?.check();
       case 'forget':
-        return this.#options.forget();
+        return this.#snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#options.forget();
     }
+  }
+
+  /** It has ended, and its state is only here. A message that comes meanwhile starts it from that. */
+  async #storeAgain(): Promise<void> {
+    this.#isStoring = true;
+    await this.#snapshots.retry(snapshotRetryMs);
+    this.#isStoring = false;
+    this.#notifyExit();
+    this.#perform(this.#core.over(undefined, this.#now));
   }
 
   #start(): void {
@@ -316,6 +297,7 @@ export class LiveActor {
       seams: { clock },
     });
     this.#supervisor = supervisor;
+    this.#isLeaving = false;
     // The next run may start at another node, so the last snapshot must be stored first.
     void supervisor.ended.then(async (end) => {
       await Promise.all([this.#snapshots.flush(), this.#journal?.close()]);
@@ -614,3 +596,6 @@ export class LiveActor {
 }
 
 const codec = new ValueCodec();
+
+/** The pause between attempts to store the last snapshot of an actor that has ended, in ms. */
+const snapshotRetryMs = 2_000;

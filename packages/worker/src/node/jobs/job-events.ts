@@ -1,5 +1,5 @@
 import { guard, valueLimits } from '@muster/rexi';
-import type { Turn } from '../../actor/live-actor.ts';
+import type { Turn } from '../../actor/message.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../executor/executor.ts';
 import type { Notice } from '../../wire/notice.ts';

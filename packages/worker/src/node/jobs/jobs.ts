@@ -5,7 +5,7 @@ import { ClusterError, formatRef, isBatchPart, isQueuedPart, ValueCodec } from '
 import { ActorLogs } from '../../actor/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
 import { Crash } from '../../actor/crash.ts';
-import type { Turn } from '../../actor/live-actor.ts';
+import type { Turn } from '../../actor/message.ts';
 import type { Snapshots } from '../../actor/snapshots.ts';
 import { memorySnapshots } from '../../actor/snapshots.ts';
 import type { Executor, Executors } from '../../executor/executor.ts';
