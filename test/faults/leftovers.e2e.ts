@@ -433,3 +433,13 @@ it('An idle actor stays, and says why, if its snapshot blocks for longer than it
   await expect(actor.call('add')).rejects.toThrow('longer than stopMs');
   expect(await actor.call('add')).toBe(2);
 });
+
+it('Actors that end together in one process are not late for the snapshots of the others', async (test) => {
+  const { cluster } = await nodes.useUp(test);
+  const actors = Array.from({ length: 20 }, (_, key) => cluster.actor('crowd', `${key}`));
+  const add = () => Promise.all(actors.map((actor) => actor.call('add')));
+  await add();
+  const ends = await Promise.all(actors.map((actor) => actor.monitor().down));
+  expect(ends.filter(({ reason }) => reason === 'crashed')).toEqual([]);
+  expect(await add()).toEqual(actors.map(() => 2));
+});

@@ -147,6 +147,15 @@ describe('An idle actor', () => {
     expect(await deposit(scene, plain(), 5)).toBe(10);
   });
 
+  it('takes the snapshot of a trial as its last one if there is no time for another', async () => {
+    let taken = 0;
+    const snapshot = (state: Account) => ((taken += 1), scene.sleep(3_500).then(() => state));
+    const { scene, node } = await start({ snapshot });
+    await scene.world.clock.pass(200);
+    await scene.world.run(node.agent.jobs.actors.close());
+    expect([taken, await deposit(scene, plain(), 5)]).toEqual([1, 10]);
+  });
+
   it('stays if its snapshot takes longer than stopMs', async () => {
     const { scene, call } = await start({ snapshot: () => new Promise(() => undefined) });
     await scene.world.clock.pass(20_000);
@@ -158,6 +167,52 @@ describe('An idle actor', () => {
     await scene.world.clock.pass(500);
     expect(await call('deposit', 5)).toBe(10);
   });
+});
+
+/** A node whose store of snapshots refuses writes until `comeBack` is called. */
+async function withStoreAway() {
+  const scene = new DurableScene();
+  const store = scene.snapshots;
+  let isAway = true;
+  const of = (name: string) => ({
+    read: () => store.of(name).read(),
+    write: (bytes: Uint8Array | undefined) =>
+      isAway ? Promise.reject(new Error('away')) : store.of(name).write(bytes),
+  });
+  scene.snapshots = { ...store, of };
+  return { scene, comeBack: () => void (isAway = false), ...(await scene.start(plain({ idleMs: 100 }))) };
+}
+
+it('The last snapshot of an idle actor waits on its node for as long as the store is away', async () => {
+  const { scene, ada, node, comeBack } = await withStoreAway();
+  for (const balance of [5, 10]) {
+    expect(await scene.outcome(ada.call('deposit', 5))).toBe(balance);
+    await scene.world.clock.pass(60_000);
+  }
+  comeBack();
+  await scene.world.clock.pass(5_000);
+  expect([node.agent.jobs.actors.all.length, await deposit(scene, plain(), 5)]).toEqual([0, 15]);
+});
+
+it('A snapshot that waits for its store is given up when its actor moves, so that it replaces no later one', async () => {
+  const { scene, node, comeBack } = await withStoreAway();
+  const cluster = await scene.connect(node, (await scene.start(plain())).node);
+  const at = (id: string) => scene.outcome(cluster.actor('account', 'ada', { node: id }).call('deposit', 5));
+  await at('w1');
+  await scene.world.clock.pass(60_000);
+  await at('w2');
+  comeBack();
+  await scene.world.clock.pass(5_000);
+  expect([node.agent.jobs.actors.all.length, await scene.snapshots.of('account/ada').read()]).toEqual([0, undefined]);
+});
+
+it('A node that closes tries once more to store a snapshot that waits', async () => {
+  const { scene, ada, node, comeBack } = await withStoreAway();
+  await scene.outcome(ada.call('deposit', 5));
+  await scene.world.clock.pass(60_000);
+  comeBack();
+  await scene.world.run(node.agent.jobs.actors.close());
+  expect(await scene.snapshots.of('account/ada').read()).toBeDefined();
 });
 
 it('A cancelled message that waits behind a timer ends at once, and never runs', async () => {

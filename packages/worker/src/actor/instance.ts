@@ -49,6 +49,9 @@ export const maxPackingMs = 60_000;
 /** Packing blocks all actors of a process, so none of them is ended for being late before `until`. `grace`: the same without a packing that is under way. */
 const spared: WeakMap<Executor, { readonly until: number; readonly grace: number }> = new WeakMap();
 
+/** For how many ms snapshots have held up the actors of a shared process. That time does not count for the others. */
+const blocked: WeakMap<Executor, number> = new WeakMap();
+
 /** Maximum length of a log line. */
 const maxLineLength = 1_024;
 
@@ -83,6 +86,8 @@ export class Instance implements Running {
   /** Exists during a check. */
   #checkLimit: Timer | undefined;
   #packsSince: number | undefined;
+  /** The part of `blocked` for which it gets no more time. */
+  #blockedBefore: number;
   /** Whether it was asked to end. */
   #isAsked = false;
   #why: ActorEnd = 'closing';
@@ -119,6 +124,7 @@ export class Instance implements Running {
     this.#options = options;
     this.executor = executor;
     this.task = task;
+    this.#blockedBefore = blocked.get(executor) ?? 0;
     this.ended = new Promise((resolve, reject) => {
       this.#over = (error) => {
         if (this.#isOver) return;
@@ -197,12 +203,21 @@ export class Instance implements Running {
     spared.set(this.executor, { until: this.#packsSince + maxPackingMs, grace });
   }
 
-  /** Postpones `step` while an actor of its process packs a last snapshot. Returns whether it has. */
+  #blocked(payload: Uint8Array): void {
+    const ms = Math.min(Math.max(0, Number(Buffer.from(payload).toString()) || 0), maxPackingMs);
+    blocked.set(this.executor, (blocked.get(this.executor) ?? 0) + ms);
+    this.#blockedBefore += ms;
+  }
+
+  /** Postpones `step` while an actor of its process packs a last snapshot, and by the time that others have taken. Returns whether it has. */
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
     const left = (spared.get(this.executor)?.until ?? 0) - clock.now();
-    if (left > 0) clock.after(Math.min(left, Math.max(100, rules.stopMs)), step);
-    return left > 0;
+    const owed = Math.floor((blocked.get(this.executor) ?? 0) - this.#blockedBefore);
+    if (left <= 0 && owed <= 0) return false;
+    this.#blockedBefore += owed;
+    clock.after(Math.max(owed, Math.min(left, Math.max(100, rules.stopMs))), step);
+    return true;
   }
 
   #store(snapshot: Uint8Array): void {
@@ -263,6 +278,7 @@ export class Instance implements Running {
   #ask(why: ActorEnd): void {
     if (this.#isOver || this.#isAsked) return;
     this.#isAsked = true;
+    this.#blockedBefore = blocked.get(this.executor) ?? 0;
     this.executor.abort(this.task, why);
   }
 
@@ -315,6 +331,7 @@ export class Instance implements Running {
         if (operation === 'snapshot') this.#store(Uint8Array.prototype.slice.call(payload));
         else if (operation === 'packing' && payload.length > 0) this.#packing();
         else if (operation === 'packing') this.#packed();
+        else if (operation === 'blocked') this.#blocked(payload);
         else if (operation === 'move') this.#offered(request);
         else if (operation === 'prepared') this.#prepared(request, payload.length > 0);
         else if (operation === 'check') this.#checked(request, payload);

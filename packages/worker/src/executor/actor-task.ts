@@ -6,7 +6,7 @@ import type { LoadedJob } from '../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
-import { answerChecks, atMost, packSnapshot, trial } from './last-snapshot.ts';
+import { atMost, blocking, reportPacking, sendSnapshot, snapshotTurn, Trials } from './last-snapshot.ts';
 import { packLine } from '../wire/notice.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
@@ -43,6 +43,7 @@ export class ActorTask extends RunningTask {
   readonly #timers: Set<Timer> = new Set();
   /** The handlers with the actor's state as first argument, created when needed. */
   readonly #bound: Map<string, LoadedJob> = new Map();
+  #trials: Trials | undefined;
   #state: unknown;
   #made = false;
   /** Its timers are code, which no snapshot holds. Such an actor does not move. */
@@ -253,7 +254,9 @@ export class ActorTask extends RunningTask {
     this.#made = true;
     if (this.state === 'open') {
       const { snapshot } = this.#options;
-      if ((this.args as ActorArgs).checks === true) void answerChecks(this, this.#gate, () => snapshot?.(state));
+      if ((this.args as ActorArgs).checks === true)
+        this.#trials = new Trials(this, this.#gate, () => snapshot?.(state));
+      void this.#trials?.answer();
       this.host.send({ type: 'taken', task: this.id });
       this.#planSnapshot(this.#durable?.isOverdue);
       if (this.host.isSpoiled) this.offerMove();
@@ -336,7 +339,7 @@ export class ActorTask extends RunningTask {
 
   /** Without this, an actor that is always idle before `snapshotMs` would never shorten its log. */
   async #keepAtEnd(durable: DurableState): Promise<void> {
-    this.#reportPacking(true);
+    reportPacking(this, true);
     await new Promise<void>((resolve) => {
       const timer = this.host.clock.after(maxLastSnapshotMs, resolve);
       void this.#writing
@@ -344,7 +347,7 @@ export class ActorTask extends RunningTask {
         .then(() => this.#writing)
         .then(() => (timer.cancel(), resolve()));
     });
-    this.#reportPacking(false);
+    reportPacking(this, false);
   }
 
   /** Returns whether it was sent. If it fails, the previous snapshot remains. */
@@ -354,16 +357,15 @@ export class ActorTask extends RunningTask {
     this.#openSnapshots += 1;
     let isAnnounced = false;
     try {
-      const value = await this.host.inside(this, () => snapshot?.(this.#state));
+      const value = await blocking(this, () => this.host.inside(this, () => snapshot?.(this.#state)));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
       isAnnounced = this.state === 'aborting' || this.#isOffered;
-      if (isAnnounced) this.#reportPacking(true);
-      const payload = packSnapshot(this.host, value);
-      this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
+      if (isAnnounced) reportPacking(this, true);
+      sendSnapshot(this, value);
       return true;
     } catch (error) {
-      if (isAnnounced) this.#reportPacking(false);
+      if (isAnnounced) reportPacking(this, false);
       this.#log('the snapshot failed', { error: described(error).message });
       return false;
     } finally {
@@ -371,18 +373,12 @@ export class ActorTask extends RunningTask {
     }
   }
 
-  /** To pack a large state may take longer than the actor has to end. The agent waits for that. */
-  #reportPacking(begins: boolean): void {
-    this.host.send({ type: 'request', task: this.id, request: 0, operation: 'packing', payload: begins ? one : empty });
-    this.host.flush();
-  }
-
   async #terminate(): Promise<void> {
+    const isStored = this.#trials !== undefined && (await this.#trials.end(this.#why === 'crashed'));
     // A snapshot that is under way changes nothing.
-    this.#gate.leave(trial);
     if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
-    const needsNone = this.#why === 'crashed' || this.#durable !== undefined;
-    if (!needsNone && this.#options.snapshot !== undefined) await this.#snapshot();
+    const needsNone = isStored || this.#why === 'crashed' || this.#durable !== undefined;
+    if (!needsNone && this.#options.snapshot !== undefined) await snapshotTurn(this.host).then(() => this.#snapshot());
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
     this.#durable?.stopWriting();
     try {

@@ -6,71 +6,49 @@ import type { Host, HostedTask } from './host.ts';
 
 const empty = new Uint8Array(0);
 
-/** Empty: the snapshot is to be removed. @throws ClusterError `not_serializable` */
-export function packSnapshot({ snapshotCodec }: Host, value: unknown): Uint8Array {
-  const packed = value === undefined ? empty : snapshotCodec.pack(value, 'snapshot');
-  if (packed.length <= maxObjectBytes) return packed;
-  const text = `The snapshot has ${packed.length} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
-  throw new ClusterError('not_serializable', text);
+/** The turn of the snapshot that has asked last. */
+const turns: WeakMap<Host, Promise<void>> = new WeakMap();
+
+/** Actors that end together take their snapshots in one turn of the event loop each, so that their agent hears of the progress. */
+export function snapshotTurn(host: Host): Promise<void> {
+  const next = (): Promise<void> => new Promise((resolve) => host.clock.soon(resolve));
+  const turn = turns.get(host)?.then(next) ?? next();
+  turns.set(host, turn);
+  return turn;
 }
 
-/** Stands for the trial in an actor's gate. */
-export const trial: object = {};
-
-/**
- * Tries a snapshot whenever the agent wants to end an idle actor. The last one comes when the actor's signal is aborted, which is too late
- * to stay. Each request carries the error of the last try, and its answer asks for the next one. The agent refuses it at the end.
- */
-export async function answerChecks(actor: HostedTask, gate: Gate, snapshot: () => unknown): Promise<void> {
-  let cause = '';
-  const isAsked = (): Promise<boolean> =>
-    actor.host.ask(actor, 'check', Buffer.from(cause)).then(
-      () => actor.state === 'open',
-      () => false,
-    );
-  while (await isAsked()) {
-    cause = await failureOfTrial(actor, gate, snapshot);
-    gate.leave(trial);
-  }
-}
-
-/** Empty: the snapshot succeeds. One that was taken between the actor's steps is stored, in case the last one fails. */
-async function failureOfTrial(actor: HostedTask, gate: Gate, snapshot: () => unknown): Promise<string> {
-  const { host, job } = actor;
-  const { stopMs = 0 } = job.actor?.rules ?? {};
-  const entered = new Promise<void>((resolve) => gate.enter(trial, resolve));
-  if (gate.isWaiting(trial)) {
-    // A running timer may last until the signal is aborted, so only a failure waits for it. It may leave half of the time.
-    const beside = await tried(actor, snapshot, stopMs / 2, 'half of stopMs beside a running timer');
-    if (typeof beside === 'string') await atMost(host, stopMs / 2, entered);
-    if (gate.isWaiting(trial)) return typeof beside === 'string' ? beside : '';
-  }
-  if (actor.state !== 'open') return '';
-  const payload = await tried(actor, snapshot, stopMs, 'stopMs');
-  if (typeof payload === 'string') return payload;
-  if (actor.state === 'open')
-    host.send({ type: 'request', task: actor.id, request: 0, operation: 'snapshot', payload });
-  return '';
-}
-
-/** The packed snapshot, or why there is none. Packing does not count as its time. */
-async function tried(
-  actor: HostedTask,
-  snapshot: () => unknown,
-  ms: number,
-  limit: string,
-): Promise<Uint8Array | string> {
-  const { host } = actor;
-  const began = host.clock.now();
+/** Runs a part of a snapshot, and tells the agent for how long that has held up other actors of the process. */
+export function blocking<T>(actor: HostedTask, work: () => T): T {
+  const { clock } = actor.host;
+  const began = clock.now();
   try {
-    const take = async () => ({ value: await host.inside(actor, snapshot) });
-    const taken = await atMost(host, ms, take());
-    // No timer fires while a snapshot blocks.
-    if (taken === undefined || host.clock.now() - began > ms) return `it takes longer than ${limit} (${ms} ms)`;
-    return packSnapshot(host, taken.value);
-  } catch (error) {
-    return described(error).message || 'it throws';
+    return work();
+  } finally {
+    const ms = clock.now() - began;
+    if (ms > 0 && actor.job.actor?.rules.isolation === 'shared') tell(actor, 'blocked', Buffer.from(String(ms)));
   }
+}
+
+/** To pack a large state may take longer than the actor has to end. The agent waits for that. */
+export function reportPacking(actor: HostedTask, begins: boolean): void {
+  tell(actor, 'packing', begins ? Uint8Array.of(1) : empty);
+  actor.host.flush();
+}
+
+function tell(actor: HostedTask, operation: string, payload: Uint8Array): void {
+  if (actor.state !== 'ended') actor.host.send({ type: 'request', task: actor.id, request: 0, operation, payload });
+}
+
+/** Sends a snapshot to be stored. Without a value, it is removed. @throws ClusterError `not_serializable` */
+export function sendSnapshot(actor: HostedTask, value: unknown): void {
+  tell(actor, 'snapshot', packed(actor, value));
+}
+
+function packed(actor: HostedTask, value: unknown): Uint8Array {
+  const bytes = value === undefined ? empty : blocking(actor, () => actor.host.snapshotCodec.pack(value, 'snapshot'));
+  if (bytes.length <= maxObjectBytes) return bytes;
+  const text = `The snapshot has ${bytes.length} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
+  throw new ClusterError('not_serializable', text);
 }
 
 /** Undefined: the time is over. */
@@ -79,4 +57,92 @@ export function atMost<T>({ clock }: Host, ms: number, work: Promise<T>): Promis
     const timer = clock.after(ms, () => resolve(undefined));
     void work.then(resolve, reject).then(() => timer.cancel());
   });
+}
+
+/**
+ * Tries a snapshot whenever the agent wants to end an idle actor. The last one comes when the actor's signal is aborted, which is too late
+ * to stay. One that is taken between the actor's steps is stored, in case the last one fails.
+ */
+export class Trials {
+  readonly #actor: HostedTask;
+  readonly #gate: Gate;
+  readonly #snapshot: () => unknown;
+  readonly #stopMs: number;
+  /** The try that will be stored, while it is under way. */
+  #storing: { readonly began: number; readonly cause: Promise<string> } | undefined;
+  /** Its state may be damaged. */
+  #hasCrashed = false;
+
+  constructor(actor: HostedTask, gate: Gate, snapshot: () => unknown) {
+    this.#actor = actor;
+    this.#gate = gate;
+    this.#snapshot = snapshot;
+    this.#stopMs = actor.job.actor?.rules.stopMs ?? 0;
+  }
+
+  /** Each request carries the error of the last try, and its answer asks for the next one. The agent refuses it at the end. */
+  async answer(): Promise<void> {
+    const actor = this.#actor;
+    let cause = '';
+    const isAsked = (): Promise<boolean> =>
+      actor.host.ask(actor, 'check', Buffer.from(cause)).then(
+        () => actor.state === 'open',
+        () => false,
+      );
+    while (await isAsked()) {
+      cause = await this.#failure();
+      this.#storing = undefined;
+      this.#gate.leave(this);
+    }
+  }
+
+  /** The actor ends. Resolves with true if a try has just stored its state, and has left no time for another snapshot. */
+  async end(isCrash: boolean): Promise<boolean> {
+    const storing = isCrash ? undefined : this.#storing;
+    this.#hasCrashed = isCrash;
+    const isStored = storing !== undefined && (await storing.cause) === '';
+    this.#gate.leave(this);
+    return isStored && this.#actor.host.clock.now() - storing.began > this.#stopMs / 2;
+  }
+
+  /** Empty: the snapshot succeeds. */
+  async #failure(): Promise<string> {
+    const [actor, gate, half] = [this.#actor, this.#gate, this.#stopMs / 2];
+    await snapshotTurn(actor.host);
+    if (actor.state !== 'open') return '';
+    const entered = new Promise<void>((resolve) => gate.enter(this, resolve));
+    if (gate.isWaiting(this)) {
+      // A running timer may last until the signal is aborted, so only a failure waits for it. It may leave half of the time.
+      const cause = await this.#try(half, 'half of stopMs beside a running timer', packed);
+      if (cause !== '') await atMost(actor.host, half, entered);
+      if (gate.isWaiting(this) || actor.state !== 'open') return cause;
+    }
+    this.#storing = { began: actor.host.clock.now(), cause: this.#try(this.#stopMs, 'stopMs', sendSnapshot) };
+    return this.#storing.cause;
+  }
+
+  /** Packing does not count as its time. */
+  async #try(ms: number, limit: string, pack: (actor: HostedTask, value: unknown) => unknown): Promise<string> {
+    const actor = this.#actor;
+    const { host } = actor;
+    const take = async () => ({ value: await blocking(actor, () => host.inside(actor, this.#snapshot)) });
+    try {
+      const began = host.clock.now();
+      const taking = take();
+      // No timer fires while a snapshot blocks.
+      const left = ms - (host.clock.now() - began);
+      const taken = await atMost(host, Math.max(0, left), taking);
+      if (taken === undefined || left < 0) return `it takes longer than ${limit} (${ms} ms)`;
+      if (this.#hasCrashed) return 'it has crashed';
+      reportPacking(actor, true);
+      try {
+        pack(actor, taken.value);
+      } finally {
+        reportPacking(actor, false);
+      }
+      return '';
+    } catch (error) {
+      return described(error).message || 'it throws';
+    }
+  }
 }
