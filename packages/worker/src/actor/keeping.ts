@@ -55,10 +55,7 @@ export class SnapshotWriter {
   async args(keeps: boolean, beginsAnew?: () => Promise<void>): Promise<Uint8Array> {
     const { key } = this.#options;
     if (!keeps) return codec.pack({ key });
-    await this.#writing;
-    if (this.#failedSnapshot !== undefined && this.#failedSnapshot.length > 0)
-      return codec.pack({ key, snapshot: this.#failedSnapshot, checks: true });
-    const snapshot = await this.#snapshot.read().catch((cause: unknown) => {
+    const snapshot = await this.#newest().catch((cause: unknown) => {
       throw new ClusterError('unavailable', `its snapshot cannot be read: ${textOf(cause)}`, { cause });
     });
     if (snapshot === undefined) await beginsAnew?.();
@@ -67,8 +64,13 @@ export class SnapshotWriter {
 
   /** @throws errors of the store */
   async exists(): Promise<boolean> {
+    return (await this.#newest()) !== undefined;
+  }
+
+  async #newest(): Promise<Uint8Array | undefined> {
     await this.#writing;
-    return (this.#failedSnapshot?.length ?? 0) > 0 || (await this.#snapshot.read()) !== undefined;
+    if (this.#failedSnapshot === undefined) return this.#snapshot.read();
+    return this.#failedSnapshot.length > 0 ? this.#failedSnapshot : undefined;
   }
 
   /**
