@@ -434,12 +434,18 @@ it('An idle actor stays, and says why, if its snapshot blocks for longer than it
   expect(await actor.call('add')).toBe(2);
 });
 
-it('Actors that end together in one process are not late for the snapshots of the others', async (test) => {
-  const { cluster } = await nodes.useUp(test);
-  const actors = Array.from({ length: 20 }, (_, key) => cluster.actor('crowd', `${key}`));
-  const add = () => Promise.all(actors.map((actor) => actor.call('add')));
-  await add();
-  const ends = await Promise.all(actors.map((actor) => actor.monitor().down));
-  expect(ends.filter(({ reason }) => reason === 'crashed')).toEqual([]);
-  expect(await add()).toEqual(actors.map(() => 2));
-});
+it.for(['idle', 'reloaded'])(
+  'Actors that end together as %s are not late for the snapshots of the others',
+  async (why, test) => {
+    const { cluster, node } = await nodes.useUp(test);
+    const actors = Array.from({ length: 20 }, (_, key) => cluster.actor(`${why}Crowd`, `${key}`));
+    const add = () => Promise.all(actors.map((actor) => actor.call('add')));
+    await add();
+    const ends = Promise.all(actors.map((actor) => actor.monitor().down));
+    // Behind these messages, the monitors have arrived.
+    await add();
+    if (why === 'reloaded') process.kill(node.pid, 'SIGHUP');
+    expect((await ends).filter(({ reason }) => reason === 'crashed')).toEqual([]);
+    expect(await add()).toEqual(actors.map(() => 3));
+  },
+);

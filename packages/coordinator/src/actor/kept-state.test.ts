@@ -170,7 +170,7 @@ describe('An idle actor', () => {
 });
 
 /** A node whose store of snapshots refuses writes until `comeBack` is called. */
-async function withStoreAway() {
+async function withStoreAway(options: object = {}) {
   const scene = new DurableScene();
   const store = scene.snapshots;
   let isAway = true;
@@ -180,7 +180,8 @@ async function withStoreAway() {
       isAway ? Promise.reject(new Error('away')) : store.of(name).write(bytes),
   });
   scene.snapshots = { ...store, of };
-  return { scene, comeBack: () => void (isAway = false), ...(await scene.start(plain({ idleMs: 100 }))) };
+  const started = await scene.start(plain({ idleMs: 100, ...options }));
+  return { scene, store, comeBack: () => void (isAway = false), ...started };
 }
 
 it('The last snapshot of an idle actor waits on its node for as long as the store is away', async () => {
@@ -206,6 +207,14 @@ it('A snapshot that waits for its store is given up when its actor moves, so tha
   expect([node.agent.jobs.actors.all.length, await scene.snapshots.of('account/ada').read()]).toEqual([0, undefined]);
 });
 
+it('A snapshot does not come back while its removal waits for the store', async () => {
+  const { scene, ada, node, store } = await withStoreAway({ snapshot: () => undefined });
+  await deposit(Object.assign(new DurableScene(), { snapshots: store }), plain(), 5);
+  expect(await scene.outcome(ada.call('deposit', 1))).toBe(6);
+  await scene.world.clock.pass(60_000);
+  expect([node.agent.jobs.actors.all.length, await scene.outcome(ada.call('deposit', 1))]).toEqual([1, 1]);
+});
+
 it('A node that closes tries once more to store a snapshot that waits', async () => {
   const { scene, ada, node, comeBack } = await withStoreAway();
   await scene.outcome(ada.call('deposit', 5));
@@ -213,6 +222,17 @@ it('A node that closes tries once more to store a snapshot that waits', async ()
   comeBack();
   await scene.world.run(node.agent.jobs.actors.close());
   expect(await scene.snapshots.of('account/ada').read()).toBeDefined();
+});
+
+it('Actors that end together in one process take all their snapshots before the first terminates', async () => {
+  const scene = new DurableScene();
+  const steps: string[] = [];
+  const snapshot = (state: Account): Account => (steps.push('snapshot'), state);
+  const terminate = (): void => void steps.push('terminate');
+  const { cluster, node } = await scene.start(plain({ isolation: 'shared', snapshot, terminate }));
+  for (const key of 'abc') await scene.outcome(cluster.actor('account', key).call('deposit', 1));
+  await scene.world.run(node.agent.jobs.actors.close());
+  expect(steps.join(' ')).toBe('snapshot snapshot snapshot terminate terminate terminate');
 });
 
 it('A cancelled message that waits behind a timer ends at once, and never runs', async () => {

@@ -46,6 +46,9 @@ export interface InstanceOptions {
 /** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
 export const maxPackingMs = 60_000;
 
+/** The most ms by which the end of an actor is postponed for the snapshots of its neighbours. */
+export const maxOwedMs = 300_000;
+
 /** Packing blocks all actors of a process, so none of them is ended for being late before `until`. `grace`: the same without a packing that is under way. */
 const spared: WeakMap<Executor, { readonly until: number; readonly grace: number }> = new WeakMap();
 
@@ -88,6 +91,8 @@ export class Instance implements Running {
   #packsSince: number | undefined;
   /** The part of `blocked` for which it gets no more time. */
   #blockedBefore: number;
+  /** What is left of `maxOwedMs`. */
+  #patience: number = maxOwedMs;
   /** Whether it was asked to end. */
   #isAsked = false;
   #why: ActorEnd = 'closing';
@@ -179,7 +184,14 @@ export class Instance implements Running {
     this.executor.answer(this.#checkRequest ?? 0, true, empty);
     // The executor takes two snapshots at most, and gives each `stopMs`, unless it is blocked.
     const ms = 2 * (rules.stopMs + maxPackingMs);
-    this.#checkLimit = clock.after(ms, () => hung(this, 'its snapshot blocks its process'));
+    const wait = (seen: number | undefined): void => {
+      this.#checkLimit = clock.after(ms, () => {
+        // While its neighbours take snapshots, it waits for its turn.
+        if (blocked.get(this.executor) === seen) hung(this, 'its snapshot blocks its process');
+        else wait(blocked.get(this.executor));
+      });
+    };
+    wait(blocked.get(this.executor));
   }
 
   #checked(request: number, payload: Uint8Array): void {
@@ -213,9 +225,10 @@ export class Instance implements Running {
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
     const left = (spared.get(this.executor)?.until ?? 0) - clock.now();
-    const owed = Math.floor((blocked.get(this.executor) ?? 0) - this.#blockedBefore);
+    const owed = Math.min(this.#patience, Math.floor((blocked.get(this.executor) ?? 0) - this.#blockedBefore));
     if (left <= 0 && owed <= 0) return false;
     this.#blockedBefore += owed;
+    this.#patience -= owed;
     clock.after(Math.max(owed, Math.min(left, Math.max(100, rules.stopMs))), step);
     return true;
   }

@@ -14,7 +14,7 @@ import { intensityOf, specOf } from './child-spec.ts';
 import { Crash } from './crash.ts';
 import { FormerState } from './former-state.ts';
 import { HeldEvents } from './held-events.ts';
-import { Instance, maxPackingMs } from './instance.ts';
+import { Instance, maxOwedMs, maxPackingMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
 import type { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
@@ -292,7 +292,7 @@ export class LiveActor {
       intensity: intensityOf(rules),
       // The time that a shared executor may need to pack the state, to abandon the actor and to end.
       get killMs() {
-        return 5_000 + 3 * rules().stopMs + maxPackingMs;
+        return 5_000 + 3 * rules().stopMs + maxPackingMs + (rules().isolation === 'shared' ? maxOwedMs : 0);
       },
       seams: { clock },
     });

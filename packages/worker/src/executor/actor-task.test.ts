@@ -295,6 +295,7 @@ describe('an actor that ends in a shared process', () => {
     await b.end('closing');
     const [older, last] = slow.waiting;
     last?.();
+    await b.clock.settle();
     older?.();
     await b.clock.settle();
     expect([b.of(2), b.snapshots]).toEqual([['taken', 'reply 1'], [1]]);

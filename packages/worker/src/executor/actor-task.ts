@@ -6,7 +6,7 @@ import type { LoadedJob } from '../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
-import { atMost, blocking, reportPacking, sendSnapshot, snapshotTurn, Trials } from './last-snapshot.ts';
+import { atMost, blocking, lasting, reportPacking, sendSnapshot, snapshotTurn, Trials } from './last-snapshot.ts';
 import { packLine } from '../wire/notice.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
@@ -357,7 +357,8 @@ export class ActorTask extends RunningTask {
     this.#openSnapshots += 1;
     let isAnnounced = false;
     try {
-      const value = await blocking(this, () => this.host.inside(this, () => snapshot?.(this.#state)));
+      const measured = this.state === 'aborting' || this.#isOffered ? lasting : blocking;
+      const value = await measured(this, () => this.host.inside(this, () => snapshot?.(this.#state)));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
       isAnnounced = this.state === 'aborting' || this.#isOffered;
@@ -381,8 +382,10 @@ export class ActorTask extends RunningTask {
     if (!needsNone && this.#options.snapshot !== undefined) await snapshotTurn(this.host).then(() => this.#snapshot());
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
     this.#durable?.stopWriting();
+    // The snapshots of neighbours that end too come first.
+    if (!needsNone && this.#options.terminate !== undefined) await snapshotTurn(this.host);
     try {
-      await this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
+      await blocking(this, () => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why)));
     } catch (error) {
       this.#log('terminate failed', { error: described(error).message });
     }

@@ -9,7 +9,7 @@ const empty = new Uint8Array(0);
 /** The turn of the snapshot that has asked last. */
 const turns: WeakMap<Host, Promise<void>> = new WeakMap();
 
-/** Actors that end together take their snapshots in one turn of the event loop each, so that their agent hears of the progress. */
+/** Actors that end together take one turn of the event loop each, so that their agent hears of the progress. */
 export function snapshotTurn(host: Host): Promise<void> {
   const next = (): Promise<void> => new Promise((resolve) => host.clock.soon(resolve));
   const turn = turns.get(host)?.then(next) ?? next();
@@ -17,15 +17,36 @@ export function snapshotTurn(host: Host): Promise<void> {
   return turn;
 }
 
-/** Runs a part of a snapshot, and tells the agent for how long that has held up other actors of the process. */
+/** Until when the agent was told of snapshots that have held up a process. */
+const toldUntil: WeakMap<Host, number> = new WeakMap();
+
+/** Tells the agent for how long an actor has held up the others of its process. Time that several have taken counts once. */
+function tellBlocked(actor: HostedTask, since: number): void {
+  const { host, job } = actor;
+  if (job.actor?.rules.isolation !== 'shared') return;
+  const now = host.clock.now();
+  const ms = now - Math.max(since, toldUntil.get(host) ?? since);
+  toldUntil.set(host, now);
+  if (ms > 0) tell(actor, 'blocked', Buffer.from(String(ms)));
+}
+
+/** Runs a part of a snapshot or of an end, whose time does not count for other actors. */
 export function blocking<T>(actor: HostedTask, work: () => T): T {
-  const { clock } = actor.host;
-  const began = clock.now();
+  const began = actor.host.clock.now();
   try {
     return work();
   } finally {
-    const ms = clock.now() - began;
-    if (ms > 0 && actor.job.actor?.rules.isolation === 'shared') tell(actor, 'blocked', Buffer.from(String(ms)));
+    tellBlocked(actor, began);
+  }
+}
+
+/** The same for all of a snapshot before an end, which may do its work after an `await`. */
+export async function lasting(actor: HostedTask, work: () => unknown): Promise<unknown> {
+  const began = actor.host.clock.now();
+  try {
+    return await blocking(actor, work);
+  } finally {
+    tellBlocked(actor, began);
   }
 }
 
@@ -125,7 +146,7 @@ export class Trials {
   async #try(ms: number, limit: string, pack: (actor: HostedTask, value: unknown) => unknown): Promise<string> {
     const actor = this.#actor;
     const { host } = actor;
-    const take = async () => ({ value: await blocking(actor, () => host.inside(actor, this.#snapshot)) });
+    const take = async () => ({ value: await lasting(actor, () => host.inside(actor, this.#snapshot)) });
     try {
       const began = host.clock.now();
       const taking = take();
