@@ -449,3 +449,11 @@ it.for(['idle', 'reloaded'])(
     expect(await add()).toEqual(actors.map(() => 3));
   },
 );
+
+it('Actors without snapshots end in time beside one that keeps their process busy', async (test) => {
+  const { cluster, node } = await nodes.useUp(test);
+  const keys = Array.from({ length: 60 }, (_, key) => `${key}`);
+  await Promise.all(keys.map((key) => cluster.actor('saver', key).call('add')));
+  await cluster.actor('saver', 'busy').call('work', keys);
+  expect(node.errors).not.toContain('abandoned');
+});

@@ -379,11 +379,12 @@ export class ActorTask extends RunningTask {
     // A snapshot that is under way changes nothing.
     if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
     const needsNone = isStored || this.#why === 'crashed' || this.#durable !== undefined;
-    if (!needsNone && this.#options.snapshot !== undefined) await snapshotTurn(this.host).then(() => this.#snapshot());
+    const takesOne = !needsNone && this.#options.snapshot !== undefined;
+    if (takesOne) await snapshotTurn(this).then(() => this.#snapshot());
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
     this.#durable?.stopWriting();
     // The snapshots of neighbours that end too come first.
-    if (!needsNone && this.#options.terminate !== undefined) await snapshotTurn(this.host);
+    if (takesOne && this.#options.terminate !== undefined) await snapshotTurn(this);
     try {
       await blocking(this, () => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why)));
     } catch (error) {

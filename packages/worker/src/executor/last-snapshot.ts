@@ -10,11 +10,15 @@ const empty = new Uint8Array(0);
 const turns: WeakMap<Host, Promise<void>> = new WeakMap();
 
 /** Actors that end together take one turn of the event loop each, so that their agent hears of the progress. */
-export function snapshotTurn(host: Host): Promise<void> {
+export async function snapshotTurn(actor: HostedTask): Promise<void> {
+  const { host } = actor;
+  const began = host.clock.now();
   const next = (): Promise<void> => new Promise((resolve) => host.clock.soon(resolve));
   const turn = turns.get(host)?.then(next) ?? next();
   turns.set(host, turn);
-  return turn;
+  await turn;
+  // Handlers of other actors run between the turns, and must not make those late that wait.
+  tellBlocked(actor, began);
 }
 
 /** Until when the agent was told of snapshots that have held up a process. */
@@ -129,7 +133,7 @@ export class Trials {
   /** Empty: the snapshot succeeds. */
   async #failure(): Promise<string> {
     const [actor, gate, half] = [this.#actor, this.#gate, this.#stopMs / 2];
-    await snapshotTurn(actor.host);
+    await snapshotTurn(actor);
     if (actor.state !== 'open') return '';
     const entered = new Promise<void>((resolve) => gate.enter(this, resolve));
     if (gate.isWaiting(this)) {
