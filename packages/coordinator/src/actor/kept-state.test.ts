@@ -207,6 +207,17 @@ it('A snapshot that waits for its store is given up when its actor moves, so tha
   expect([node.agent.jobs.actors.all.length, await scene.snapshots.of('account/ada').read()]).toEqual([0, undefined]);
 });
 
+it('A link starts an actor whose last snapshot waits for its store', async () => {
+  const { scene, cluster, ada, node } = await withStoreAway();
+  await scene.outcome(ada.call('deposit', 5));
+  await scene.world.clock.pass(60_000);
+  const downs: unknown[] = [];
+  void ada.link(cluster.actor('account', 'bob')).down.then((down) => downs.push(down));
+  await scene.world.clock.pass(10_000);
+  expect([downs, node.agent.jobs.actors.all.map(({ phase }) => phase)]).toEqual([[], ['ready', 'ready']]);
+  expect(await scene.outcome(ada.call('deposit', 5))).toBe(10);
+});
+
 it('A snapshot does not come back while its removal waits for the store', async () => {
   const { scene, ada, node, store } = await withStoreAway({ snapshot: () => undefined });
   await deposit(Object.assign(new DurableScene(), { snapshots: store }), plain(), 5);

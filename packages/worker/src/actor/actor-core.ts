@@ -223,11 +223,12 @@ export class ActorCore<M extends Letter> {
    * free executor, so the next message tries again.
    */
   over(cause: string | undefined, now: number, isCrowdedOut: boolean = false): ActorEffect<M>[] {
-    const hasMoved = this.isMoving;
+    // One that had ended already has waited for its store, and may have been linked meanwhile.
+    const isNeeded = this.isMoving || (this.#phase === 'terminated' && this.#held);
     this.#phase = 'terminated';
     this.#ending = undefined;
     this.#move = 'none';
-    if (cause === undefined) return this.#restartOrForget(hasMoved);
+    if (cause === undefined) return this.#restartOrForget(isNeeded);
     const refusal: Refusal = isCrowdedOut
       ? { code: 'overloaded', detail: 'executors', cause }
       : { code: 'unavailable', detail: 'gave up', cause };

@@ -201,7 +201,7 @@ export class Actors implements HandOver {
   #link(job: Job, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
     const run = (): void => {
       const actor = this.#actor(role, key);
-      if (actor.isDown) return told({ reason: 'none' });
+      if (!actor.isLinkable) return told({ reason: 'none' });
       this.#of.set(job, actor);
       actor.link(job, readExit(job.task.args), told);
     };

@@ -140,6 +140,11 @@ export class LiveActor {
     return this.#supervisor === undefined;
   }
 
+  /** Whether it runs, or will if it is linked. */
+  get isLinkable(): boolean {
+    return !this.isDown || this.#isStoring;
+  }
+
   /** Reports the end of the current run once, unless the job leaves before. */
   watch(job: Job, listener: (down: ActorDown) => void): void {
     this.#watchers.add(job, { told: listener });
@@ -273,11 +278,13 @@ export class LiveActor {
     }
   }
 
-  /** It has ended, and its state is only here. A message that comes meanwhile starts it from that. */
+  /** It has ended, and its state is only here. A message or a link that comes meanwhile starts it from that. */
   async #storeAgain(): Promise<void> {
     this.#isStoring = true;
     await this.#snapshots.retry(snapshotRetryMs);
     this.#isStoring = false;
+    if (this.#isLeaving) this.#watchers.tell({ reason: 'none' });
+    this.#hold();
     this.#notifyExit();
     this.#perform(this.#core.over(undefined, this.#now));
   }
