@@ -235,17 +235,6 @@ it('A node that closes tries once more to store a snapshot that waits', async ()
   expect(await scene.snapshots.of('account/ada').read()).toBeDefined();
 });
 
-it('Actors that end together in one process take all their snapshots before the first terminates', async () => {
-  const scene = new DurableScene();
-  const steps: string[] = [];
-  const snapshot = (state: Account): Account => (steps.push('snapshot'), state);
-  const terminate = (): void => void steps.push('terminate');
-  const { cluster, node } = await scene.start(plain({ isolation: 'shared', snapshot, terminate }));
-  for (const key of 'abc') await scene.outcome(cluster.actor('account', key).call('deposit', 1));
-  await scene.world.run(node.agent.jobs.actors.close());
-  expect(steps.join(' ')).toBe('snapshot snapshot snapshot terminate terminate terminate');
-});
-
 it('A cancelled message that waits behind a timer ends at once, and never runs', async () => {
   const scene = new DurableScene();
   const init = (_key: string, ctx: ActorContext): Account => (

@@ -63,6 +63,7 @@ async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean) {
       if (isUp) told.taken(task.id);
     },
     abort: (_task: number, reason: string) => note(reason),
+    answer: () => undefined,
     kill: (why: string) => (note('killed'), events?.exited(why, 'killed'), Promise.resolve()),
   } as Partial<Executor> as Executor;
   const none = (): void => undefined;
@@ -79,7 +80,7 @@ async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean) {
       clock,
       up: none,
       down: none,
-      hung: none,
+      hung: () => note('hung'),
       checked: () => undefined,
       movable: none,
       prepared: () => false,
@@ -91,7 +92,9 @@ async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean) {
   );
   starting.catch(none);
   await clock.settle();
-  return { clock, heard, controller, starting };
+  /** The executor announces that it keeps the time itself, and may be silent for `ms`. */
+  const watch = (ms: number): void => events?.request(1, 0, 'watching', Buffer.from(String(ms)));
+  return { clock, heard, controller, starting, watch };
 }
 
 it('An actor that is not to start any more is asked to end, and its shared process is killed only when that does not answer', async () => {
@@ -113,4 +116,28 @@ it('An actor that does not stop in its time is let go of by a shared process, an
     await clock.pass(1_000);
     expect(heard).toEqual(['0 closing', ...last]);
   }
+});
+
+it.each([
+  ['until the silence that it has announced is over', 1_000, 1_000],
+  ['for 5 minutes at most', 3_600_000, 300_100],
+])('A shared process that keeps the time of an end itself is left alone %s', async (_, announced, until) => {
+  const { clock, heard, controller, starting, watch } = await deaf('shared', true);
+  void (await starting).stop();
+  watch(announced);
+  await clock.pass(100);
+  controller.abort();
+  await clock.pass(400_000);
+  expect(heard).toEqual(['0 closing', `${until} ${overdue}`, `${until + 100} killed`]);
+});
+
+it.each([
+  [0, 120_200],
+  [200_000, 240_400],
+])('A trial without an answer is given up only after the announced silence of %i ms', async (announced, until) => {
+  const { clock, heard, starting, watch } = await deaf('shared', true);
+  (await starting).check();
+  watch(announced);
+  await clock.pass(400_000);
+  expect(heard).toEqual([`${until} hung`]);
 });

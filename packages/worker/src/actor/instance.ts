@@ -52,8 +52,8 @@ export const maxOwedMs = 300_000;
 /** Packing blocks all actors of a process, so none of them is ended for being late before `until`. `grace`: the same without a packing that is under way. */
 const spared: WeakMap<Executor, { readonly until: number; readonly grace: number }> = new WeakMap();
 
-/** For how many ms snapshots have held up the actors of a shared process. That time does not count for the others. */
-const blocked: WeakMap<Executor, number> = new WeakMap();
+/** A shared process keeps the time of its actors' ends and trials itself. It has announced that it may be silent until then. */
+const watchedUntil: WeakMap<Executor, number> = new WeakMap();
 
 /** Maximum length of a log line. */
 const maxLineLength = 1_024;
@@ -89,12 +89,8 @@ export class Instance implements Running {
   /** Exists during a check. */
   #checkLimit: Timer | undefined;
   #packsSince: number | undefined;
-  /** The part of `blocked` for which it gets no more time. */
-  #blockedBefore: number;
-  /** What is left of `maxOwedMs`. */
-  #patience: number = maxOwedMs;
-  /** Whether it was asked to end. */
-  #isAsked = false;
+  /** When it was asked to end. */
+  #askedAt: number | undefined;
   #why: ActorEnd = 'closing';
   #crash: ClusterError | undefined;
   /** Limits the time of its own work. */
@@ -129,7 +125,6 @@ export class Instance implements Running {
     this.#options = options;
     this.executor = executor;
     this.task = task;
-    this.#blockedBefore = blocked.get(executor) ?? 0;
     this.ended = new Promise((resolve, reject) => {
       this.#over = (error) => {
         if (this.#isOver) return;
@@ -184,14 +179,13 @@ export class Instance implements Running {
     this.executor.answer(this.#checkRequest ?? 0, true, empty);
     // The executor takes two snapshots at most, and gives each `stopMs`, unless it is blocked.
     const ms = 2 * (rules.stopMs + maxPackingMs);
-    const wait = (seen: number | undefined): void => {
+    const wait = (): void => {
       this.#checkLimit = clock.after(ms, () => {
-        // While its neighbours take snapshots, it waits for its turn.
-        if (blocked.get(this.executor) === seen) hung(this, 'its snapshot blocks its process');
-        else wait(blocked.get(this.executor));
+        if (this.#sparedMs(Infinity) > 0) wait();
+        else hung(this, 'its snapshot blocks its process');
       });
     };
-    wait(blocked.get(this.executor));
+    wait();
   }
 
   #checked(request: number, payload: Uint8Array): void {
@@ -215,22 +209,22 @@ export class Instance implements Running {
     spared.set(this.executor, { until: this.#packsSince + maxPackingMs, grace });
   }
 
-  #blocked(payload: Uint8Array): void {
-    const ms = Math.min(Math.max(0, Number(Buffer.from(payload).toString()) || 0), maxPackingMs);
-    blocked.set(this.executor, (blocked.get(this.executor) ?? 0) + ms);
-    this.#blockedBefore += ms;
+  #watching(payload: Uint8Array): void {
+    watchedUntil.set(this.executor, this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0));
   }
 
-  /** Postpones `step` while an actor of its process packs a last snapshot, and by the time that others have taken. Returns whether it has. */
+  /** How much longer its process packs a last snapshot, or keeps the time itself. The latter counts until `latest`. */
+  #sparedMs(latest: number): number {
+    const watched = Math.min(watchedUntil.get(this.executor) ?? 0, latest);
+    return Math.max(spared.get(this.executor)?.until ?? 0, watched) - this.#options.clock.now();
+  }
+
+  /** Postpones `step` while it is spared. Returns whether it has. */
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
-    const left = (spared.get(this.executor)?.until ?? 0) - clock.now();
-    const owed = Math.min(this.#patience, Math.floor((blocked.get(this.executor) ?? 0) - this.#blockedBefore));
-    if (left <= 0 && owed <= 0) return false;
-    this.#blockedBefore += owed;
-    this.#patience -= owed;
-    clock.after(Math.max(owed, Math.min(left, Math.max(100, rules.stopMs))), step);
-    return true;
+    const left = this.#sparedMs(this.#askedAt === undefined ? 0 : this.#askedAt + rules.stopMs + maxOwedMs);
+    if (left > 0) clock.after(Math.min(left, Math.max(100, rules.stopMs)), step);
+    return left > 0;
   }
 
   #store(snapshot: Uint8Array): void {
@@ -289,9 +283,8 @@ export class Instance implements Running {
   }
 
   #ask(why: ActorEnd): void {
-    if (this.#isOver || this.#isAsked) return;
-    this.#isAsked = true;
-    this.#blockedBefore = blocked.get(this.executor) ?? 0;
+    if (this.#isOver || this.#askedAt !== undefined) return;
+    this.#askedAt = this.#options.clock.now();
     this.executor.abort(this.task, why);
   }
 
@@ -305,7 +298,7 @@ export class Instance implements Running {
     const { clock, rules } = this.#options;
     if (this.#postpone(() => this.#forceEnd(why))) return;
     if (rules.isolation === 'exclusive') return this.#kill(why);
-    if (this.#isAsked) {
+    if (this.#askedAt !== undefined) {
       this.executor.abort(this.task, overdue);
       clock.after(rules.stopMs, () => this.#kill(why));
     } else {
@@ -344,7 +337,7 @@ export class Instance implements Running {
         if (operation === 'snapshot') this.#store(Uint8Array.prototype.slice.call(payload));
         else if (operation === 'packing' && payload.length > 0) this.#packing();
         else if (operation === 'packing') this.#packed();
-        else if (operation === 'blocked') this.#blocked(payload);
+        else if (operation === 'watching') this.#watching(payload);
         else if (operation === 'move') this.#offered(request);
         else if (operation === 'prepared') this.#prepared(request, payload.length > 0);
         else if (operation === 'check') this.#checked(request, payload);

@@ -90,6 +90,7 @@ class Bench {
   of(task: number): string[] {
     return this.said.flatMap((word) => {
       if (!('task' in word) || word.task !== task) return [];
+      if (word.type === 'request' && word.operation === 'watching') return [];
       if (word.type === 'reply') return `reply ${JSON.stringify(codec.unpack(word.value))}`;
       return word.type === 'failed' ? `failed ${word.code} ${word.detail}` : word.type;
     });

@@ -6,10 +6,11 @@ import type { LoadedJob } from '../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
-import { atMost, blocking, lasting, reportPacking, sendSnapshot, snapshotTurn, Trials } from './last-snapshot.ts';
+import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
 import { packLine } from '../wire/notice.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
+import { SharedTime } from './shared-time.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 
 /** The start arguments of an actor. */
@@ -219,8 +220,7 @@ export class ActorTask extends RunningTask {
     if (this.state !== 'aborting') return;
     if (this.#made) return void this.#terminate();
     // It has no state to lose. Other actors may share this process, so the agent does not wait for this one.
-    const { stopMs = 0 } = this.job.actor?.rules ?? {};
-    this.#initTimeout = this.host.clock.after(stopMs, () => this.#spoil('its init goes on'));
+    this.#initTimeout = this.host.clock.after(this.#stopMs, () => this.#spoil('its init goes on'));
     this.skip();
   }
 
@@ -307,15 +307,14 @@ export class ActorTask extends RunningTask {
   }
 
   /** A snapshot that comes later is discarded, since messages have run meanwhile. */
-  #snapshotInTime(): Promise<boolean> {
-    const { stopMs = 0 } = this.job.actor?.rules ?? {};
-    return new Promise((resolve) => {
-      const timer = this.host.clock.after(stopMs, () => {
-        this.#sentSnapshot = this.#begunSnapshots += 1;
-        resolve(false);
-      });
-      void this.#snapshot().then((isSent) => (timer.cancel(), resolve(isSent)));
-    });
+  async #snapshotInTime(): Promise<boolean> {
+    const isSent = await atMost(this, { ms: this.#stopMs, divides: true }, () => this.#snapshot());
+    if (isSent === undefined) this.#sentSnapshot = this.#begunSnapshots += 1;
+    return isSent === true;
+  }
+
+  get #stopMs(): number {
+    return this.job.actor?.rules.stopMs ?? 0;
   }
 
   /** Runs between two messages, like the actor's own timers. */
@@ -324,7 +323,10 @@ export class ActorTask extends RunningTask {
     if (snapshotMs === 0) return;
     this.#after(isOverdue ? 0 : snapshotMs, async () => {
       if (this.#durable !== undefined) return this.#keep(this.#durable);
-      if ((await this.#snapshot()) && this.host.isSpoiled) this.offerMove();
+      // It has no limit here, but may hold up neighbours that are to end.
+      const limit = { ms: this.#stopMs, divides: true, late: () => undefined };
+      const isSent = await SharedTime.of(this.host).watch(this, limit, () => this.#snapshot());
+      if (isSent && this.host.isSpoiled) this.offerMove();
       this.#planSnapshot();
     });
   }
@@ -357,8 +359,7 @@ export class ActorTask extends RunningTask {
     this.#openSnapshots += 1;
     let isAnnounced = false;
     try {
-      const measured = this.state === 'aborting' || this.#isOffered ? lasting : blocking;
-      const value = await measured(this, () => this.host.inside(this, () => snapshot?.(this.#state)));
+      const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
       isAnnounced = this.state === 'aborting' || this.#isOffered;
@@ -380,13 +381,19 @@ export class ActorTask extends RunningTask {
     if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
     const needsNone = isStored || this.#why === 'crashed' || this.#durable !== undefined;
     const takesOne = !needsNone && this.#options.snapshot !== undefined;
-    if (takesOne) await snapshotTurn(this).then(() => this.#snapshot());
+    const time = SharedTime.of(this.host);
+    const limit = { ms: this.#stopMs, late: () => this.#abandon() };
+    if (takesOne) {
+      await time.turn(this);
+      await time.watch(this, { ...limit, divides: true }, () => this.#snapshot());
+    }
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
     this.#durable?.stopWriting();
     // The snapshots of neighbours that end too come first.
-    if (takesOne && this.#options.terminate !== undefined) await snapshotTurn(this);
+    if (takesOne && this.#options.terminate !== undefined) await time.turn(this);
+    const terminate = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
     try {
-      await blocking(this, () => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why)));
+      if (this.#options.terminate !== undefined) await time.watch(this, { ...limit, divides: false }, terminate);
     } catch (error) {
       this.#log('terminate failed', { error: described(error).message });
     }
@@ -395,8 +402,8 @@ export class ActorTask extends RunningTask {
 
   /** A timer may be half way through a change. One that ignores the signal leaves half of the time for the snapshot. */
   #ownWorkEnded(): Promise<void> {
-    const { stopMs = 0 } = this.job.actor?.rules ?? {};
-    return atMost(this.host, stopMs / 2, new Promise((resolve) => this.#gate.enter({}, resolve)));
+    const entered = (): Promise<void> => new Promise((resolve) => this.#gate.enter({}, resolve));
+    return atMost(this, { ms: this.#stopMs / 2, divides: false }, entered);
   }
 
   /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
