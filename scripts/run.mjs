@@ -79,6 +79,8 @@ function forgetIfChanged(before, env) {
   console.error(
     `${changed} changed while nx ran, so its results may be wrong. Its cache is emptied; run the command again.`,
   );
+  // These tasks have no other result.
+  if (task === 'check' || task === 'pack') process.exitCode ||= 1;
   spawnSync(...tool('nx', 'reset'), {
     cwd: root,
     env: { ...process.env, ...env },

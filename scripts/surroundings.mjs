@@ -1,18 +1,24 @@
 // Prints what decides the result of unit tests beside their files. nx runs them again when that has changed.
-import { readdirSync } from 'node:fs';
-import { delimiter } from 'node:path';
+import { readdirSync, statSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 
-function namesIn(folder) {
+function attempt(look) {
   try {
-    return readdirSync(folder);
+    return look();
   } catch {
     return [];
   }
 }
 
+/** The size tells one version of a program from another. */
+function programsIn(folder) {
+  const described = (name) => attempt(() => `${name} ${statSync(join(folder, name)).size}`);
+  return attempt(() => readdirSync(folder)).flatMap(described);
+}
+
 const variables = Object.entries(process.env).filter(([name]) => /^(CI$|TEST_ROUNDS$|MUSTER_)|_SEED$/.test(name));
 // Tests are skipped while their server is missing. npm adds folders of its own, which depend on how it was called.
 const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => !folder.includes('node_modules'));
-const programs = new Set(folders.flatMap(namesIn));
+const programs = new Set(folders.flatMap(programsIn));
 const lines = [process.version, ...variables.map((pair) => pair.join('=')), ...programs];
 console.log(lines.map(String).toSorted().join('\n'));

@@ -19,13 +19,15 @@ let [short, long, all]: [string[], string[], string[]] = [[], [], []];
 beforeAll(() => {
   [short, long] = [filesOf('vitest.config.ts'), filesOf('vitest.long.config.ts')];
   const listed = (...which: readonly string[]): string[] =>
-    outputOf('git', 'ls-files', '--exclude-standard', ...which, 'packages', 'apps', 'test').split('\n');
+    outputOf('git', 'ls-files', '--exclude-standard', ...which).split('\n');
   const deleted = listed('--deleted');
   all = listed('--cached', '--others').filter((file) => !deleted.includes(file));
 });
 
 it('Each test file is in npm test or in the long run', () => {
-  const tests = all.filter((file) => /\.(test|spec|e2e|long)\.[cm]?[jt]sx?$/.test(file));
+  // kafka.long.ts runs this one, as its users do.
+  const ofExample = 'examples/kafka/kafka-events.test.js';
+  const tests = all.filter((file) => /\.(test|spec|e2e|long)\.[cm]?[jt]sx?$/.test(file) && file !== ofExample);
   expect(tests.filter((file) => !short.includes(file) && !long.includes(file))).toEqual([]);
   expect(tests).toEqual(expect.arrayContaining([...short, ...long]));
 });

@@ -53,7 +53,7 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
           env,
           encoding: 'utf8',
         });
-        expect(status, stderr).toBe(0);
+        expect(status, stderr).toBe('EDIT' in more ? 1 : 0);
         const read = (name: string): string => readFileSync(join(cwd, 'dist', name), 'utf8');
         return { made: read('muster-1'), id: read('id'), said: stderr };
       };
