@@ -1,8 +1,18 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
@@ -50,6 +60,7 @@ class Project {
   start(args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
     const options = { cwd: this.#dir, env: { ...lab.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] as const };
     this.#dev = new Child(spawn(process.execPath, [muster, 'dev', ...args], { ...options, stdio: [...options.stdio] }));
+    this.#read = { output: 0, errors: 0 };
     started.push(this.#dev);
     return this.#dev;
   }
@@ -152,6 +163,60 @@ describe('muster dev', () => {
     await until('the module is being loaded', () => existsSync(join(project.dir, 'loading')));
     dev.signal('SIGTERM');
     expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
+  });
+
+  it('starts all nodes anew if only the first could load the module, and ends while they wait for it', async () => {
+    const port = await twoFreePorts();
+    const jobs = (rest: string): string => `import { writeFileSync } from 'node:fs';
+      import { connect } from 'node:net';
+      export const one = async () => 1;
+      const isFirstUp = await new Promise((tell) => {
+        const socket = connect(${port}, '127.0.0.1', () => tell(!!socket.destroy())).on('error', () => tell(false));
+      });
+      ${rest}`;
+    const project = new Project('half', { 'jobs.mjs': jobs("if (isFirstUp) throw new Error('not twice');") });
+    const dev = project.start(['jobs.mjs', '--port', String(port)]);
+    await project.says('The nodes start when it is mended.');
+    const hangs = `writeFileSync(new URL('loading', import.meta.url), '');
+      await new Promise(() => setInterval(() => undefined, 1_000));`;
+    project.save('jobs.mjs', jobs(`if (!isFirstUp) { ${hangs} }`));
+    await until('the first node loads it again', () => existsSync(join(project.dir, 'loading')));
+    dev.signal('SIGINT');
+    // The module has 30 s to load.
+    expect((await dev.gone('muster dev', 20_000)).code).toBe(0);
+    await until('no process is left', () => processesWith(lab.mark).length === 0);
+    expect(readdirSync(lab.temporary)).toEqual([]);
+  });
+
+  it('keeps the state of actors in --data when the number of nodes changes, also from an earlier build', async () => {
+    const counting = 'init: () => ({ count: 0 }), snapshot: (state) => state, restore: (_, state) => state';
+    const project = new Project('kept', {
+      'jobs.mjs': `import { actor } from '${pathToFileURL(join(root, 'packages/muster/dist/jobs.js')).href}';
+        export const plain = actor({ ${counting}, isolation: 'shared', handlers: { add: async (state) => (state.count += 1) } });
+        export const durable = actor({ ${counting}, isolation: 'shared', durable: true, apply: (state) => void (state.count += 1),
+          handlers: { add: async (state, _, ctx) => (ctx.record(1), state.count) } });`,
+    });
+    const usual = ['jobs.mjs', '--data', 'data', '--port', String(await twoFreePorts())];
+    async function add(kinds: readonly string[], ...args: string[]): Promise<unknown[]> {
+      const dev = project.start([...usual, ...args]);
+      await project.says('Dashboard');
+      const { nodes, secret } = project.told;
+      const cluster = await lab.cluster(nodes, { secret });
+      const calls = kinds.flatMap((kind) => Array.from('abcdef', (key) => cluster.actor(kind, key).call('add')));
+      const counts = new Set(await Promise.all(calls));
+      await cluster.close();
+      dev.signal('SIGINT');
+      await dev.gone('muster dev', 30_000);
+      return [...counts];
+    }
+    expect(await add(['plain'], '--count', '1')).toEqual([1]);
+    // Where b9d60ac has kept them.
+    renameSync(join(project.dir, 'data/snapshots'), join(project.dir, 'data/n1/snapshots'));
+    expect(await add(['plain', 'durable'])).toEqual([2, 1]);
+    expect(await add(['plain', 'durable'], '--inspect-port', String(await freePort()))).toEqual([3, 2]);
+    const refused = project.start([...usual, '--count', '1']);
+    expect((await refused.gone('muster dev', 30_000)).code).toBe(2);
+    expect(refused.errors).toContain('n2 has logs of durable actors, so --count must be at least 2; got 1.');
   });
 
   it('says why it ends when one of its nodes is drained', async () => {

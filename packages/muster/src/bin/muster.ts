@@ -51,8 +51,8 @@ const terminal = {
 
 process.exitCode = await main(process.argv.slice(2), terminal, () => ownBuild.version);
 
-// The module of a run may keep something open, such as a pool of connections.
-if (['run', 'runs'].includes(process.argv[2] ?? '')) {
+// The module of a run may keep something open, such as a pool of connections. A node of muster dev may still wait for its module.
+if (['run', 'runs', 'dev'].includes(process.argv[2] ?? '')) {
   // What was said may still be on its way into a pipe.
   for (const stream of [process.stdout, process.stderr]) await new Promise((resolve) => void stream.write('', resolve));
   void sleep(1_000, undefined, { ref: false }).then(() => process.exit());

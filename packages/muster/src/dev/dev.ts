@@ -12,6 +12,7 @@ import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
 import { announceDev } from '../commands/whereabouts.ts';
+import { keptDirectory, neededNodes } from '../local/kept-directory.ts';
 import type { Inspector } from './inspector.ts';
 import { LocalNodes } from './local-nodes.ts';
 import { loadError, shortPath } from './messages.ts';
@@ -27,7 +28,7 @@ export const dev: Command = {
   muster dev FILE [options]
 
   FILE                 the module that exports the jobs (.ts needs tsx or Node 22.18)
-  --count N            how many nodes, 1 to 16 (default 2; with --inspect 1)
+  --count N            how many nodes, 1 to 16 (default 2; with --inspect 1; more if --data has logs of more)
   --port N             port of the first node; the others have the next ones (default 7101)
   --secret FILE        file (mode 0600) with the cluster secret (default .muster/secret, which is created)
   --data DIR           keeps the nodes' data, such as the state of actors, for the next time (default: it is removed)
@@ -52,10 +53,13 @@ such as muster call, find the nodes by themselves.`,
     if (!existsSync(jobs)) throw badUsage(`There is no file ${file}.`);
     const logs = storePath('logs', args.text('logs'));
     const debugPort = args.whole('inspect-port', 1, 65_535) ?? (args.is('inspect') ? 9_229 : undefined);
+    const data = args.text('data');
+    const needed = data === undefined ? 0 : await neededNodes(data);
+    const count = args.whole('count', 1, 16) ?? Math.max(needed, debugPort === undefined ? 2 : 1);
     const options = {
-      count: args.whole('count', 1, 16) ?? (debugPort === undefined ? 2 : 1),
+      count,
       port: args.whole('port', 1, 65_000) ?? 7_101,
-      data: args.text('data'),
+      data: data === undefined ? undefined : await keptDirectory(data, count, '--count'),
       constants: constantsOf(args.text('set')),
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),

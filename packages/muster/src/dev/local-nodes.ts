@@ -5,7 +5,9 @@ import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { sharedSnapshots } from '../local/kept-directory.ts';
 import { startNode } from '../start-node.ts';
 import type { Failure } from './messages.ts';
 import { jobError, warning } from './messages.ts';
@@ -70,29 +72,48 @@ export class LocalNodes {
     await Promise.all(others.map((node) => node.reload()));
   }
 
-  /** Nodes that run do not wait for a module that is being loaded. */
+  /** Does not wait for a module that is being loaded. A node that still starts then must end with this process. */
   async close(): Promise<void> {
     this.#isClosing = true;
     await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
-    const end = (): Promise<unknown> => Promise.all(this.#nodes.map((node) => node.close()));
-    await end();
-    await this.#loading?.catch(() => undefined);
-    await end();
+    await this.#closeNodes();
+    await Promise.race([this.#loading?.catch(() => undefined), sleep(lastStartMs, undefined, { ref: false })]);
+    await this.#closeNodes();
     if (this.#temporary !== undefined) await rm(this.#temporary, { recursive: true, force: true, maxRetries: 5 });
   }
 
+  async #closeNodes(): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.close()));
+  }
+
+  /** All nodes start, or none. The first one tries the module, so that an error is told once. */
   async #start(): Promise<void> {
     const { count, data } = this.#options;
     const dir = data ?? (this.#temporary ??= await mkdtemp(join(tmpdir(), 'muster-dev-')));
-    const first = await this.#startOne(0, dir);
+    const snapshots = await sharedSnapshots(dir);
+    const first = await this.#startOne(0, dir, snapshots);
     this.#nodes = [first];
-    const others = Array.from({ length: count - 1 }, (_, at) => this.#startOne(at + 1, dir));
+    if (this.#isClosing) return;
+    const others = Array.from({ length: count - 1 }, (_, at) => this.#startOne(at + 1, dir, snapshots));
     const settled = await Promise.allSettled(others);
     this.#nodes = [first, ...settled.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))];
+    if (this.#nodes.length < count) {
+      await this.#closeNodes();
+      this.#nodes = [];
+    }
     await Promise.all(others);
+    for (const node of this.#nodes) void this.#watch(node);
   }
 
-  async #startOne(at: number, dir: string): Promise<WorkerNode> {
+  async #watch({ id, closed }: WorkerNode): Promise<void> {
+    const { tell } = this.#options;
+    const failure = await closed;
+    if (failure !== undefined) tell(`${id} has ended: ${failure.text}`);
+    else if (!this.#isClosing) tell(`${id} was drained, so muster dev ends.`);
+    this.#ended = true;
+  }
+
+  async #startOne(at: number, dir: string, snapshots: string): Promise<WorkerNode> {
     const { jobs, secret, count, port, logs, tell } = this.#options;
     const id = `n${at + 1}`;
     const addressOf = (index: number): string => `ws://127.0.0.1:${port + index}`;
@@ -102,19 +123,16 @@ export class LocalNodes {
     };
     try {
       const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note, showJobData: true };
-      const node = await startNode({ ...own, ...settingsOf(this.#options), jobs, secret, ...(logs && { logs }) });
-      void node.closed.then((failure) => {
-        if (failure !== undefined) tell(`${id} has ended: ${failure.text}`);
-        else if (!this.#isClosing) tell(`${id} was drained, so muster dev ends.`);
-        this.#ended = true;
-      });
-      return node;
+      return await startNode({ ...own, ...settingsOf(this.#options), jobs, secret, snapshots, ...(logs && { logs }) });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.detail !== 'listen') throw error;
       throw new ClusterError('bad_options', `--port ${port}: ${error.text}`, { cause: error });
     }
   }
 }
+
+/** How long the end waits for nodes that start, in ms. */
+const lastStartMs = 2_000;
 
 const day = 86_400_000;
 

@@ -1,7 +1,8 @@
 import { ClusterError } from '@muster/base';
+import { makeDirectory } from '@muster/rexi';
 import { ownerOf } from '@muster/worker';
-import { existsSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { existsSync, statSync } from 'node:fs';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -10,25 +11,56 @@ import { fileURLToPath } from 'node:url';
 const maxLooks = 100;
 
 /**
- * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it.
+ * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.
  * @throws ClusterError `bad_options` if a node beyond `count` has logs there, because its actors would begin anew
  */
-export async function keptDirectory(dataDir: string | URL, count: number): Promise<string> {
+export async function keptDirectory(dataDir: string | URL, count: number, option: string = 'nodes'): Promise<string> {
   const path = resolve(dataDir instanceof URL ? fileURLToPath(dataDir) : dataDir);
-  // A node says what is wrong with a directory that it cannot use.
-  const nodes = (await readdir(path).catch(() => [])).filter((name) => /^n[1-9]\d*$/.test(name));
+  const nodes = await nodesIn(path);
   for (let look = 0; look < maxLooks; look += 1) {
     const owners = await Promise.all(nodes.map((name) => ownerOf(join(path, name))));
     if (owners.every((pid) => pid === undefined)) break;
     await sleep(50);
   }
-  const holders = nodes.filter((name) => ['logs', 'log-store'].every((file) => existsSync(join(path, name, file))));
-  const needed = Math.max(0, ...holders.map((name) => Number(name.slice(1))));
+  const needed = await neededNodes(path);
   if (needed <= count) return path;
   const last = join(path, `n${needed}`);
   throw new ClusterError(
     'bad_options',
-    `${last} has logs of durable actors, so nodes must be at least ${needed}; got ${count}. To go on with fewer, run ` +
+    `${last} has logs of durable actors, so ${option} must be at least ${needed}; got ${count}. To go on with fewer, run ` +
       `"muster actors move ${join(last, 'logs')} ${join(path, 'n1', 'logs')}", and remove ${last}.`,
   );
+}
+
+/** The number of the last node that has logs in the directory. */
+export async function neededNodes(path: string): Promise<number> {
+  const hasLogs = (name: string): boolean => ['logs', 'log-store'].every((file) => existsSync(join(path, name, file)));
+  return Math.max(0, ...(await nodesIn(path)).filter(hasLogs).map((name) => Number(name.slice(1))));
+}
+
+/**
+ * Returns the directory of snapshots that the nodes share, since actors live on other ones when their number changes. Those that an earlier
+ * build has kept for each node are moved there. Of two for one actor, the later one remains.
+ */
+export async function sharedSnapshots(path: string): Promise<string> {
+  const shared = join(path, 'snapshots');
+  for (const node of await nodesIn(path)) {
+    const own = join(path, node, 'snapshots');
+    for (const file of await namesIn(own, /\.snapshot$/)) {
+      const [from, to] = [join(own, file), join(shared, file)];
+      await makeDirectory(shared);
+      if (existsSync(to) && statSync(to).mtimeMs > statSync(from).mtimeMs) await rm(from);
+      else await rename(from, to);
+    }
+  }
+  return shared;
+}
+
+function nodesIn(path: string): Promise<string[]> {
+  return namesIn(path, /^n[1-9]\d*$/);
+}
+
+/** A node says what is wrong with a directory that it cannot use. */
+async function namesIn(path: string, pattern: RegExp): Promise<string[]> {
+  return (await readdir(path).catch(() => [])).filter((name) => pattern.test(name));
 }

@@ -146,13 +146,13 @@ class LocalNodes {
       await writeFile(file, JSON.stringify(options[name]), { mode: 0o600 });
       args.push(`--${name}`, file);
     }
-    // That module loads a whole node, which a service does not need otherwise.
-    const kept =
-      options.dataDir === undefined
-        ? undefined
-        : await (await import('./kept-directory.ts')).keptDirectory(options.dataDir, count);
-    // With another number of nodes, actors live on other ones.
-    if (kept !== undefined && options.snapshots === undefined) args.push('--snapshots', join(kept, 'snapshots'));
+    let kept: string | undefined;
+    if (options.dataDir !== undefined) {
+      // That module loads a whole node, which a service does not need otherwise.
+      const { keptDirectory, sharedSnapshots } = await import('./kept-directory.ts');
+      kept = await keptDirectory(options.dataDir, count);
+      if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
+    }
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);
