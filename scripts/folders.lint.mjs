@@ -84,7 +84,7 @@ const mayImport = {
     local: ['bin'],
     actors: ['commands'],
     batches: ['commands'],
-    dev: ['commands'],
+    dev: ['commands', 'local'],
     queue: ['commands'],
     runs: ['commands'],
     topics: ['commands'],
