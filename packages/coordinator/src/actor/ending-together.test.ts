@@ -93,6 +93,18 @@ describe('Actors that end together in one process', () => {
     expect(await close()).toBe(50);
   });
 
+  it('finish terminate over one connection if they have no snapshots', async () => {
+    const scene = new DurableScene();
+    const query = connection(scene, 30);
+    let saved = 0;
+    const terminate = async (): Promise<void> => {
+      for (let sent = 0; sent < 3; sent += 1) await query();
+      saved += 1;
+    };
+    await (await crowd(scene, 100, { snapshot: undefined, restore: undefined, terminate })).close();
+    expect(saved).toBe(100);
+  });
+
   it('are given up after stopMs if terminate hangs in all of them', async () => {
     const { close, unsaved } = await crowd(new DurableScene(), 30, { terminate: never });
     expect([await close(), await unsaved()]).toEqual([5, []]);

@@ -207,6 +207,18 @@ it('A snapshot that waits for its store is given up when its actor moves, so tha
   expect([node.agent.jobs.actors.all.length, await scene.snapshots.of('account/ada').read()]).toEqual([0, undefined]);
 });
 
+it('A link to an actor that is already ending belongs to its next life', async () => {
+  const scene = new DurableScene();
+  const { cluster, ada, node } = await scene.start(plain({ idleMs: 100, terminate: () => scene.sleep(1_000) }));
+  await scene.outcome(ada.call('deposit', 5));
+  await scene.world.clock.pass(500);
+  const downs: unknown[] = [];
+  void ada.link(cluster.actor('account', 'bob')).down.then((down) => downs.push(down));
+  await scene.world.clock.pass(10_000);
+  expect([downs, node.agent.jobs.actors.all.map(({ key }) => key).toSorted()]).toEqual([[], ['ada', 'bob']]);
+  expect(await scene.outcome(ada.call('deposit', 5))).toBe(10);
+});
+
 it('A link starts an actor whose last snapshot waits for its store', async () => {
   const { scene, cluster, ada, node } = await withStoreAway();
   await scene.outcome(ada.call('deposit', 5));

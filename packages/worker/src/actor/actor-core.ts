@@ -97,6 +97,12 @@ export class ActorCore<M extends Letter> {
     return this.#move === 'ready' && this.#ending === 'reloaded';
   }
 
+  /** Whether a message that came now would be for its next run. A trial before an idle end can still be called off. */
+  get isPast(): boolean {
+    const goesOn = this.#phase === 'ready' || this.#phase === 'starting';
+    return !goesOn || (this.#ending !== undefined && this.#ending !== 'idle');
+  }
+
   /** Whether messages wait for its next run, which running ones hold up. After a deletion, those have a limit of their own. */
   get isAwaited(): boolean {
     return this.#ending !== undefined && this.#ending !== 'deleted' && this.waiting > 0 && this.running > 0;
@@ -223,8 +229,7 @@ export class ActorCore<M extends Letter> {
    * free executor, so the next message tries again.
    */
   over(cause: string | undefined, now: number, isCrowdedOut: boolean = false): ActorEffect<M>[] {
-    // One that had ended already has waited for its store, and may have been linked meanwhile.
-    const isNeeded = this.isMoving || (this.#phase === 'terminated' && this.#held);
+    const isNeeded = this.isMoving || this.#held;
     this.#phase = 'terminated';
     this.#ending = undefined;
     this.#move = 'none';

@@ -1,6 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import type { Executor, ExecutorEvents, Executors, Task } from '../executor/executor.ts';
+import type { InstanceOptions } from './instance.ts';
 import { Instance } from './instance.ts';
 import { overdue } from './orders.ts';
 import { rulesOf } from './rules.ts';
@@ -51,7 +52,7 @@ it('What an actor does by itself may take its time once for each thing, from whe
 });
 
 /** An actor in an executor that does nothing of what it is told; and what it was told, with the time. */
-async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean) {
+async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean, neighbours = 0) {
   const clock = virtualClock();
   const heard: string[] = [];
   const note = (what: string): void => void heard.push(`${clock.now()} ${what}`);
@@ -69,27 +70,26 @@ async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean) {
   const none = (): void => undefined;
   const executors = { acquire: () => Promise.resolve(executor), release: none, retire: none } as Partial<Executors>;
   const controller = new AbortController();
-  const starting = Instance.start(
-    {
-      executors: executors as Executors,
-      rules: rulesOf('a', { isolation, stopMs: 100 }),
-      name: 'a/k',
-      kind: 'a',
-      task: 1,
-      args: () => Promise.resolve(Buffer.alloc(0)),
-      clock,
-      up: none,
-      down: none,
-      hung: () => note('hung'),
-      checked: () => undefined,
-      movable: none,
-      prepared: () => false,
-      storeSnapshot: none,
-      operate: () => Promise.reject(new Error('none')),
-      said: none,
-    },
-    controller.signal,
-  );
+  const options: InstanceOptions = {
+    executors: executors as Executors,
+    rules: rulesOf('a', { isolation, stopMs: 100 }),
+    name: 'a/k',
+    kind: 'a',
+    task: 1,
+    args: () => Promise.resolve(Buffer.alloc(0)),
+    clock,
+    up: none,
+    down: none,
+    hung: () => note('hung'),
+    checked: () => undefined,
+    movable: none,
+    prepared: () => false,
+    storeSnapshot: none,
+    operate: () => Promise.reject(new Error('none')),
+    said: none,
+  };
+  for (let made = 0; made < neighbours; made += 1) await Instance.start(options, new AbortController().signal);
+  const starting = Instance.start(options, controller.signal);
   starting.catch(none);
   await clock.settle();
   /** The executor announces that it keeps the time itself, and may be silent for `ms`. */
@@ -140,4 +140,13 @@ it.each([
   watch(announced);
   await clock.pass(400_000);
   expect(heard).toEqual([`${until} hung`]);
+});
+
+it('A blocked process with several actors has a minute before one that is to end costs all their state', async () => {
+  const { clock, heard, controller, starting } = await deaf('shared', true, 1);
+  void (await starting).stop();
+  await clock.pass(100);
+  controller.abort();
+  await clock.pass(400_000);
+  expect(heard).toEqual(['0 closing', `60000 ${overdue}`, '60100 killed']);
 });

@@ -49,6 +49,12 @@ export const maxPackingMs = 60_000;
 /** The most ms by which the end of an actor is postponed for the snapshots of its neighbours. */
 export const maxOwedMs = 300_000;
 
+/** How much longer a process with several actors may be silent while one is to end, in ms. Anyone may block it, and its kill would cost all their state. */
+const maxBlockedMs = 60_000;
+
+/** How many actors a process has. */
+const residents: WeakMap<Executor, number> = new WeakMap();
+
 /** Packing blocks all actors of a process, so none of them is ended for being late before `until`. `grace`: the same without a packing that is under way. */
 const spared: WeakMap<Executor, { readonly until: number; readonly grace: number }> = new WeakMap();
 
@@ -91,6 +97,8 @@ export class Instance implements Running {
   #packsSince: number | undefined;
   /** When it was asked to end. */
   #askedAt: number | undefined;
+  /** Whether its own work has exceeded a limit. */
+  #isHung = false;
   #why: ActorEnd = 'closing';
   #crash: ClusterError | undefined;
   /** Limits the time of its own work. */
@@ -125,10 +133,12 @@ export class Instance implements Running {
     this.#options = options;
     this.executor = executor;
     this.task = task;
+    residents.set(executor, (residents.get(executor) ?? 0) + 1);
     this.ended = new Promise((resolve, reject) => {
       this.#over = (error) => {
         if (this.#isOver) return;
         this.#isOver = true;
+        residents.set(executor, (residents.get(executor) ?? 1) - 1);
         this.#wall?.cancel();
         this.#checkLimit?.cancel();
         if (this.#checkRequest !== undefined && !executor.ending) executor.answer(this.#checkRequest, false, jobOver);
@@ -175,14 +185,14 @@ export class Instance implements Running {
 
   /** No message is running or will start. The actor tries whether it could take its last snapshot. */
   check(): void {
-    const { clock, rules, hung } = this.#options;
+    const { clock, rules } = this.#options;
     this.executor.answer(this.#checkRequest ?? 0, true, empty);
     // The executor takes two snapshots at most, and gives each `stopMs`, unless it is blocked.
     const ms = 2 * (rules.stopMs + maxPackingMs);
     const wait = (): void => {
       this.#checkLimit = clock.after(ms, () => {
-        if (this.#sparedMs(Infinity) > 0) wait();
-        else hung(this, 'its snapshot blocks its process');
+        if (this.#sparedMs(0, Infinity) > 0) wait();
+        else this.#hang('its snapshot blocks its process');
       });
     };
     wait();
@@ -213,16 +223,19 @@ export class Instance implements Running {
     watchedUntil.set(this.executor, this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0));
   }
 
-  /** How much longer its process packs a last snapshot, or keeps the time itself. The latter counts until `latest`. */
-  #sparedMs(latest: number): number {
-    const watched = Math.min(watchedUntil.get(this.executor) ?? 0, latest);
+  /** How much longer its process packs a last snapshot, or may be silent. The latter counts from `due` at the earliest, and until `latest`. */
+  #sparedMs(due: number, latest: number): number {
+    const isPatient = !this.#isHung && (residents.get(this.executor) ?? 0) > 1;
+    const silence = Math.max(due, watchedUntil.get(this.executor) ?? 0) + (isPatient ? maxBlockedMs : 0);
+    const watched = Math.min(silence, latest);
     return Math.max(spared.get(this.executor)?.until ?? 0, watched) - this.#options.clock.now();
   }
 
   /** Postpones `step` while it is spared. Returns whether it has. */
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
-    const left = this.#sparedMs(this.#askedAt === undefined ? 0 : this.#askedAt + rules.stopMs + maxOwedMs);
+    const asked = this.#askedAt;
+    const left = asked === undefined ? this.#sparedMs(0, 0) : this.#sparedMs(asked, asked + rules.stopMs + maxOwedMs);
     if (left > 0) clock.after(Math.min(left, Math.max(100, rules.stopMs)), step);
     return left > 0;
   }
@@ -275,11 +288,16 @@ export class Instance implements Running {
 
   /** Its own work has started or ended. */
   #limitOwnWork(begins: boolean): void {
-    const { clock, rules, hung } = this.#options;
+    const { clock, rules } = this.#options;
     const { wallMs } = rules;
     this.#wall?.cancel();
     if (begins && wallMs > 0)
-      this.#wall = clock.after(wallMs, () => hung(this, `its own work took more than ${wallMs} ms`));
+      this.#wall = clock.after(wallMs, () => this.#hang(`its own work took more than ${wallMs} ms`));
+  }
+
+  #hang(cause: string): void {
+    this.#isHung = true;
+    this.#options.hung(this, cause);
   }
 
   #ask(why: ActorEnd): void {

@@ -19,9 +19,10 @@ import type { JournalLoss } from './journal.ts';
 import type { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
 import type { Life, Lives } from './lives.ts';
+import { lossError } from './loss-error.ts';
 import type { Message, MessageListener } from './message.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
-import { homeOf, nameOf, remindOf, unreachable } from './orders.ts';
+import { nameOf, remindOf, unreachable } from './orders.ts';
 import { mayBeEndless, Overstay } from './overstay.ts';
 import type { ActorRules } from './rules.ts';
 import { Watchers } from './watchers.ts';
@@ -152,7 +153,7 @@ export class LiveActor {
 
   /** Does the same, and ends this actor if the other one has ended or may have. */
   link(job: Job, other: ActorExit, listener: (down: ActorDown) => void): void {
-    this.#watchers.add(job, { told: listener, linkedTo: nameOf(other) });
+    this.#watchers.add(job, { told: listener, linkedTo: nameOf(other), isEarly: this.#core.isPast });
     this.#hold();
   }
 
@@ -283,8 +284,7 @@ export class LiveActor {
     this.#isStoring = true;
     await this.#snapshots.retry(snapshotRetryMs);
     this.#isStoring = false;
-    if (this.#isLeaving) this.#watchers.tell({ reason: 'none' });
-    this.#hold();
+    this.#tellEnd('none');
     this.#notifyExit();
     this.#perform(this.#core.over(undefined, this.#now));
   }
@@ -440,17 +440,13 @@ export class LiveActor {
    * Messages that have recorded events fail, because a repetition would record them twice.
    */
   #lostLog(journal: Journal, loss: JournalLoss): void {
-    const { cause, isTaken, owner } = loss;
+    const { cause, isTaken } = loss;
     // Replies of a run that has crashed may still wait for its log.
     const isCurrent = journal === this.#journal;
     if (isCurrent) this.#loss = loss;
     if (isCurrent) this.#options.note('actor-log-lost', { actor: this.name, cause });
     for (const { job, held } of [...this.#messages.values()]) {
-      if (held?.journal !== journal) continue;
-      const isUndone = isTaken && !held.hasEffects;
-      const text = `The actor ${this.name} was stopped: ${cause}.${isUndone ? '' : ' Events of this message may have been stored.'}`;
-      const error = new ClusterError(isUndone ? 'maintenance' : 'executor_lost', text, { detail: homeOf(owner) });
-      this.#options.fail(job, error);
+      if (held?.journal === journal) this.#options.fail(job, lossError(this.name, loss, isTaken && !held.hasEffects));
     }
     if (!isCurrent) return;
     const instance = this.#instance;
@@ -460,6 +456,7 @@ export class LiveActor {
 
   #up(instance: Instance): void {
     this.#instance = instance;
+    this.#watchers.begin();
     // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
     if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
       this.#journal.change({ usedUntil: null });
@@ -571,10 +568,16 @@ export class LiveActor {
       error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
     const cause = (shortage ?? error)?.text;
     if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
-    else this.#watchers.tell({ reason: this.#why }, this.#core.isMoving);
+    else this.#tellEnd(this.#why);
     this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
     this.#notifyExit();
     this.#perform(this.#core.over(cause, this.#now, shortage !== undefined));
+  }
+
+  /** Links that remain start it again. */
+  #tellEnd(reason: ActorDown['reason']): void {
+    this.#watchers.tell({ reason }, !this.#isLeaving && this.#why !== 'moved');
+    this.#hold();
   }
 
   #notifyExit(): void {
@@ -583,10 +586,8 @@ export class LiveActor {
 
   #refuse(message: Message, refusal: Refusal): void {
     const loss = this.#loss;
-    if (refusal.detail !== 'moved' || loss === undefined)
-      return message.refuse(errorFor(this.name, this.#rules, refusal, this.#fatal));
-    const text = `The actor ${this.name} was stopped: ${loss.cause}.`;
-    message.refuse(new ClusterError(refusal.code, text, { detail: homeOf(loss.owner) }));
+    if (refusal.detail === 'moved' && loss !== undefined) return message.refuse(lossError(this.name, loss, true));
+    message.refuse(errorFor(this.name, this.#rules, refusal, this.#fatal));
   }
 
   #scheduleTick(): void {

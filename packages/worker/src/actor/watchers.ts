@@ -7,6 +7,8 @@ interface Watcher {
   readonly told: (down: ActorDown) => void;
   /** The name of the linked actor. Absent: it only watches. */
   readonly linkedTo?: string | undefined;
+  /** It came when a run was ending, and belongs to the next one. */
+  isEarly?: boolean;
 }
 
 /** The watchers of one run of an actor. Each is informed once, unless it has left. */
@@ -39,14 +41,19 @@ export class Watchers {
     return false;
   }
 
-  /** `keepsLinks`: they were made while the actor was already on its way to another process, and belong to its next run. */
-  tell(down: ActorDown, keepsLinks: boolean = false): void {
-    this.take(keepsLinks)(down);
+  /** A run has begun, to which all belong. */
+  begin(): void {
+    for (const watcher of this.#all.values()) watcher.isEarly = false;
+  }
+
+  /** `keepsEarly`: there can be a next run. */
+  tell(down: ActorDown, keepsEarly: boolean = false): void {
+    this.take(keepsEarly)(down);
   }
 
   /** Removes the watchers of this run. The returned function informs them. */
-  take(keepsLinks: boolean = false): (down: ActorDown) => void {
-    const watchers = [...this.#all].filter(([, { linkedTo }]) => !keepsLinks || linkedTo === undefined);
+  take(keepsEarly: boolean = false): (down: ActorDown) => void {
+    const watchers = [...this.#all].filter(([, { isEarly }]) => !keepsEarly || isEarly !== true);
     for (const [job] of watchers) this.#all.delete(job);
     return (down) => {
       for (const [, { told }] of watchers) told(down);

@@ -275,7 +275,7 @@ describe('an actor that ends in a shared process', () => {
     expect(b.isSpoiled).toBe(true);
   });
 
-  it('is abandoned after its time, and sends nothing more', async () => {
+  it('is abandoned after its time, logs that, and does nothing more', async () => {
     const slow = new Slow();
     const b = new Bench(slow.kind);
     await b.tell('a', life, { key: 'quick' });
@@ -284,7 +284,7 @@ describe('an actor that ends in a shared process', () => {
     await b.end(overdue);
     slow.waiting[0]?.();
     await b.clock.settle();
-    expect([b.of(life), b.isSpoiled]).toEqual([['taken', 'heard', 'stopped'], true]);
+    expect([b.of(life), b.isSpoiled, slow.ended]).toEqual([['taken', 'heard', 'notice', 'stopped'], true, []]);
   });
 
   it('keeps its last state, even if an older snapshot takes longer', async () => {

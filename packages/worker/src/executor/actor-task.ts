@@ -61,6 +61,8 @@ export class ActorTask extends RunningTask {
   #begunSnapshots = 0;
   #sentSnapshot = 0;
   #openSnapshots = 0;
+  /** Whether it ends, and has not taken its last snapshot yet. */
+  #owesSnapshot = false;
   /** Resolves when no snapshot is being written to the log. */
   #writing: Promise<void> = Promise.resolve();
   /** Only for actors whose state is in a log. */
@@ -227,6 +229,8 @@ export class ActorTask extends RunningTask {
   /** Its time to end is over. */
   #abandon(): void {
     if (this.state === 'ended') return;
+    const error = `it takes longer than stopMs (${this.#stopMs} ms)`;
+    this.#log(this.#owesSnapshot ? 'the snapshot failed' : 'its end failed', { error });
     this.#spoil('it does not end');
     this.skip();
   }
@@ -376,24 +380,30 @@ export class ActorTask extends RunningTask {
   }
 
   async #terminate(): Promise<void> {
+    const { snapshot, terminate } = this.#options;
+    this.#owesSnapshot = snapshot !== undefined && this.#durable === undefined && this.#why !== 'crashed';
     const isStored = this.#trials !== undefined && (await this.#trials.end(this.#why === 'crashed'));
     // A snapshot that is under way changes nothing.
     if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
-    const needsNone = isStored || this.#why === 'crashed' || this.#durable !== undefined;
-    const takesOne = !needsNone && this.#options.snapshot !== undefined;
+    const takesOne = this.#owesSnapshot && !isStored;
     const time = SharedTime.of(this.host);
     const limit = { ms: this.#stopMs, late: () => this.#abandon() };
     if (takesOne) {
       await time.turn(this);
       await time.watch(this, { ...limit, divides: true }, () => this.#snapshot());
     }
+    this.#owesSnapshot = false;
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
     this.#durable?.stopWriting();
     // The snapshots of neighbours that end too come first.
-    if (takesOne && this.#options.terminate !== undefined) await time.turn(this);
-    const terminate = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
+    if (takesOne && terminate !== undefined) await time.turn(this);
+    // It was given up, and its next life may have begun.
+    if (this.state === 'ended') return;
+    // An actor that has no other way may save its state there.
+    const divides = (snapshot ?? this.#durable) === undefined;
+    const run = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
     try {
-      if (this.#options.terminate !== undefined) await time.watch(this, { ...limit, divides: false }, terminate);
+      if (terminate !== undefined) await time.watch(this, { ...limit, divides }, run);
     } catch (error) {
       this.#log('terminate failed', { error: described(error).message });
     }
