@@ -189,11 +189,13 @@ describe('muster dev', () => {
   });
 
   it('keeps the state of actors in --data when the number of nodes changes, also from an earlier build', async () => {
-    const counting = 'init: () => ({ count: 0 }), snapshot: (state) => state, restore: (_, state) => state';
+    const counting = 'init: () => ({ count: 0 }), restore: (_, state) => state';
     const project = new Project('kept', {
       'jobs.mjs': `import { actor } from '${pathToFileURL(join(root, 'packages/muster/dist/jobs.js')).href}';
-        export const plain = actor({ ${counting}, isolation: 'shared', handlers: { add: async (state) => (state.count += 1) } });
-        export const durable = actor({ ${counting}, isolation: 'shared', durable: true, apply: (state) => void (state.count += 1),
+        // The first snapshots take longer than a node that closes usually waits.
+        const snapshot = (state) => new Promise((resolve) => setTimeout(resolve, state.count === 1 ? 700 : 0, state));
+        export const plain = actor({ ${counting}, snapshot, isolation: 'shared', handlers: { add: async (state) => (state.count += 1) } });
+        export const durable = actor({ ${counting}, snapshot, isolation: 'shared', durable: true, apply: (state) => void (state.count += 1),
           handlers: { add: async (state, _, ctx) => (ctx.record(1), state.count) } });`,
     });
     const usual = ['jobs.mjs', '--data', 'data', '--port', String(await twoFreePorts())];

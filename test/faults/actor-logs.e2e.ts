@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
 import { Engine } from '@muster/engine';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
 import { failureOf } from '../harness/wait.ts';
@@ -81,6 +81,19 @@ it('An operator gives up a lost node, whose actors a new service has refused unt
   expect(await actors(['nodes'], a)).toMatch(/^0 NODE.*\na +present +quietAccount\nb +missing +quietAccount\n$/);
   expect(await actors(['give-up', 'b'], a)).toMatch(/^0 /);
   expect(await lost.call('add', {})).toBe(1);
+}, 120_000);
+
+it('A local cluster with dataDir waits for a slow last snapshot when it closes, and warns of one that fails', async () => {
+  const slow = new URL('../fixtures/jobs/slow-snapshots.mjs', import.meta.url);
+  const warnings: string[] = [];
+  const note = ({ message }: Error): void => void warnings.push(message);
+  process.on('warning', note);
+  onTestFinished(() => void process.off('warning', note));
+  for (const count of [1, 2]) {
+    await using cluster = await Cluster.local({ jobs: slow, dataDir: join(lab.dir, 'slow'), nodes: 1, spares: 0 });
+    expect(await cluster.actor('counter', 'a').call('add')).toBe(count);
+  }
+  expect(warnings).toContainEqual(expect.stringMatching(/counter\/a .*the snapshot failed.*not again/));
 }, 120_000);
 
 it('A local cluster with dataDir keeps its actors for the next one, which needs all nodes that hold logs', async () => {

@@ -114,16 +114,18 @@ export class LocalNodes {
   }
 
   async #startOne(at: number, dir: string, snapshots: string): Promise<WorkerNode> {
-    const { jobs, secret, count, port, logs, tell } = this.#options;
+    const { jobs, secret, count, port, data, logs, tell } = this.#options;
     const id = `n${at + 1}`;
     const addressOf = (index: number): string => `ws://127.0.0.1:${port + index}`;
     const [listen, peers] = [addressOf(at), Array.from({ length: count }, (_, index) => addressOf(index))];
     const note = (event: string, facts: object): void => {
-      if (event === 'exit') tell(jobError(id, facts as Failure));
+      // Such a request is sent again, or its caller is told.
+      if (event === 'exit' && (facts as Failure).code !== 'maintenance') tell(jobError(id, facts as Failure));
     };
     try {
       const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note, showJobData: true };
-      return await startNode({ ...own, ...settingsOf(this.#options), jobs, secret, snapshots, ...(logs && { logs }) });
+      const stores = { snapshots, savesAtClose: data !== undefined, ...(logs && { logs }) };
+      return await startNode({ ...own, ...settingsOf(this.#options), ...stores, jobs, secret });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.detail !== 'listen') throw error;
       throw new ClusterError('bad_options', `--port ${port}: ${error.text}`, { cause: error });

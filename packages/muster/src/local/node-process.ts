@@ -1,4 +1,4 @@
-import { ownFile, warnOnce } from '@muster/rexi';
+import { constants, ownFile, warnOnce } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -55,6 +55,15 @@ const mostText = 4_000;
 const patience = 1_000;
 const lastPatience = 5_000;
 const leavingPatience = 3_000;
+/** What is added to `lastPatience` for the last snapshots of actors: the time of a drain. */
+const savingPatience = constants().drain;
+
+/** Events after which an actor may lack its latest state. */
+const losses: ReadonlyMap<string, string> = new Map([
+  ['actor-crashed', 'has crashed, and continues from its last snapshot or its log, if it has one'],
+  ['actor-said', 'reports a problem'],
+  ['snapshot-lost', 'could not store its snapshot'],
+]);
 
 /** A `muster-worker` in a process of its own that ends with this one, and what it has told so far. */
 export class NodeProcess {
@@ -64,6 +73,8 @@ export class NodeProcess {
   #address = '';
   readonly #child: ChildProcess;
   readonly #closed: Promise<unknown>;
+  /** Whether the snapshots of its actors outlive it. */
+  readonly #keeps: boolean;
   #errors = '';
   #printed = '';
   /** There is no process: it could not be had. */
@@ -74,6 +85,7 @@ export class NodeProcess {
   constructor({ id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [] }: NodeProcessOptions) {
     this.id = id;
     this.dataDir = dataDir;
+    this.#keeps = args.includes('--snapshots');
     const own = ['--id', id, '--data-dir', dataDir, '--jobs', jobs, '--secret', secretFile, '--json-fd', `${jsonFd}`];
     // In a process group of its own: Ctrl-C is for us, who end our nodes in order. Nor is a debugger of ours for them.
     const init = initOfChildren();
@@ -166,7 +178,7 @@ export class NodeProcess {
     for (const held of this.#holding) held.ref();
     for (const [order, ms] of [
       ['end', patience],
-      ['end', lastPatience],
+      ['end', lastPatience + (this.#keeps ? savingPatience : 0)],
       ['SIGKILL', lastPatience],
     ] as const) {
       if (order === 'SIGKILL') this.#child.kill(order);
@@ -217,6 +229,7 @@ export class NodeProcess {
       return this.#note(`${line.msg}\n`);
     }
     if (line.event === 'ready') this.#address = line.address ?? '';
+    if (this.#keeps) warnOfLoss(line);
     this.#history.add(line);
     this.#wake();
   }
@@ -224,6 +237,14 @@ export class NodeProcess {
   #wake(): void {
     for (const told of this.#told.splice(0)) told();
   }
+}
+
+/** Once for each event and kind of actor. */
+function warnOfLoss({ event, ...facts }: HistoryLine): void {
+  const { actor = '', cause, line } = facts as Partial<Record<'actor' | 'cause' | 'line', string>>;
+  const what = losses.get(event);
+  if (what === undefined) return;
+  warnOnce(`${event} ${actor.split('/')[0]}`, `The actor ${actor} ${what}: ${cause ?? line}`, 'MUSTER_ACTOR');
 }
 
 interface LogLine {

@@ -96,6 +96,7 @@ async function start(options: WorkerOptions, lines: LineStream): Promise<WorkerN
     ...(options.snapshots?.endsWith('.json') && { snapshots: readStoreFile('snapshots', options.snapshots) }),
     ...(options.logs?.endsWith('.json') && { logs: readStoreFile('logs', options.logs) }),
     ...(hasParent(options) && { peers: new Promise((resolve) => fromParent('peers', resolve)) }),
+    savesAtClose: hasParent(options) && options.snapshots !== undefined,
     secret,
     log,
     ...(json && { note: (event, facts) => say({ options, lines }, event, facts, '') }),

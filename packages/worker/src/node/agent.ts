@@ -238,16 +238,17 @@ export class Agent {
 
   /**
    * Ends all links, jobs and actors. Guardians come last, because go-away tells them that nothing runs here any more. This
-   * takes at most K.
+   * takes at most K, or `actorsMs` if actors need that.
    */
-  async close(reason: string): Promise<void> {
+  async close(reason: string, actorsMs: number = 0): Promise<void> {
     const links = [...this.#links.values()];
     for (const { channel } of links) if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
     for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
     this.jobs.finishing.hurry();
-    await Promise.race([
-      Promise.all([this.jobs.table.idle(), this.jobs.actors.shutDown()]),
-      pause(this.#constants.kill, { clock: this.#clock }),
+    const [clock, { kill }] = [this.#clock, this.#constants];
+    await Promise.all([
+      Promise.race([this.jobs.table.idle(), pause(kill, { clock })]),
+      Promise.race([this.jobs.actors.shutDown(), pause(Math.max(kill, actorsMs), { clock })]),
     ]);
     const isOver = this.jobs.all.length === 0;
     for (const { channel } of this.#links.values()) {

@@ -95,6 +95,12 @@ export interface NodeOptions {
    * be changed at any time. Default: warnings and errors go to stderr.
    */
   readonly log?: Log;
+  /**
+   * `close` waits for the actors as long as a drain would. Only for nodes that all close together: otherwise an actor could start on another
+   * one before its last snapshot is stored.
+   * @internal
+   */
+  readonly savesAtClose?: boolean;
   /** For tests and simulation. */
   readonly seams?: {
     readonly clock?: Clock;

@@ -42,7 +42,10 @@ export interface WorkerNode {
    * close together, so that each can still reach the queues.
    */
   leaveQueues(): Promise<void>;
-  /** Ends links, jobs and executors at once. Resolves when no process of the node is left. May be called twice. */
+  /**
+   * Ends links, jobs and executors at once. Actors have only 500 ms for their last snapshots, so `drain` a node with such actors. Resolves when
+   * no process of the node is left. May be called twice.
+   */
   close(): Promise<void>;
   /**
    * Resolves when no process of the node is left, whoever has ended it, such as an operator. With an error: the node had to

@@ -210,7 +210,7 @@ export class NodeTree {
       { id: 'executors', start: () => this.#startExecutors(), startMs: 'infinity', shutdown: 'infinity' },
       { id: 'lanes', kind: 'supervisor', start: () => this.#startLanes() },
       { id: 'objects', start: () => this.#startObjects() },
-      { id: 'sessions', start: () => this.#startSessions() },
+      { id: 'sessions', start: () => this.#startSessions(), shutdown: 5_000 + this.#actorsCloseMs },
       { id: 'listener', start: () => this.#listen() },
     ];
     if (dial.length > 0) parts.push({ id: 'services', start: () => this.#dial(dial) });
@@ -231,6 +231,10 @@ export class NodeTree {
     const server = await serveMetrics(at, () => this.metrics());
     this.metricsServer = server;
     return { stop: () => server.close() };
+  }
+
+  get #actorsCloseMs(): number {
+    return this.#options.savesAtClose === true ? this.constants.drain : 0;
   }
 
   get #health(): Health {
@@ -363,7 +367,7 @@ export class NodeTree {
     this.agent = agent;
     return {
       stop: async () => {
-        await agent.close('the node closes');
+        await agent.close('the node closes', this.#actorsCloseMs);
         await Promise.all([snapshots.close(), logs.close()]);
       },
     };
