@@ -13,6 +13,8 @@ export interface ActorHost {
   readonly jobs: ReadonlyMap<string, unknown>;
   /** When it was started, on the coordinator's clock. Absent: long ago. */
   readonly bornAt?: number | undefined;
+  /** Since when this coordinator has reached it. Absent: from the beginning. */
+  readonly upAt?: number | undefined;
   /** Why it is not up, if that is known. */
   readonly trouble?: unknown;
   /** Absent: it is of the first release. */
@@ -66,6 +68,34 @@ export function homeOf({ kind, key, node }: ActorName, nodes: readonly ActorHost
   const fit = settled(nodes.filter(isFit), now);
   const names = (fit.length > 0 ? fit : nodes).map(({ name }) => name);
   return rendezvous(names, `${kind}\0${key}`)[0] as string;
+}
+
+/** Nodes that came within so many milliseconds count as having come together. */
+const togetherMs = 250;
+
+/**
+ * The other nodes on which another service may have left the actor: those that drain, and those that were its home before a later node came.
+ * A node comes when it starts, or when it is listed or reached again.
+ */
+export function formerHomes({ kind, key }: ActorName, home: string, nodes: readonly ActorHost[]): string[] {
+  const others = nodes.filter(({ name, jobs }) => name !== home && hasKind(jobs, kind));
+  const found = others.filter(({ state }) => state === 'draining').map(({ name }) => name);
+  const present = nodes.find(({ name }) => name === home);
+  for (const time of ['bornAt', 'upAt'] as const) {
+    let came = present?.[time] ?? -Infinity;
+    const isEarlier = (node: ActorHost): boolean => (node[time] ?? -Infinity) < came - togetherMs;
+    const earlier = new Map(
+      others.filter((node) => node.state === 'up' && isEarlier(node)).map((node) => [node.name, node]),
+    );
+    for (const name of rendezvous([...earlier.keys()], `${kind}\0${key}`)) {
+      const node = earlier.get(name) as ActorHost;
+      // One that came later than a better one has never been its home.
+      if (!isEarlier(node)) continue;
+      found.push(name);
+      came = node[time] ?? -Infinity;
+    }
+  }
+  return found;
 }
 
 /** Whether a node runs actors of this kind. */

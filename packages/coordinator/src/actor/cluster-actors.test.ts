@@ -32,7 +32,7 @@ function bench(...names: string[]) {
   const actors = new ClusterActors({
     nodes: () => ({
       all: nodes,
-      version: (version += 1),
+      version,
       now: Infinity,
       find: (name) => nodes.find((node) => node.name === name || node.address === name),
     }),
@@ -49,13 +49,16 @@ function bench(...names: string[]) {
   const words = (): string[] => asked.map(({ job, node }) => `${job} at ${node}`);
   const become = (name: string, state: string): void => {
     for (const node of nodes) if (node.name === name) node.state = state;
+    version += 1;
   };
   /** A node that was not reached yet. */
   const unname = (): void => {
     for (const node of nodes) Object.assign(node, { name: node.address, state: 'dialling' });
+    version += 1;
   };
   const name = (): void => {
     for (const node of nodes) Object.assign(node, { name: node.address.slice(5), state: 'up' });
+    version += 1;
   };
   return { actors, asked, words, become, unname, name };
 }
@@ -296,13 +299,10 @@ describe('The messages of actors', () => {
 
 it('use a limited memory of nodes, which forgets the least recently used actor', () => {
   const homes = new Homes();
-  expect([homes.move('first', 'a'), homes.move('first', 'a'), homes.move('first', 'b')]).toEqual([
-    undefined,
-    undefined,
-    'a',
-  ]);
-  for (let n = 0; n < 65_535; n += 1) homes.move(`actor ${n}`, 'a');
-  homes.move('first', 'b');
-  homes.move('one more', 'a');
-  expect([homes.move('actor 0', 'b'), homes.move('first', 'a')]).toEqual([undefined, 'b']);
+  const move = (actor: string, node: string) => homes.move(actor, { node, version: 1 })?.node;
+  expect([move('first', 'a'), move('first', 'b')]).toEqual([undefined, 'a']);
+  for (let n = 0; n < 65_535; n += 1) move(`actor ${n}`, 'a');
+  move('first', 'b');
+  move('one more', 'a');
+  expect([move('actor 0', 'b'), move('first', 'a')]).toEqual([undefined, 'b']);
 });

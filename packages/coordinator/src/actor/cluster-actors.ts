@@ -6,7 +6,7 @@ import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { keysOf } from './actor-keys.ts';
-import { actorPart, checkActorName, hasKind, homeOf, withKey } from './actor-place.ts';
+import { actorPart, checkActorName, formerHomes, hasKind, homeOf, withKey } from './actor-place.ts';
 import { Holders } from './holders.ts';
 import { Homes } from './homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
@@ -203,10 +203,15 @@ export class ClusterActors {
     const actor = actorOf(name);
     const home = (name.node === undefined ? this.#claimedHome(actor, name) : undefined) ?? this.#homeOf(name);
     const at = this.#at(name, home);
-    const previous = this.#homes.move(actor, home);
-    // Until a node has reported its name, it is known by its address.
-    const old = previous === undefined ? undefined : this.#options.nodes().find(previous);
-    if (old !== undefined && old.name !== home && linked.has(old.state)) this.#end(actor, name, old.name);
+    const nodes = this.#options.nodes();
+    const previous = this.#homes.move(actor, { node: home, version: nodes.version });
+    if (previous?.node !== home || previous.version !== nodes.version) {
+      // Until a node has reported its name, it is known by its address.
+      const old = previous && nodes.find(previous.node);
+      const left = new Set(name.node === undefined ? formerHomes(name, home, nodes.all) : []);
+      if (old !== undefined && old.name !== home && linked.has(old.state)) left.add(old.name);
+      for (const node of left) this.#end(actor, name, node);
+    }
     const after = this.#moves.get(actor);
     return after === undefined ? at : { ...at, after };
   }
@@ -236,7 +241,8 @@ export class ClusterActors {
   /** Ends the actor at its old node. If that fails, the node was lost, and the actor counts as ended too. */
   #end(actor: string, name: ActorName, previous: string): void {
     const target = { ...this.#at(name, previous), isOrder: true };
-    const gone = this.#options.value(`${name.kind}.$move`, undefined, {}, target).then(nothing, nothing);
+    const moved = this.#options.value(`${name.kind}.$move`, undefined, {}, target).catch(nothing);
+    const gone = Promise.all([moved, this.#moves.get(actor)]).then(nothing);
     this.#moves.set(actor, gone);
     void gone.then(() => this.#moves.get(actor) === gone && this.#moves.delete(actor));
   }

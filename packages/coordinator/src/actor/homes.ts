@@ -1,12 +1,18 @@
 /**
- * Maximum number of remembered actors. Beyond that, the one that was used least recently is forgotten, and is not
- * handed over when it moves.
+ * Maximum number of remembered actors. Beyond that, the one that was used least recently is forgotten, and counts
+ * as one that was never called.
  */
 const maxActors = 65_536;
 
+/** Where an actor was last sent a message, and the version of the nodes at that time. */
+interface Home {
+  readonly node: string;
+  readonly version: number;
+}
+
 /** Remembers the last node of each actor. */
 export class Homes {
-  readonly #homes: Map<string, string> = new Map();
+  readonly #homes: Map<string, Home> = new Map();
   /** Nodes that took over the log of a durable actor, as its previous node reported. */
   readonly #claims: Map<string, string> = new Map();
 
@@ -23,13 +29,13 @@ export class Homes {
     this.#claims.delete(actor);
   }
 
-  /** Stores the actor's node. Returns its previous node if that was another one. */
-  move(actor: string, home: string): string | undefined {
+  /** Stores the actor's node. Returns what was stored before. */
+  move(actor: string, home: Home): Home | undefined {
     const before = this.#homes.get(actor);
     if (before === undefined && this.#homes.size >= maxActors)
       this.#homes.delete(this.#homes.keys().next().value as string);
     this.#homes.delete(actor);
     this.#homes.set(actor, home);
-    return before === home ? undefined : before;
+    return before;
   }
 }

@@ -66,6 +66,8 @@ export class ClusterNode {
   labels: Readonly<Record<string, string>> = {};
   /** When its process was started, on this coordinator's clock. Undefined: it has not reported that. */
   bornAt: number | undefined;
+  /** When its latest session began. */
+  upAt: number | undefined;
   state: NodeState = 'dialling';
   /** Why the node is not up. */
   trouble: ClusterError | undefined;
@@ -304,7 +306,8 @@ export class ClusterNode {
   #accepted(message: Extract<Message, { type: 'session-accepted' }>): void {
     const { channel, number } = this.session;
     if (channel === undefined || message.session !== number) return;
-    this.bornAt = message.age === undefined ? undefined : this.#options.clock.now() - message.age;
+    this.upAt = this.#options.clock.now();
+    this.bornAt = message.age === undefined ? undefined : this.upAt - message.age;
     this.#dialler.succeeded();
     this.trouble = undefined;
     this.#setJobs(message.jobs);

@@ -1,0 +1,64 @@
+import { actor } from '@muster/worker/jobs';
+import { describe, expect, it } from 'vitest';
+import { DurableScene } from '../../test/durable-scene.ts';
+import type { Cluster } from '../api/cluster.ts';
+import { formerHomes, homeOf, settling } from './actor-place.ts';
+
+const keys = Array.from('abcdefghijkl');
+
+function accounts(scene: DurableScene) {
+  const account = actor({
+    isolation: 'shared',
+    init: () => ({ balance: 0 }),
+    snapshot: (state) => scene.sleep(500).then(() => state),
+    snapshotMs: 3_600_000,
+    restore: (_key: string, state: { balance: number }) => state,
+    handlers: { deposit: async (state) => (state.balance += 1) },
+  });
+  const deposit = async (cluster: Cluster) =>
+    new Set(await scene.world.run(Promise.all(keys.map((key) => cluster.actor('account', key).call('deposit')))));
+  return { start: async () => (await scene.start({ account })).node, deposit };
+}
+
+describe('A service that has never called an actor finds its latest state', () => {
+  it('while its node drains', async () => {
+    const scene = new DurableScene();
+    const { start, deposit } = accounts(scene);
+    const [a, b] = [await start(), await start()];
+    const [one, two] = [await scene.connect(a, b), await scene.connect(a, b)];
+    await deposit(one);
+    void a.agent.drain(30_000);
+    await scene.world.clock.pass(20);
+    expect(await deposit(two)).toEqual(new Set([2]));
+  });
+
+  it.each([1_000, 2 * settling])('after a node has joined %i ms later', async (ms) => {
+    const scene = new DurableScene();
+    const { start, deposit } = accounts(scene);
+    const a = await start();
+    await deposit(await scene.connect(a));
+    await scene.world.clock.pass(ms);
+    const b = await start();
+    await scene.world.clock.pass(2 * settling);
+    expect(await deposit(await scene.connect(a, b))).toEqual(new Set([2]));
+  });
+});
+
+describe('The former homes of an actor', () => {
+  const jobs = new Map([['account.deposit', false]]);
+  const nodesAt = (time: 'bornAt' | 'upAt', gap: number) =>
+    Array.from({ length: 12 }, (_, at) => ({ name: `n${at}`, address: '', state: 'up', jobs, [time]: at * gap }));
+
+  it.each(['bornAt', 'upAt'] as const)('are those that it had while the nodes came, by their %s', (time) => {
+    const nodes = nodesAt(time, 1_000);
+    for (const key of keys) {
+      const name = { kind: 'account', key };
+      const [home = '', ...before] = new Set(nodes.map((_, at) => homeOf(name, nodes.slice(0, at + 1))).toReversed());
+      expect(formerHomes(name, home, nodes)).toEqual(before);
+    }
+  });
+
+  it('are none if the nodes came together', () => {
+    expect(formerHomes({ kind: 'account', key: 'a' }, 'n11', nodesAt('bornAt', 10))).toEqual([]);
+  });
+});
