@@ -450,6 +450,19 @@ it.for(['idle', 'reloaded'])(
   },
 );
 
+it('A stream that a reload cancels does not cost the last snapshot that blocks its process', async (test) => {
+  const { cluster, node } = await nodes.useUp(test);
+  const actors = ['slow', 'watched'].map((key) => cluster.actor('watchedCrowd', key));
+  const add = () => Promise.all(actors.map((actor) => actor.call('add')));
+  await add();
+  for await (const _ of actors[1]?.stream('watch') ?? []) {
+    process.kill(node.pid, 'SIGHUP');
+    await until('it has been reloaded', () => node.lines('jobs-reloaded').length > 0);
+    break;
+  }
+  expect(await add()).toEqual([2, 2]);
+});
+
 it('Actors without snapshots end in time beside one that keeps their process busy', async (test) => {
   const { cluster, node } = await nodes.useUp(test);
   const keys = Array.from({ length: 60 }, (_, key) => `${key}`);

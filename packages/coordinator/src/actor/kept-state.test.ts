@@ -17,6 +17,7 @@ const kept = {
 const handlers = {
   deposit: async (state: Account, amount: number) => (state.balance += amount),
   spoil: async (state: Account) => void (state.extra = () => undefined),
+  fail: () => Promise.reject(new Error('on purpose')),
   mend: async (state: Account) => void delete state.extra,
 };
 const plain = (options: object = {}) => ({ account: actor({ ...kept, handlers, ...options }) });
@@ -217,6 +218,22 @@ it('A link to an actor that is already ending belongs to its next life', async (
   await scene.world.clock.pass(10_000);
   expect([downs, node.agent.jobs.actors.all.map(({ key }) => key).toSorted()]).toEqual([[], ['ada', 'bob']]);
   expect(await scene.outcome(ada.call('deposit', 5))).toBe(10);
+});
+
+it('The next life of an actor is told if the other actor of such a link crashes before it has begun', async () => {
+  const scene = new DurableScene();
+  const exits: string[] = [];
+  const trapExit = (_: Account, { key, reason }: { key: string; reason: string }) =>
+    void exits.push(`${key} ${reason}`);
+  const { cluster, ada } = await scene.start(plain({ idleMs: 100, terminate: () => scene.sleep(1_000), trapExit }));
+  await scene.outcome(ada.call('deposit', 5));
+  await scene.world.clock.pass(500);
+  const bob = cluster.actor('account', 'bob');
+  ada.link(bob);
+  await scene.world.clock.pass(100);
+  await scene.outcome(bob.call('fail'));
+  await scene.world.clock.pass(5_000);
+  expect(exits).toEqual(['bob crashed']);
 });
 
 it('A link starts an actor whose last snapshot waits for its store', async () => {

@@ -121,7 +121,7 @@ export const bugsOfSupervision: readonly Planted[] = [
   {
     name: 'linked-actor-survives',
     breaks: 'Two linked actors end together.',
-    plant: () => swap(Watchers.prototype, 'unlink', () => () => false),
+    plant: () => swap(Watchers.prototype, 'unlink', () => () => undefined),
   },
 ];
 

@@ -150,3 +150,15 @@ it('A blocked process with several actors has a minute before one that is to end
   await clock.pass(400_000);
   expect(heard).toEqual(['0 closing', `60000 ${overdue}`, '60100 killed']);
 });
+
+it('An actor that is in a hurry, as a durable one is in a drain, waits for no neighbours', async () => {
+  const { clock, heard, controller, starting, watch } = await deaf('shared', true, 1);
+  const instance = await starting;
+  instance.hurry();
+  void instance.stop();
+  watch(10_000);
+  await clock.pass(100);
+  controller.abort();
+  await clock.pass(1_000);
+  expect(heard).toEqual(['0 closing', `100 ${overdue}`, '200 killed']);
+});

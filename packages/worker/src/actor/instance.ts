@@ -9,6 +9,7 @@ import type { ActorEnd } from './actor.ts';
 import { Crash } from './crash.ts';
 import type { ActorExit } from './orders.ts';
 import { overdue, trapOf } from './orders.ts';
+import { maxPackingMs, ProcessTime } from './process-time.ts';
 import type { ActorRules } from './rules.ts';
 
 export interface InstanceOptions {
@@ -43,23 +44,8 @@ export interface InstanceOptions {
   readonly hung: (instance: Instance, cause: string) => void;
 }
 
-/** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
-export const maxPackingMs = 60_000;
-
 /** The most ms by which the end of an actor is postponed for the snapshots of its neighbours. */
 export const maxOwedMs = 300_000;
-
-/** How much longer a process with several actors may be silent while one is to end, in ms. Anyone may block it, and its kill would cost all their state. */
-const maxBlockedMs = 60_000;
-
-/** How many actors a process has. */
-const residents: WeakMap<Executor, number> = new WeakMap();
-
-/** Packing blocks all actors of a process, so none of them is ended for being late before `until`. `grace`: the same without a packing that is under way. */
-const spared: WeakMap<Executor, { readonly until: number; readonly grace: number }> = new WeakMap();
-
-/** A shared process keeps the time of its actors' ends and trials itself. It has announced that it may be silent until then. */
-const watchedUntil: WeakMap<Executor, number> = new WeakMap();
 
 /** Maximum length of a log line. */
 const maxLineLength = 1_024;
@@ -85,6 +71,7 @@ export class Instance implements Running {
   /** Rejects when it has crashed, and resolves when it was stopped. */
   readonly ended: Promise<void>;
   readonly #options: InstanceOptions;
+  readonly #time: ProcessTime;
   #up: (() => void) | undefined;
   #over!: (error?: ClusterError) => void;
   #isOver = false;
@@ -97,8 +84,8 @@ export class Instance implements Running {
   #packsSince: number | undefined;
   /** When it was asked to end. */
   #askedAt: number | undefined;
-  /** Whether its own work has exceeded a limit. */
-  #isHung = false;
+  /** Whether it gets no more time for its neighbours. */
+  #isHurried = false;
   #why: ActorEnd = 'closing';
   #crash: ClusterError | undefined;
   /** Limits the time of its own work. */
@@ -133,12 +120,14 @@ export class Instance implements Running {
     this.#options = options;
     this.executor = executor;
     this.task = task;
-    residents.set(executor, (residents.get(executor) ?? 0) + 1);
+    this.#time = ProcessTime.of(executor);
+    this.#time.residents.add(this);
     this.ended = new Promise((resolve, reject) => {
       this.#over = (error) => {
         if (this.#isOver) return;
         this.#isOver = true;
-        residents.set(executor, (residents.get(executor) ?? 1) - 1);
+        this.#time.residents.delete(this);
+        this.#time.savers.delete(this);
         this.#wall?.cancel();
         this.#checkLimit?.cancel();
         if (this.#checkRequest !== undefined && !executor.ending) executor.answer(this.#checkRequest, false, jobOver);
@@ -157,6 +146,11 @@ export class Instance implements Running {
   /** Sets the reason for a later stop. */
   setStopReason(why: ActorEnd): void {
     this.#why = why;
+  }
+
+  /** Its end gets no more time for its neighbours. */
+  hurry(): void {
+    this.#isHurried = true;
   }
 
   /** Asks it to end. Resolves when it has ended completely. */
@@ -215,20 +209,17 @@ export class Instance implements Running {
 
   #packing(): void {
     this.#packsSince = this.#options.clock.now();
-    const { grace = 0 } = spared.get(this.executor) ?? {};
-    spared.set(this.executor, { until: this.#packsSince + maxPackingMs, grace });
+    this.#time.packs(this.#packsSince);
   }
 
   #watching(payload: Uint8Array): void {
-    watchedUntil.set(this.executor, this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0));
+    this.#time.watchedUntil = this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0);
   }
 
-  /** How much longer its process packs a last snapshot, or may be silent. The latter counts from `due` at the earliest, and until `latest`. */
-  #sparedMs(due: number, latest: number): number {
-    const isPatient = !this.#isHung && (residents.get(this.executor) ?? 0) > 1;
-    const silence = Math.max(due, watchedUntil.get(this.executor) ?? 0) + (isPatient ? maxBlockedMs : 0);
-    const watched = Math.min(silence, latest);
-    return Math.max(spared.get(this.executor)?.until ?? 0, watched) - this.#options.clock.now();
+  /** How much longer its process packs a last snapshot, or may be silent. The latter counts from `askedAt` at the earliest, and until `latest`. */
+  #sparedMs(askedAt: number, latest: number): number {
+    const silent = this.#isHurried ? 0 : Math.min(this.#time.silentUntil(askedAt), latest);
+    return Math.max(this.#time.packsUntil, silent) - this.#options.clock.now();
   }
 
   /** Postpones `step` while it is spared. Returns whether it has. */
@@ -242,17 +233,14 @@ export class Instance implements Running {
 
   #store(snapshot: Uint8Array): void {
     this.#packed();
+    this.#time.savers.delete(this);
     this.#options.storeSnapshot(snapshot);
   }
 
   #packed(): void {
     const { clock, rules } = this.#options;
-    // If that took long, `terminate` and the other actors need their own time now.
-    const took = this.#packsSince === undefined ? undefined : clock.now() - this.#packsSince;
-    if (took !== undefined) {
-      const grace = Math.max(spared.get(this.executor)?.grace ?? 0, clock.now() + Math.min(took, rules.stopMs));
-      spared.set(this.executor, { until: grace, grace });
-    }
+    const now = clock.now();
+    if (this.#packsSince !== undefined) this.#time.packed(now + Math.min(now - this.#packsSince, rules.stopMs));
     this.#packsSince = undefined;
   }
 
@@ -296,13 +284,16 @@ export class Instance implements Running {
   }
 
   #hang(cause: string): void {
-    this.#isHung = true;
+    this.hurry();
     this.#options.hung(this, cause);
   }
 
   #ask(why: ActorEnd): void {
     if (this.#isOver || this.#askedAt !== undefined) return;
-    this.#askedAt = this.#options.clock.now();
+    const { clock, rules } = this.#options;
+    this.#askedAt = clock.now();
+    // Idle ends may never cease, and the kill of a cancelled message must not wait for ever.
+    if (rules.snapshotMs > 0 && !rules.durable && why !== 'idle' && why !== 'crashed') this.#time.savers.add(this);
     this.executor.abort(this.task, why);
   }
 

@@ -9,22 +9,24 @@ import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
-import type { MessageLife } from './held-events.ts';
 import { intensityOf, specOf } from './child-spec.ts';
 import { Crash } from './crash.ts';
 import { FormerState } from './former-state.ts';
 import { HeldEvents } from './held-events.ts';
-import { Instance, maxOwedMs, maxPackingMs } from './instance.ts';
+import { Instance, maxOwedMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
 import type { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
 import type { Life, Lives } from './lives.ts';
 import { lossError } from './loss-error.ts';
 import type { Message, MessageListener } from './message.ts';
+import { messageLife } from './message-life.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
 import { nameOf, remindOf, unreachable } from './orders.ts';
 import { mayBeEndless, Overstay } from './overstay.ts';
+import { maxPackingMs } from './process-time.ts';
 import type { ActorRules } from './rules.ts';
+import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
 
 export interface LiveActorOptions extends ActorsOptions {
@@ -159,13 +161,14 @@ export class LiveActor {
 
   /** The other actor of a link that this session created has ended. */
   exit({ session }: Job, other: ActorExit): void {
-    if (this.#watchers.unlink(session, nameOf(other))) this.#exit(other);
+    const link = this.#watchers.unlink(session, nameOf(other));
+    if (link !== undefined) this.#exit(other, link);
   }
 
   leave(job: Job): void {
-    const linkedTo = this.#watchers.leave(job);
+    const link = this.#watchers.leave(job);
+    if (link?.linkedTo !== undefined && job.lost !== undefined) this.#exit(unreachable(link.linkedTo, job.lost), link);
     this.#hold();
-    if (linkedTo !== undefined && job.lost !== undefined) this.#exit(unreachable(linkedTo, job.lost));
     const message = this.#messages.get(job);
     if (message === undefined) return;
     this.#messages.delete(job);
@@ -179,6 +182,8 @@ export class LiveActor {
     return new Promise((resolve) => {
       this.#exitListeners.push(resolve);
       this.#isLeaving ||= why === 'closing' || why === 'moved';
+      // Its state is safe, and its log may have to leave before a drain is over.
+      if (this.#isLeaving && this.#rules.durable) this.#instance?.hurry();
       if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
       if (why === 'moved' && this.keeps) this.#overstay.endStreams();
       this.#perform(this.#core.end(why, this.#now));
@@ -218,27 +223,24 @@ export class LiveActor {
     if (this.#instance?.executor.ending === true) this.#crashed('its executor is ending');
   }
 
-  /** A linked actor does not become idle. */
+  /** An actor that is linked, or is to be told of an exit, does not become idle, and starts again if it has ended. */
   #hold(): void {
-    this.#perform(this.#core.hold(this.#watchers.areLinks, this.#now));
+    this.#perform(this.#core.hold(this.#watchers.areLinks || this.#pendingExits.length > 0, this.#now));
   }
 
   /**
-   * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state saved.
+   * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state saved. An early link does not
+   * concern the run that ends. With `trapExit`, it is told instead, as soon as it is ready.
    */
-  #exit(other: ActorExit): void {
+  #exit(other: ActorExit, { isEarly = false }: Pick<Watcher, 'isEarly'> = {}): void {
     const instance = this.#instance;
-    if (this.#rules.traps) this.#trap(other);
+    if (this.#rules.traps && (instance === undefined || isEarly)) this.#pendingExits.push(other);
+    else if (this.#rules.traps)
+      instance?.tell(this.#options.nextTask(), other, (cause) => this.#crash(instance, cause));
+    else if (isEarly) return;
     else if (other.reason === 'crashed' && instance !== undefined)
       this.#crash(instance, `the linked actor ${nameOf(other)} crashed: ${other.cause}`);
     else this.#perform(this.#core.end('linked', this.#now));
-  }
-
-  /** If it is not ready yet, it is informed later. */
-  #trap(ended: ActorExit): void {
-    const instance = this.#instance;
-    if (instance === undefined) this.#pendingExits.push(ended);
-    else instance.tell(this.#options.nextTask(), ended, (cause) => this.#crash(instance, cause));
   }
 
   #perform(effects: readonly ActorEffect<Message>[]): void {
@@ -416,25 +418,6 @@ export class LiveActor {
     );
   }
 
-  /** A reminder is used up with the first events of its handler, or when that returns. */
-  #lifeFor(message: Message, life: Life): MessageLife {
-    const { journal, schedule } = life;
-    return {
-      record: (events, saved) => {
-        if (schedule === undefined) return journal.record(events, saved);
-        schedule.useUp(message.reminder, (end) => journal.record(events, saved, end));
-        schedule.use();
-      },
-      change: (operation, payload) => {
-        if (operation === 'delete') return this.#erase(life, message.job);
-        const refusal = schedule?.remind(payload, message.reminder);
-        if (refusal !== undefined) this.#options.fail(message.job, refusal);
-        return refusal;
-      },
-      returned: () => (schedule?.useUp(message.reminder, (end) => end && journal.change(end)), schedule?.use()),
-    };
-  }
-
   /**
    * The actor can record nothing more. If another run has taken over the log, this one ends, and its messages go there.
    * Messages that have recorded events fail, because a repetition would record them twice.
@@ -462,7 +445,8 @@ export class LiveActor {
       this.#journal.change({ usedUntil: null });
     this.#life?.schedule?.begin();
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
-    for (const ended of this.#pendingExits.splice(0)) this.#trap(ended);
+    for (const ended of this.#pendingExits.splice(0)) this.#exit(ended);
+    this.#hold();
     this.#perform(this.#core.up(this.#now, instance.checks));
   }
 
@@ -516,7 +500,8 @@ export class LiveActor {
   #delayedEvents(message: Message, instance: Instance, journal: Journal): (events: ExecutorEvents) => ExecutorEvents {
     const failed = (failure: Failure): void => this.#failed(instance, failure);
     const over = (): void => this.#perform(this.#core.left(message, this.#now));
-    const life = this.#lifeFor(message, this.#life as Life);
+    const [whole, { job }] = [this.#life as Life, message];
+    const life = messageLife(message, whole, { erase: () => this.#erase(whole, job), fail: this.#options.fail });
     return (events) =>
       (message.held = new HeldEvents({
         events,
@@ -553,7 +538,7 @@ export class LiveActor {
     this.#lastCrash = cause;
     this.#options.note('actor-crashed', { actor: this.name, cause });
     // A linked actor acts on this, so it waits for the log like any other output.
-    const tell = this.#watchers.take();
+    const tell = this.#watchers.take(true);
     if (this.#journal === undefined) tell({ reason: 'crashed', cause });
     else this.#journal.whenSaved(() => tell({ reason: 'crashed', cause }));
   }
@@ -576,7 +561,9 @@ export class LiveActor {
 
   /** Links that remain start it again. */
   #tellEnd(reason: ActorDown['reason']): void {
-    this.#watchers.tell({ reason }, !this.#isLeaving && this.#why !== 'moved');
+    const stays = !this.#isLeaving && this.#why !== 'moved';
+    if (!stays) this.#pendingExits.length = 0;
+    this.#watchers.tell({ reason }, stays);
     this.#hold();
   }
 

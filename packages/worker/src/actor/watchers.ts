@@ -3,7 +3,7 @@ import type { Session } from '../node/sessions.ts';
 import type { ActorDown } from './orders.ts';
 
 /** Receives the end of a run. */
-interface Watcher {
+export interface Watcher {
   readonly told: (down: ActorDown) => void;
   /** The name of the linked actor. Absent: it only watches. */
   readonly linkedTo?: string | undefined;
@@ -19,11 +19,10 @@ export class Watchers {
     this.#all.set(job, watcher);
   }
 
-  /** Returns the name of the linked actor, if there was a link. */
-  leave(job: Job): string | undefined {
+  leave(job: Job): Watcher | undefined {
     const watcher = this.#all.get(job);
     this.#all.delete(job);
-    return watcher?.linkedTo;
+    return watcher;
   }
 
   get areLinks(): boolean {
@@ -31,14 +30,14 @@ export class Watchers {
   }
 
   /** Ends the link to the other actor that this session holds, if it does. */
-  unlink(session: Session, linkedTo: string): boolean {
+  unlink(session: Session, linkedTo: string): Watcher | undefined {
     for (const [job, watcher] of this.#all) {
       if (job.session !== session || watcher.linkedTo !== linkedTo) continue;
       this.#all.delete(job);
       watcher.told({ reason: 'unlinked' });
-      return true;
+      return watcher;
     }
-    return false;
+    return undefined;
   }
 
   /** A run has begun, to which all belong. */

@@ -1,3 +1,4 @@
+import { ProcessTime } from '../../actor/process-time.ts';
 import type { Executor, Usage } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
 import type { Jobs } from './jobs.ts';
@@ -56,12 +57,12 @@ export class Stopping {
     const isBlocked = blockWatch(executor, (busyPart * killGrace) / 1_000);
     if (surely) this.#sure.add(job);
     const check = (): void => {
-      if (!table.hasNeighbours(job)) return killExecutor(job, 'grace');
+      if (!table.hasNeighbours(job)) return this.#kill(job, 'grace');
       // A job that has not started cannot ignore an abort, so its busy executor is not killed for it.
       if (!hasBegun) job.wait = clock.after(killGrace, check);
-      else if (this.#sure.has(job)) killExecutor(job, 'grace');
+      else if (this.#sure.has(job)) this.#kill(job, 'grace');
       else if (this.#heard.has(job)) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
-      else if (isBlocked()) killExecutor(job, 'blocked event loop');
+      else if (isBlocked()) this.#kill(job, 'blocked event loop');
       else if (clock.now() - asked < lingerTime) job.wait = clock.after(killGrace, check);
       else this.#linger(job, executor, clock.now() + lingerTime);
     };
@@ -91,7 +92,7 @@ export class Stopping {
     this.#sure.add(job);
     if (job.executor === undefined || this.#lingering.get(job.executor)?.has(job) !== true) return;
     job.wait?.cancel();
-    job.wait = this.#jobs.clock.after(grace, () => killExecutor(job, 'grace'));
+    job.wait = this.#jobs.clock.after(grace, () => this.#kill(job, 'grace'));
   }
 
   /** The job has left its executor. If no other job needs it any more, the executor is killed. */
@@ -106,6 +107,16 @@ export class Stopping {
     if (one !== undefined && !this.#jobs.table.hasNeighbours(one)) killExecutor(one, 'end beside');
   }
 
+  /** A message may only be held up by the last snapshots of its process. After them it has its grace period once more. */
+  #kill(job: Job, why: string, hasWaited = false): void {
+    const { clock, constants } = this.#jobs;
+    const { entry, executor } = job;
+    const isSaving =
+      entry.actor !== undefined && executor !== undefined && ProcessTime.of(executor).isSaving(clock.now());
+    if (!isSaving && !hasWaited) return killExecutor(job, why);
+    job.wait = clock.after(constants.killGrace, () => this.#kill(job, why, isSaving));
+  }
+
   #linger(job: Job, executor: Executor, until: number): void {
     const { clock, executors } = this.#jobs;
     const { progress } = executor;
@@ -114,7 +125,7 @@ export class Stopping {
     job.wait = clock.after(until - clock.now(), () => {
       // A message blocks its actor's mailbox, and an inline job has no process to end with.
       const mayStay = job.entry.actor === undefined && executor.isolation !== 'inline';
-      if (!mayStay || executor.progress === progress) return killExecutor(job, 'patience');
+      if (!mayStay || executor.progress === progress) return this.#kill(job, 'patience');
       executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
       this.#linger(job, executor, clock.now() + lingerTime);
     });
