@@ -29,7 +29,8 @@ export const capabilities: Readonly<
 > = {
   'time-to-drain': 'Understands how long jobs may run on a draining node: `left` in `go-away`, and `drain-time`.',
   'nested-requests': 'Runs requests of the jobs that it has cast (`ask`), as their children.',
-  'actor-lives': 'Deletes, lists and wakes durable actors: `$delete`, `$list`, `$read`, `$wake` (section 4.5).',
+  'actor-lives':
+    'Deletes, lists and wakes durable actors: `$delete`, `$list`, `$read`, `$wake`. It also knows `$vacate` (section 4.5).',
   'early-acks': 'Acks everything that it has read of a stream when no more of it has arrived (section 6, rule 4).',
   'node-age': 'Reads for how long a node has been running when it accepts a session: `age` in `session-accepted`.',
   interleaving: 'Reads body messages that are under way in turns, and acks a frame at once if asked to (section 3).',

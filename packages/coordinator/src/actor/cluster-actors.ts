@@ -208,9 +208,11 @@ export class ClusterActors {
     if (previous?.node !== home || previous.version !== nodes.version) {
       // Until a node has reported its name, it is known by its address.
       const old = previous && nodes.find(previous.node);
-      const left = new Set(name.node === undefined ? formerHomes(name, home, nodes.all) : []);
-      if (old !== undefined && old.name !== home && linked.has(old.state)) left.add(old.name);
-      for (const node of left) this.#end(actor, name, node);
+      const hasMoved = old !== undefined && old.name !== home && linked.has(old.state);
+      if (hasMoved) this.#end(actor, name, old.name, '$move');
+      for (const node of name.node === undefined ? formerHomes(name, home, nodes.all) : [])
+        if ((!hasMoved || node !== old.name) && nodes.find(node)?.session?.supports('actor-lives') === true)
+          this.#end(actor, name, node, '$vacate');
     }
     const after = this.#moves.get(actor);
     return after === undefined ? at : { ...at, after };
@@ -239,9 +241,9 @@ export class ClusterActors {
   }
 
   /** Ends the actor at its old node. If that fails, the node was lost, and the actor counts as ended too. */
-  #end(actor: string, name: ActorName, previous: string): void {
+  #end(actor: string, name: ActorName, previous: string, order: '$move' | '$vacate'): void {
     const target = { ...this.#at(name, previous), isOrder: true };
-    const moved = this.#options.value(`${name.kind}.$move`, undefined, {}, target).catch(nothing);
+    const moved = this.#options.value(`${name.kind}.${order}`, undefined, {}, target).catch(nothing);
     const gone = Promise.all([moved, this.#moves.get(actor)]).then(nothing);
     this.#moves.set(actor, gone);
     void gone.then(() => this.#moves.get(actor) === gone && this.#moves.delete(actor));

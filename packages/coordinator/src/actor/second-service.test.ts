@@ -1,5 +1,5 @@
 import { actor } from '@muster/worker/jobs';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { DurableScene } from '../../test/durable-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
 import { formerHomes, homeOf, settling } from './actor-place.ts';
@@ -42,6 +42,36 @@ describe('A service that has never called an actor finds its latest state', () =
     await scene.world.clock.pass(2 * settling);
     expect(await deposit(await scene.connect(a, b))).toEqual(new Set([2]));
   });
+});
+
+it('A service that calls right after it has connected finds actors on the nodes that answer later', async () => {
+  const scene = new DurableScene();
+  const { start, deposit } = accounts(scene);
+  const [a, b] = [await start(), await start()];
+  await deposit(await scene.connect(a, b));
+  const { world } = scene;
+  const dial = world.network.dial.bind(world.network);
+  world.network.dial = (address, options) =>
+    scene.sleep(address === b.address ? 200 : 0).then(() => dial(address, options));
+  const cluster = await world.connect({ minNodes: 1 });
+  onTestFinished(() => world.run(cluster.close()));
+  expect(await deposit(cluster)).toEqual(new Set([2]));
+});
+
+it('A durable actor that lives beside its log goes on when a service asks its node to vacate', async () => {
+  const scene = new DurableScene();
+  let starts = 0;
+  const account = actor({
+    durable: true,
+    init: () => (starts += 1),
+    apply: () => undefined,
+    handlers: { look: async () => 1 },
+  });
+  const { cluster, ada } = await scene.start({ account });
+  await scene.outcome(ada.call('look'));
+  await scene.outcome(ada.call('$vacate'));
+  await scene.outcome(cluster.actor('account', 'ada').call('look'));
+  expect(starts).toBe(1);
 });
 
 describe('The former homes of an actor', () => {

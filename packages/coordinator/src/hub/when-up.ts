@@ -1,8 +1,18 @@
 import { anInteger, ClusterError } from '@muster/base';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import type { Discovery } from '../members/discovery.ts';
+import { hasActors } from '../members/idleness.ts';
+import type { ClusterNode } from '../session/node.ts';
 import { tooFewUp } from '../session/trouble.ts';
 import type { Incarnation } from './incarnation.ts';
+
+/** How long a first connection may make no progress while a cluster with actors waits for it, in ms. */
+const untriedMs = 1_000;
+
+/** Whether the first connection to a node has neither succeeded nor failed yet. */
+function isUntried({ state, upAt, trouble }: ClusterNode): boolean {
+  return (state === 'dialling' || state === 'opening') && upAt === undefined && trouble === undefined;
+}
 
 /**
  * Resolves when this number of nodes is up, and the source of lists, if any, has returned its first one.
@@ -20,7 +30,10 @@ export async function whenUp(incarnation: Incarnation, discovery: Discovery | un
   // The next list may contain more nodes.
   const isDecided = (): boolean => hasEnough() || (discovery === undefined && members.hopeful < count);
   members.wake();
-  const waited = await untilStuck(incarnation, isDecided);
+  const waited = await untilStuck(incarnation, isDecided, incarnation.constants.connect);
+  // An actor that is placed while a node is not known yet may already live there.
+  if (count > 0 && hasEnough() && members.all.some(hasActors))
+    await untilStuck(incarnation, () => !members.all.some(isUntried), untriedMs);
   // If no node has to be up, requests can start without a list.
   if (hasEnough() || (count === 0 && incarnation.over === undefined)) return;
   if (incarnation.over !== undefined) throw incarnation.over;
@@ -35,13 +48,13 @@ export async function whenUp(incarnation: Incarnation, discovery: Discovery | un
  * Waits as long as nodes come closer to being up, because a connection takes several round trips. Each node can do so only a few
  * times. Returns the time that it took, in ms.
  */
-async function untilStuck(incarnation: Incarnation, isDecided: () => boolean): Promise<number> {
-  const { members, clock, constants } = incarnation;
+async function untilStuck(incarnation: Incarnation, isDecided: () => boolean, ms: number): Promise<number> {
+  const { members, clock } = incarnation;
   const began = clock.now();
   for (let from = began; ;) {
-    await incarnation.until(isDecided, from + constants.connect - clock.now());
+    await incarnation.until(isDecided, from + ms - clock.now());
     const last = Math.max(from, members.progressAt);
-    if (isDecided() || last === from) return from === began ? constants.connect : Math.round(clock.now() - began);
+    if (isDecided() || last === from) return from === began ? ms : Math.round(clock.now() - began);
     from = last;
   }
 }

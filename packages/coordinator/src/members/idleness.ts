@@ -60,6 +60,6 @@ export class Idleness {
 }
 
 /** Services agree by their sessions where an actor lives. Only messages to actors have names with a dot. */
-function hasActors({ jobs }: ClusterNode): boolean {
+export function hasActors({ jobs }: ClusterNode): boolean {
   return [...jobs.keys()].some((name) => name.includes('.'));
 }

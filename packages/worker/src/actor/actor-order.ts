@@ -4,6 +4,7 @@ const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', '
 export const actorOrders: readonly ActorOrder[] = [
   'down',
   'move',
+  'vacate',
   'link',
   'exit',
   'delete',
@@ -17,7 +18,7 @@ export const actorOrders: readonly ActorOrder[] = [
  * Requests about an actor that its node handles itself. They are cast like messages: `index.$down`. Handlers cannot
  * have such names.
  *
- * - `down` is answered when the actor ends. `move` also ends it.
+ * - `down` is answered when the actor ends. `move` also ends it, and so does `vacate` unless it is durable.
  * - `link` is answered like `down`, and starts the actor if necessary. Its arguments name the other actor. If the
  *   session of the link's coordinator is lost, the state of the other actor is unknown, so this one ends.
  * - `exit` reports the end of the other actor of a link. It is answered at once.
@@ -33,7 +34,7 @@ export const actorOrders: readonly ActorOrder[] = [
  *   removes the log where it was.
  * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
  */
-export type ActorOrder = 'down' | 'move' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | LogOrder;
+export type ActorOrder = 'down' | 'move' | 'vacate' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | LogOrder;
 
 /** Requests about a log. A node answers them whether or not its jobs have the kind. */
 export type LogOrder = (typeof aboutLogs)[number];

@@ -190,12 +190,15 @@ export class Actors implements HandOver {
       actor?.exit(job, readExit(job.task.args));
       return told({ reason: 'told' });
     }
+    // A durable actor lives where its log is, which need not be its home.
+    if (order === 'vacate' && role.rules.durable) return told({ reason: 'none' });
+    const ends = order === 'move' || order === 'vacate';
     // It may still be trying to store its last snapshot.
-    if (order === 'move' && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
+    if (ends && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
     if (actor === undefined || actor.isDown) return told({ reason: 'none' });
     this.#of.set(job, actor);
     actor.watch(job, told);
-    if (order === 'move') void actor.end('moved');
+    if (ends) void actor.end('moved');
   }
 
   #link(job: Job, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
