@@ -83,7 +83,7 @@ it('An operator gives up a lost node, whose actors a new service has refused unt
   expect(await lost.call('add', {})).toBe(1);
 }, 120_000);
 
-it('A local cluster with dataDir waits for a slow last snapshot when it closes, and warns of one that fails', async () => {
+it('A local cluster with dataDir waits for a running message and a slow last snapshot when it closes, and warns of one that fails', async () => {
   const slow = new URL('../fixtures/jobs/slow-snapshots.mjs', import.meta.url);
   const warnings: string[] = [];
   const note = ({ message }: Error): void => void warnings.push(message);
@@ -91,7 +91,10 @@ it('A local cluster with dataDir waits for a slow last snapshot when it closes, 
   onTestFinished(() => void process.off('warning', note));
   for (const count of [1, 2]) {
     await using cluster = await Cluster.local({ jobs: slow, dataDir: join(lab.dir, 'slow'), nodes: 1, spares: 0 });
-    expect(await cluster.actor('counter', 'a').call('add')).toBe(count);
+    const counter = cluster.actor('counter', 'a');
+    expect(await counter.call('add')).toBe(count);
+    if (count === 1)
+      await new Promise((onProgress) => void counter.call('dawdle', undefined, { onProgress }).catch(onProgress));
   }
   expect(warnings).toContainEqual(expect.stringMatching(/counter\/a .*the snapshot failed.*not again/));
 }, 120_000);

@@ -29,7 +29,7 @@ export async function connect<Jobs = Record<string, never>>(options: ConnectOpti
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note } = options.seams ?? {};
+    const { note, closing } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -40,7 +40,15 @@ export async function connect<Jobs = Record<string, never>>(options: ConnectOpti
     };
     const cluster = new Cluster<Jobs>(
       { ...options, ...(tls && { tls }), ...(accepted && { nodes: accepted }) },
-      { clock, entropy, transport, spawn: (events) => spawn(events, openWaiting), ...(note && { note }), closed },
+      {
+        clock,
+        entropy,
+        transport,
+        spawn: (events) => spawn(events, openWaiting),
+        ...(note && { note }),
+        ...(closing && { closing }),
+        closed,
+      },
       hold,
     );
     if (accepted !== undefined)

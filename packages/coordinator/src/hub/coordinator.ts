@@ -173,6 +173,7 @@ export class Coordinator {
       this.nodeRequests.close();
       this.discovery?.stop();
       try {
+        if (this.#seams.closing !== undefined) await this.#seams.closing();
         await this.incarnation?.close();
       } finally {
         await this.#seams.closed?.();

@@ -76,7 +76,11 @@ export class LocalNodes {
   async close(): Promise<void> {
     this.#isClosing = true;
     await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
-    await this.#closeNodes();
+    const closing = this.#closeNodes();
+    const isSlow = await Promise.race([closing, sleep(300, true, { ref: false })]);
+    if (isSlow === true && this.#options.data !== undefined)
+      this.#options.tell('Actors save their state. Another Ctrl-C would lose it.');
+    await closing;
     await Promise.race([this.#loading?.catch(() => undefined), sleep(lastStartMs, undefined, { ref: false })]);
     await this.#closeNodes();
     if (this.#temporary !== undefined) await rm(this.#temporary, { recursive: true, force: true, maxRetries: 5 });

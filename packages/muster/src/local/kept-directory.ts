@@ -1,7 +1,6 @@
 import { ClusterError } from '@muster/base';
 import { makeDirectory } from '@muster/rexi';
-import { ownerOf } from '@muster/worker';
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,6 +8,8 @@ import { fileURLToPath } from 'node:url';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
 const maxLooks = 100;
+/** The same for those that have said that they end: they may still take last snapshots. */
+const maxLooksAtEnding = 800;
 
 /**
  * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.
@@ -16,12 +17,7 @@ const maxLooks = 100;
  */
 export async function keptDirectory(dataDir: string | URL, count: number, option: string = 'nodes'): Promise<string> {
   const path = resolve(dataDir instanceof URL ? fileURLToPath(dataDir) : dataDir);
-  const nodes = await nodesIn(path);
-  for (let look = 0; look < maxLooks; look += 1) {
-    const owners = await Promise.all(nodes.map((name) => ownerOf(join(path, name))));
-    if (owners.every((pid) => pid === undefined)) break;
-    await sleep(50);
-  }
+  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name))));
   const needed = await neededNodes(path);
   if (needed <= count) return path;
   const last = join(path, `n${needed}`);
@@ -30,6 +26,26 @@ export async function keptDirectory(dataDir: string | URL, count: number, option
     `${last} has logs of durable actors, so ${option} must be at least ${needed}; got ${count}. To go on with fewer, run ` +
       `"muster actors move ${join(last, 'logs')} ${join(path, 'n1', 'logs')}", and remove ${last}.`,
   );
+}
+
+/** Gives up silently, since the next node says who uses its directory. */
+async function whenLeft(dir: string): Promise<void> {
+  // That module loads a whole node.
+  const { ownerOf } = await import('@muster/worker');
+  for (let look = 0; look < maxLooksAtEnding; look += 1) {
+    const pid = await ownerOf(dir);
+    if (pid === undefined || (look >= maxLooks && !isEnding(dir, pid))) return;
+    await sleep(50);
+  }
+}
+
+/** `node-main.ts` writes this file. */
+function isEnding(dir: string, pid: number): boolean {
+  try {
+    return readFileSync(join(dir, 'ending'), 'utf8') === String(pid);
+  } catch {
+    return false;
+  }
 }
 
 /** The number of the last node that has logs in the directory. */

@@ -11,6 +11,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { keptDirectory, sharedSnapshots } from './kept-directory.ts';
 import { NodeProcess } from './node-process.ts';
 
 /** Options of `Cluster.local`. */
@@ -106,13 +107,15 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   const nodes = new LocalNodes(await mkdtemp(join(tmpdir(), 'muster-local-')));
   try {
     await nodes.start(count, options);
+    const keeps = (options.dataDir ?? options.snapshots) !== undefined;
     const others = {
       secret: nodes.secret,
       minNodes: count,
       ...(shards && { shards }),
       ...(timeout !== undefined && { timeout }),
       ...(constants && { constants }),
-      seams: { closed: () => nodes.stop() },
+      // That also tells nodes with kept data that the messages which are cancelled next may finish.
+      seams: { ...(keeps && { closing: () => nodes.leaveQueues() }), closed: () => nodes.stop() },
     };
     const cluster = await connectWhen<Jobs>(nodes.ready(output).then((addresses) => ({ ...others, nodes: addresses })));
     // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
@@ -148,8 +151,6 @@ class LocalNodes {
     }
     let kept: string | undefined;
     if (options.dataDir !== undefined) {
-      // That module loads a whole node, which a service does not need otherwise.
-      const { keptDirectory, sharedSnapshots } = await import('./kept-directory.ts');
       kept = await keptDirectory(options.dataDir, count);
       if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
     }
@@ -174,8 +175,12 @@ class LocalNodes {
     return (this.#stopped ??= this.#stop());
   }
 
-  async #stop(): Promise<void> {
+  async leaveQueues(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
+  }
+
+  async #stop(): Promise<void> {
+    await this.leaveQueues();
     await Promise.all(this.#nodes.map((node) => node.stop()));
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 });
   }

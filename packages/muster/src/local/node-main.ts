@@ -5,7 +5,8 @@
  *     node node-main.js TEMPORARY --data-dir DIR …
  */
 import { ignoreSignals } from '@muster/worker';
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 
 const [temporary = ''] = process.argv.splice(2, 1);
 
@@ -15,7 +16,19 @@ function drain(): void {
   process.emit('SIGTERM');
 }
 
+/** The next run of the program may come while this node takes last snapshots, and then waits for it. */
+function announceEnd(): void {
+  const file = join(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary, 'ending');
+  try {
+    writeFileSync(file, String(process.pid), { mode: 0o600 });
+    process.on('exit', () => rmSync(file, { force: true }));
+  } catch {
+    // The node has not made its directory yet.
+  }
+}
+
 function end(): void {
+  announceEnd();
   // The last node to go finds nobody in the directory who would still write there.
   process.on('exit', () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 }));
   drain();

@@ -244,7 +244,7 @@ export class Agent {
     const links = [...this.#links.values()];
     for (const { channel } of links) if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
     for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
-    this.jobs.finishing.hurry();
+    if (!this.jobs.finishing.isLenient) this.jobs.finishing.hurry();
     const [clock, { kill }] = [this.#clock, this.#constants];
     await Promise.all([
       Promise.race([this.jobs.table.idle(), pause(kill, { clock })]),

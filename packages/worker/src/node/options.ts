@@ -96,7 +96,7 @@ export interface NodeOptions {
    */
   readonly log?: Log;
   /**
-   * `close` waits for the actors as long as a drain would. Only for nodes that all close together: otherwise an actor could start on another
+   * `close` waits for the actors as long as a drain would, and after `leaveQueues` for their cancelled messages. Only for nodes that all close together: otherwise an actor could start on another
    * one before its last snapshot is stored.
    * @internal
    */

@@ -171,6 +171,7 @@ export class NodeTree {
   }
 
   async leaveQueues(): Promise<void> {
+    this.agent.jobs.finishing.isLenient = this.#options.savesAtClose === true;
     await this.#runner.close();
   }
 

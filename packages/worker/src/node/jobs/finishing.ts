@@ -8,6 +8,8 @@ import { killExecutor } from './stopping.ts';
  * a service that closes nor its next session waits for them. They keep their turn in the actor.
  */
 export class Finishing {
+  /** The node is about to close, and to keep the state of its actors. So messages without `finishMs` get `stopMs`, unless their state is in a log. */
+  isLenient = false;
   readonly #jobs: Jobs;
   readonly #all: Set<Job> = new Set();
 
@@ -17,7 +19,7 @@ export class Finishing {
 
   /** Whether the job may go on after it was ended for this reason. */
   allows({ entry, session }: Job, reason: Reason | undefined): boolean {
-    if (entry.actor?.rules.finishMs === undefined) return false;
+    if (this.#finishMs(entry) === undefined) return false;
     if (reason === undefined || this.#jobs.table.sessions.get(session)?.ended !== undefined) return true;
     return reason.code === 'deadline' || reason.code === 'timeout' || reason.detail === 'guardian';
   }
@@ -30,7 +32,7 @@ export class Finishing {
     this.#jobs.finish(job);
     limiter.sample(job, executor);
     const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
-    this.#killAfter(job, Math.min(entry.actor?.rules.finishMs ?? 0, wallLeft));
+    this.#killAfter(job, Math.min(this.#finishMs(entry) ?? 0, wallLeft));
     executor.abort(job.task.id, reason);
   }
 
@@ -46,6 +48,10 @@ export class Finishing {
   /** The node ends, so they have no more time than other jobs. */
   hurry(): void {
     for (const job of this.#all) this.#killAfter(job, 0);
+  }
+
+  #finishMs({ actor }: Job['entry']): number | undefined {
+    return actor?.rules.finishMs ?? (this.isLenient && actor?.rules.durable === false ? actor.rules.stopMs : undefined);
   }
 
   #killAfter(job: Job, ms: number): void {
