@@ -8,6 +8,8 @@ import type { Incarnation } from './incarnation.ts';
 
 /** How long a first connection may make no progress while a cluster with actors waits for it, in ms. */
 const untriedMs = 1_000;
+/** How long it waits in all while no node that is up has actors. */
+const withoutActorsMs = 250;
 
 /** Whether the first connection to a node has neither succeeded nor failed yet. */
 function isUntried({ state, upAt, trouble }: ClusterNode): boolean {
@@ -31,9 +33,7 @@ export async function whenUp(incarnation: Incarnation, discovery: Discovery | un
   const isDecided = (): boolean => hasEnough() || (discovery === undefined && members.hopeful < count);
   members.wake();
   const waited = await untilStuck(incarnation, isDecided, incarnation.constants.connect);
-  // An actor that is placed while a node is not known yet may already live there.
-  if (count > 0 && hasEnough() && members.all.some(hasActors))
-    await untilStuck(incarnation, () => !members.all.some(isUntried), untriedMs);
+  if (count > 0 && hasEnough()) await untilTried(incarnation);
   // If no node has to be up, requests can start without a list.
   if (hasEnough() || (count === 0 && incarnation.over === undefined)) return;
   if (incarnation.over !== undefined) throw incarnation.over;
@@ -42,6 +42,15 @@ export async function whenUp(incarnation: Incarnation, discovery: Discovery | un
   if (length === members.up)
     throw new ClusterError('unreachable', `Only ${length} nodes are listed, but ${count} must be up.`);
   throw tooFewUp(members.all, count, isDecided() ? undefined : waited);
+}
+
+/** An actor that is placed while a node is not known yet may already live there. */
+async function untilTried(incarnation: Incarnation): Promise<void> {
+  const { members } = incarnation;
+  const isTried = (): boolean => !members.all.some(isUntried);
+  const hasAny = (): boolean => members.all.some(hasActors);
+  await incarnation.until(() => isTried() || hasAny(), withoutActorsMs);
+  if (hasAny()) await untilStuck(incarnation, isTried, untriedMs);
 }
 
 /**
