@@ -82,8 +82,7 @@ such as muster call, find the nodes by themselves.`,
     } finally {
       withdraw?.();
       inspector?.close();
-      await page?.close();
-      await nodes.close();
+      await Promise.all([nodes.close(), page?.close()]);
     }
   },
 };

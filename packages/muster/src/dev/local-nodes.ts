@@ -79,7 +79,7 @@ export class LocalNodes {
     const closing = this.#closeNodes();
     const isSlow = await Promise.race([closing, sleep(300, true, { ref: false })]);
     if (isSlow === true && this.#options.data !== undefined)
-      this.#options.tell('Actors save their state. Another Ctrl-C would lose it.');
+      this.#options.tell('Waiting for actors to end. Another Ctrl-C would lose what they have not saved.');
     await closing;
     await Promise.race([this.#loading?.catch(() => undefined), sleep(lastStartMs, undefined, { ref: false })]);
     await this.#closeNodes();

@@ -31,6 +31,8 @@ function end(): void {
   announceEnd();
   // The last node to go finds nobody in the directory who would still write there.
   process.on('exit', () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 }));
+  // As its parent would have said. A node with kept data then lets the messages of actors finish.
+  process.emit('message', { do: 'leave-queues' }, undefined);
   drain();
   drain(); // ends at once
 }

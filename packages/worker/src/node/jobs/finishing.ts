@@ -1,7 +1,6 @@
 import type { Executor } from '../../executor/executor.ts';
 import type { Job, Reason } from './job.ts';
 import type { Jobs } from './jobs.ts';
-import { killExecutor } from './stopping.ts';
 
 /**
  * Messages whose callers have left, and whose kinds give them `finishMs` to end. They leave the job table at once, so that neither
@@ -18,21 +17,21 @@ export class Finishing {
   }
 
   /** Whether the job may go on after it was ended for this reason. */
-  allows({ entry, session }: Job, reason: Reason | undefined): boolean {
-    if (this.#finishMs(entry) === undefined) return false;
-    if (reason === undefined || this.#jobs.table.sessions.get(session)?.ended !== undefined) return true;
+  allows(job: Job, reason: Reason | undefined): boolean {
+    if (this.#finishMs(job) === undefined) return false;
+    if (reason === undefined || this.#jobs.table.sessions.get(job.session)?.ended !== undefined) return true;
     return reason.code === 'deadline' || reason.code === 'timeout' || reason.detail === 'guardian';
   }
 
   /** `reason` is for the job's signal. */
   begin(job: Job, executor: Executor, reason: string): void {
     const { clock, limiter } = this.#jobs;
-    const { began = 0, entry, limits } = job;
+    const { began = 0, limits } = job;
     this.#all.add(job);
     this.#jobs.finish(job);
     limiter.sample(job, executor);
     const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
-    this.#killAfter(job, Math.min(this.#finishMs(entry) ?? 0, wallLeft));
+    this.#killAfter(job, Math.min(this.#finishMs(job) ?? 0, wallLeft));
     executor.abort(job.task.id, reason);
   }
 
@@ -50,13 +49,18 @@ export class Finishing {
     for (const job of this.#all) this.#killAfter(job, 0);
   }
 
-  #finishMs({ actor }: Job['entry']): number | undefined {
-    return actor?.rules.finishMs ?? (this.isLenient && actor?.rules.durable === false ? actor.rules.stopMs : undefined);
+  /** The time that a message gets because the node is lenient. */
+  lenientMs({ entry: { actor } }: Job): number | undefined {
+    return this.isLenient && actor?.rules.durable === false ? actor.rules.stopMs : undefined;
+  }
+
+  #finishMs(job: Job): number | undefined {
+    return job.entry.actor?.rules.finishMs ?? this.lenientMs(job);
   }
 
   #killAfter(job: Job, ms: number): void {
-    const { clock, constants } = this.#jobs;
+    const { clock, constants, stopping } = this.#jobs;
     job.wait?.cancel();
-    job.wait = clock.after(Math.max(ms, constants.killGrace), () => killExecutor(job, 'patience'));
+    job.wait = clock.after(Math.max(ms, constants.killGrace), () => stopping.killAfterSnapshots(job, 'patience'));
   }
 }

@@ -107,14 +107,22 @@ export class Stopping {
     if (one !== undefined && !this.#jobs.table.hasNeighbours(one)) killExecutor(one, 'end beside');
   }
 
+  /** A cancel may have come just before the node heard that it is to be lenient. */
+  #kill(job: Job, why: string): void {
+    const { clock, finishing } = this.#jobs;
+    const ms = finishing.lenientMs(job);
+    if (ms === undefined) this.killAfterSnapshots(job, why);
+    else job.wait = clock.after(ms, () => this.killAfterSnapshots(job, why));
+  }
+
   /** A message may only be held up by the last snapshots of its process. After them it has its grace period once more. */
-  #kill(job: Job, why: string, hasWaited = false): void {
+  killAfterSnapshots(job: Job, why: string, hasWaited: boolean = false): void {
     const { clock, constants } = this.#jobs;
     const { entry, executor } = job;
     const isSaving =
       entry.actor !== undefined && executor !== undefined && ProcessTime.of(executor).isSaving(clock.now());
     if (!isSaving && !hasWaited) return killExecutor(job, why);
-    job.wait = clock.after(constants.killGrace, () => this.#kill(job, why, isSaving));
+    job.wait = clock.after(constants.killGrace, () => this.killAfterSnapshots(job, why, isSaving));
   }
 
   #linger(job: Job, executor: Executor, until: number): void {
