@@ -36,6 +36,8 @@ export interface ActorName {
   readonly key: string;
   /** The node that the actor is pinned to. Undefined: its key decides. */
   readonly node?: string | undefined;
+  /** Its messages are concurrent ones for which one that runs on `node` may wait. They go there even if the actor is to move. */
+  readonly joins?: true;
 }
 
 /** `checkActorName` checks `node`. @throws ClusterError `bad_options` for an unknown option */
@@ -135,15 +137,17 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
 /** The same target for a message with an idempotency key, which travels in its address. */
 export function withKey(
   target: RequestTarget,
-  { key }: ActorName,
+  { key, joins }: ActorName,
   idempotencyKey: string,
   codec: ValueCodec,
 ): RequestTarget {
-  const value = codec.pack({ actor: key, idempotencyKey });
+  const value = codec.pack({ actor: key, idempotencyKey, ...(joins && { joins }) });
   return { ...target, parts: target.parts.map((part) => ({ ...part, value })) };
 }
 
 /** The part of a request to an actor. It has a single node, because another node would start a second actor. */
 export function actorPart(name: ActorName, home: string, codec: ValueCodec): PartSpec {
-  return { shard: name.key, value: codec.pack({ actor: name.key }), nodes: [home] };
+  const { key, joins } = name;
+  const part = { shard: key, value: codec.pack({ actor: key, ...(joins && { joins }) }), nodes: [home] };
+  return joins ? { ...part, joins } : part;
 }

@@ -181,6 +181,7 @@ export class ClusterActors {
 
   /** The target of a message. If a draining node refuses the message, the actor's next node gets it. */
   #followingTarget(name: ActorName, sent?: (node: string | undefined) => void): RequestTarget {
+    if (name.joins === true) return this.#at(name);
     this.rosters.use();
     const { parts, after } = this.#target(name);
     let home = parts[0]?.nodes[0];

@@ -74,6 +74,36 @@ it('A durable actor that lives beside its log goes on when a service asks its no
   expect(starts).toBe(1);
 });
 
+it.each(['drains', 'is joined by another', 'ends it for a reload'])(
+  'A handler that waits for a concurrent one of its actor gets its answer while its node %s',
+  async (event) => {
+    const scene = new DurableScene();
+    const account = actor({
+      isolation: 'shared',
+      init: (key) => ({ key }),
+      snapshot: (state) => state,
+      restore: (_key: string, state: { key: string }) => state,
+      concurrent: ['name'],
+      handlers: {
+        name: async ({ key }) => key,
+        pay: ({ key }, _args, ctx) =>
+          scene.sleep(1_000).then(() => (ctx.cluster as unknown as Cluster).actor('account', key).call('name')),
+      },
+    });
+    const { node } = await scene.start({ account });
+    const other = event === 'drains' ? (await scene.start({ account })).node : undefined;
+    const nodes = [node.address, other?.address ?? 'ws://w2:1'];
+    const cluster = await scene.world.connect({ nodes, minNodes: 1 });
+    onTestFinished(() => scene.world.run(cluster.close()));
+    const paid = Promise.all(keys.map((key) => cluster.actor('account', key).call('pay')));
+    await scene.world.clock.pass(50);
+    if (event === 'drains') void node.agent.drain(30_000);
+    else if (event === 'ends it for a reload') node.agent.jobs.actors.renew();
+    else await scene.world.node('w2', {}, { module: { account }, snapshots: scene.snapshots, listen: 'ws://w2:1' });
+    expect(await scene.world.run(paid, 10_000)).toEqual(keys);
+  },
+);
+
 describe('The former homes of an actor', () => {
   const jobs = new Map([['account.deposit', false]]);
   const nodesAt = (time: 'bornAt' | 'upAt', gap: number) =>

@@ -20,6 +20,8 @@ export interface ChildrenOptions {
   readonly caller: Caller & {
     actor(kind: string, key: string, options: { readonly node?: string }): ActorHandle;
   };
+  /** A handle for concurrent messages beside one that runs on this node. */
+  readonly joining: (kind: string, key: string, node: string) => PlainActor;
   /** For the objects in values and rows. */
   readonly refs: RefHook;
   readonly clock: Clock;
@@ -128,9 +130,24 @@ export class Children {
     if (verb === 'scatter' && groups === true) return caller.groups(job, args, others as never);
     if (verb !== 'actor.call' && verb !== 'actor.stream') return caller[verb](job, args, options as never);
     const { kind = '', key = '', node } = actor ?? {};
-    const handle = caller.actor(kind, key, node === undefined ? {} : { node }) as PlainActor;
+    const handle =
+      this.#joining(job, { kind, key, node }) ??
+      (caller.actor(kind, key, node === undefined ? {} : { node }) as PlainActor);
     return verb === 'actor.call' ? handle.call(job, args, options) : handle.stream(job, args, options);
   };
+
+  /** The message that holds an actor may wait for this one. If that waited for the actor's move or reload, neither would ever end. */
+  #joining(
+    handler: string,
+    { kind, key, node }: { kind: string; key: string; node: string | undefined },
+  ): PlainActor | undefined {
+    const holder = this.#parents.latestHolderOf({ kind, key });
+    if (holder?.holds?.concurrent.includes(handler) !== true) return undefined;
+    const { name, session } = holder.node;
+    return (node ?? name) === name && session.supports('actor-lives')
+      ? this.#options.joining(kind, key, name)
+      : undefined;
+  }
 
   #codecFor({ fetches }: Parent): ValueCodec {
     return fetches ? this.#gathered : this.#single;

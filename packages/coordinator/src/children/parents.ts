@@ -28,6 +28,8 @@ interface OfNode {
 /** The running jobs that have made requests, and the actors that they hold. */
 export class Parents {
   readonly #nodes: WeakMap<ClusterNode, OfNode> = new WeakMap();
+  /** The latest holder of each actor, on whichever node. */
+  readonly #latest: Map<string, Parent> = new Map();
   #holders = 0;
 
   get holdActors(): boolean {
@@ -40,6 +42,10 @@ export class Parents {
 
   holderOf(node: ClusterNode, actor: NonNullable<ChildBegin['actor']>): Parent | undefined {
     return this.#nodes.get(node)?.byActor.get(nameOf(actor));
+  }
+
+  latestHolderOf(actor: NonNullable<ChildBegin['actor']>): Parent | undefined {
+    return this.#latest.get(nameOf(actor));
   }
 
   /** The parent for a running job. Its requests are cancelled when it ends. */
@@ -58,8 +64,9 @@ export class Parents {
     this.#holders += 1;
     // A message can start before the reply of the previous one has arrived here.
     const previous = this.holderOf(parent.node, holds);
-    if (previous === undefined || previous.counter < parent.counter)
-      this.#at(parent.node).byActor.set(nameOf(holds), parent);
+    if (previous !== undefined && previous.counter >= parent.counter) return;
+    this.#at(parent.node).byActor.set(nameOf(holds), parent);
+    this.#latest.set(nameOf(holds), parent);
   }
 
   #ended(parent: Parent): void {
@@ -68,6 +75,7 @@ export class Parents {
     byCounter.delete(counter);
     if (holds !== undefined) this.#holders -= 1;
     if (holds !== undefined && this.holderOf(node, holds) === parent) byActor.delete(nameOf(holds));
+    if (holds !== undefined && this.latestHolderOf(holds) === parent) this.#latest.delete(nameOf(holds));
     for (const request of requests.values()) request.cancel('The job that made this request has ended.');
   }
 

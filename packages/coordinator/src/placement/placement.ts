@@ -15,6 +15,8 @@ import { Standings } from './standings.ts';
 
 /** One part of a request: its replicas, and how the job is told about it. */
 export interface PartSpec {
+  /** It is a message for which a running one may wait, so it may go to a draining node. */
+  readonly joins?: true;
   readonly shard: number | string | undefined;
   /** Packed; empty: none. */
   readonly value: Uint8Array;

@@ -378,7 +378,7 @@ export class Attempts {
   }
 
   #takes({ state, takesJobs }: ClusterNode): boolean {
-    return takesJobs || (state === 'draining' && this.#spec.isOrder === true);
+    return takesJobs || (state === 'draining' && (this.#spec.isOrder ?? this.#spec.parts[0]?.joins) === true);
   }
 
   /** The attempt has answered. */

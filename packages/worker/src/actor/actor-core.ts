@@ -128,8 +128,14 @@ export class ActorCore<M extends Letter> {
     return [{ do: 'start' }];
   }
 
-  arrive(message: M): ActorEffect<M>[] {
+  /** `joins`: the running message may wait for this concurrent one, so an end that waits for the former must not hold it back. */
+  arrive(message: M, joins: boolean = false): ActorEffect<M>[] {
     if (this.#failed !== undefined) return [refuse(message, this.#failed.refusal)];
+    const isBesideOne = this.#phase === 'ready' && this.#exclusive !== undefined && message.concurrent;
+    const goesOn = this.#ending !== undefined && this.#ending !== 'deleted';
+    if (joins && isBesideOne && goesOn && this.#concurrent.size < this.#rules.size) return [this.#run(message)];
+    // It has missed the run that it was for, and the next one may be elsewhere.
+    if (joins && this.#phase === 'terminated') return [refuse(message, { code: 'maintenance', detail: 'moved' })];
     if (this.#ending !== undefined && !restartsHere.has(this.#ending))
       return [refuse(message, { code: 'maintenance', detail: this.#ending })];
     const cause = this.#unsaved?.cause;

@@ -69,11 +69,20 @@ export class Actors implements HandOver {
    * @throws ClusterError `bad_options` for a cast without an actor; `overloaded`, `maintenance`
    */
   enter(job: Job, told: MessageListener): void {
-    const { key, isKeyed } = readAddress(job.task.shard, job.entry.name);
+    const { key, isKeyed, joins } = readAddress(job.task.shard, job.entry.name);
     if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key, told);
-    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const role = roleOf(job);
     const listener = isKeyed ? withKey(job, told) : told;
+    if (joins === true) {
+      const actor = this.#live.get(`${role.kind}/${key}`);
+      if (actor === undefined)
+        throw new ClusterError('maintenance', `The actor ${role.kind}/${key} has just left this node.`, {
+          detail: 'moved',
+        });
+      this.#of.set(job, actor);
+      return actor.enter(job, listener, true);
+    }
+    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     this.#withLog(job, role, key, { run: () => this.#enter(job, listener, role, key), refuse: told.refuse });
   }
 

@@ -5,6 +5,8 @@ export interface ActorAddress {
   readonly key: string;
   /** Whether the message has an idempotency key. */
   readonly isKeyed?: true;
+  /** Whether a running message may wait for it. Then it begins although the actor is to end, and starts none. */
+  readonly joins?: true;
 }
 
 /** Maximum length of a key in bytes. */
@@ -18,13 +20,26 @@ const codec = new ValueCodec({ limits: { ...valueLimits, items: 64 } });
 
 /** @throws ClusterError `bad_options` if the cast contains no actor. */
 export function readAddress(part: Uint8Array, job: string): ActorAddress {
-  const value = part.length === 0 || part.length > maxBytes ? undefined : codec.unpack(part);
-  const { actor: key, idempotencyKey } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const { actor: key, idempotencyKey, joins } = fieldsOf(part);
   if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= longestActorKey)
-    return typeof idempotencyKey === 'string' ? { key, isKeyed: true } : { key };
+    return { key, ...(typeof idempotencyKey === 'string' && { isKeyed: true }), ...(joins === true && { joins }) };
   const [kind, handler] = [job.slice(0, job.indexOf('.')), job.slice(job.indexOf('.') + 1)];
   throw new ClusterError(
     'bad_options',
     `"${job}" is a message to an actor; name the actor: cluster.actor('${kind}', KEY).call('${handler}', …), or stream.`,
   );
+}
+
+/** Whether the address has `joins`. */
+export function joinsActor(part: Uint8Array): boolean {
+  try {
+    return fieldsOf(part)['joins'] === true;
+  } catch {
+    return false;
+  }
+}
+
+function fieldsOf(part: Uint8Array): Readonly<Record<string, unknown>> {
+  const value = part.length === 0 || part.length > maxBytes ? undefined : codec.unpack(part);
+  return (value ?? {}) as Readonly<Record<string, unknown>>;
 }

@@ -117,12 +117,12 @@ export class LiveActor {
     return this.#rules.snapshotMs > 0 || this.#rules.durable;
   }
 
-  enter(job: Job, listener: MessageListener): void {
+  enter(job: Job, listener: MessageListener, joins: boolean = false): void {
     const { concurrent = false, order } = job.entry.actor ?? {};
     const message = { job, ...listener, concurrent: concurrent && order === undefined };
     this.#messages.set(job, message);
     this.#checkExecutor();
-    this.#perform(this.#core.arrive(message));
+    this.#perform(this.#core.arrive(message, joins));
   }
 
   /** The index has named it. The answer is `due` if a reminder is. If it is starting or ending, the index names it again. */

@@ -1,5 +1,6 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
 import { ClusterError, formatRef, isQueuedPart, shardMoved, traceOf } from '@muster/rexi';
+import { joinsActor } from '../../actor/address.ts';
 import type { JobEntry } from '../../executor/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';
@@ -83,8 +84,8 @@ export class Admission {
     const { session, cast, entry, down } = arrival;
     const { counter, shard } = part;
     const { job: name, args, inlineUpTo } = cast;
-    // A draining node still handles requests to move an actor.
-    if (this.draining && entry?.actor?.order === undefined)
+    // A draining node still handles requests to move an actor, and messages for which its running ones wait.
+    if (this.draining && entry?.actor?.order === undefined && !(entry?.actor !== undefined && joinsActor(shard)))
       return this.#refuse(arrival, part, 'maintenance', 'The node is draining.');
     if (entry === undefined) return this.#refuse(arrival, part, 'unknown_job', `The node has no job "${name}".`);
     const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard) : undefined;
