@@ -131,3 +131,21 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that has been silent 
     expect([await overAt(0), await overAt(grace)]).toEqual([false, true]);
   });
 });
+
+describe.skipIf(lacks('nats-server'))('On NATS, a named producer that has left', () => {
+  it('keeps its topic open while its successor registers', async () => {
+    const { places, producers } = await topicWithLostRecord();
+    await producers.end('one');
+    await producers.add('old', 'orders');
+    await producers.note('old', 'orders', true);
+    await producers.note('new', 'orders');
+    const recorded = places.recorded.bind(places);
+    // The last step of its registration comes right after a reader has looked.
+    vi.spyOn(places, 'recorded').mockImplementation(async (topic, name) => {
+      const found = await recorded(topic, name);
+      if (name === '=latest.of._orders') await places.record(topic, name, 'new');
+      return found;
+    });
+    expect([await producers.areOver(), await producers.areOver()]).toEqual([false, false]);
+  });
+});

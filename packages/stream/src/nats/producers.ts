@@ -18,6 +18,11 @@ interface Registered extends Registration {
   readonly isLost: boolean;
 }
 
+interface Candidate extends Registered {
+  /** The record of the last producer that came with its name. */
+  readonly latest: StoredMsg | undefined;
+}
+
 const unnamed = '=';
 const over = '=over';
 
@@ -99,14 +104,14 @@ export class Producers {
     const listed = await this.#listed();
     if (!listed.includes(over)) return false;
     if (listed.length === 1) return true;
-    for (const one of await this.#registered(listed))
+    for (const one of await this.#candidates(listed))
       if (!(await this.#isSucceeded(one, producerTimes.grace))) return false;
     // A successor that has come meanwhile is not in the first list.
     return (await this.#listed()).every((producer) => listed.includes(producer));
   };
 
   async count(): Promise<number> {
-    const all = await this.#registered(await this.#listed());
+    const all = await this.#candidates(await this.#listed());
     return (await Promise.all(all.map((one) => this.#isSucceeded(one, 0)))).filter((is) => !is).length;
   }
 
@@ -117,9 +122,18 @@ export class Producers {
     return some.some(({ record }) => now - record.time.getTime() < producerTimes.life);
   }
 
-  async #isSucceeded({ producer, name, hasLeft, record, isLost }: Registered, grace: number): Promise<boolean> {
+  /** Each name is looked up once. While a successor registers, two looks could each find that the other producer is the latest. */
+  async #candidates(listed: readonly string[]): Promise<Candidate[]> {
+    const all = await this.#registered(listed);
+    const latest = new Map<string | undefined, StoredMsg | undefined>();
+    for (const { name } of all)
+      if (name !== undefined && !latest.has(name))
+        latest.set(name, await this.#places.recorded(this.#topic, `=latest.of.${name}`));
+    return all.map((one) => ({ ...one, latest: latest.get(one.name) }));
+  }
+
+  async #isSucceeded({ producer, name, hasLeft, record, isLost, latest }: Candidate, grace: number): Promise<boolean> {
     if (!isLost) this.#lostAt.delete(producer);
-    const latest = name === undefined ? undefined : await this.#places.recorded(this.#topic, `=latest.of.${name}`);
     if (latest === undefined || latest.string() === producer) return false;
     if (name !== unnamed) return true;
     if (hasLeft || latest.seq < record.seq) return false;
