@@ -62,6 +62,8 @@ export class ClusterActors {
   #version = -1;
   /** Actors that are moving. Messages to the new node wait until the old node has stopped the actor. */
   readonly #moves: Map<string, Promise<void>> = new Map();
+  /** The open orders to leave a node. */
+  readonly #departures: Set<{ readonly actor: string; readonly node: string }> = new Set();
   readonly #holders: Holders;
   readonly #names: WeakMap<ActorHandle, ActorName> = new WeakMap();
 
@@ -142,6 +144,12 @@ export class ClusterActors {
       });
     };
     return { [Symbol.asyncIterator]: () => keysOf({ kind, rosters: this.rosters, ask }) };
+  }
+
+  /** Whether messages to the actor wait until it has ended on this node. */
+  isLeaving(name: ActorName, node: string): boolean {
+    const actor = actorOf(name);
+    return this.#moves.has(actor) && [...this.#departures].some((one) => one.actor === actor && one.node === node);
   }
 
   /** Sends a message on behalf of the actor itself. */
@@ -244,7 +252,10 @@ export class ClusterActors {
   /** Ends the actor at its old node. If that fails, the node was lost, and the actor counts as ended too. */
   #end(actor: string, name: ActorName, previous: string, order: '$move' | '$vacate'): void {
     const target = { ...this.#at(name, previous), isOrder: true };
-    const moved = this.#options.value(`${name.kind}.${order}`, undefined, {}, target).catch(nothing);
+    const departure = { actor, node: previous };
+    this.#departures.add(departure);
+    const forget = (): void => void this.#departures.delete(departure);
+    const moved = this.#options.value(`${name.kind}.${order}`, undefined, {}, target).then(forget, forget);
     const gone = Promise.all([moved, this.#moves.get(actor)]).then(nothing);
     this.#moves.set(actor, gone);
     void gone.then(() => this.#moves.get(actor) === gone && this.#moves.delete(actor));

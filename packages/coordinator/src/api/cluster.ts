@@ -128,6 +128,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     const { unread, constants } = coordinator;
     const children = new Children({
       caller: this,
+      isLeaving: (name, node) => this.#actors.isLeaving(name, node),
       joining: (kind, key, node) => this.#actors.handle({ kind, key, node, joins: true }),
       refs: unread.hook,
       clock: seams.clock,

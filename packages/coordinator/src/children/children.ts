@@ -10,9 +10,9 @@ import { staysInOrder } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
-import { breakCycles } from './cycles.ts';
+import { breakCycles, waitsFor } from './cycles.ts';
 import { Kin } from './kin.ts';
-import type { Parent } from './parents.ts';
+import type { IsLeaving, Parent } from './parents.ts';
 import { Parents } from './parents.ts';
 
 export interface ChildrenOptions {
@@ -22,6 +22,7 @@ export interface ChildrenOptions {
   };
   /** A handle for concurrent messages beside one that runs on this node. */
   readonly joining: (kind: string, key: string, node: string) => PlainActor;
+  readonly isLeaving: IsLeaving;
   /** For the objects in values and rows. */
   readonly refs: RefHook;
   readonly clock: Clock;
@@ -50,11 +51,12 @@ export class Children {
   /** For jobs of older builds, which take only what fits into one value. */
   readonly #single: ValueCodec;
   readonly #gathered: ValueCodec;
-  readonly #parents: Parents = new Parents();
+  readonly #parents: Parents;
   #waits = 0;
 
   constructor(options: ChildrenOptions) {
     this.#options = options;
+    this.#parents = new Parents(options.isLeaving);
     this.#single = new ValueCodec({ refs: errorHook(options.refs) });
     this.#gathered = gatheredCodec(options.refs);
   }
@@ -95,7 +97,8 @@ export class Children {
     // To confirm the end of a message could cost its actor the process.
     const kin =
       begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Kin.of(parent.node, parent.counter);
-    return this.#wait(parent, begin.request, request, request.begin(begin, args, this.#run, kin, this.#mapFor(begin)));
+    const run = this.#run.bind(this, parent);
+    return this.#wait(parent, begin.request, request, request.begin(begin, args, run, kin, this.#mapFor(begin)));
   }
 
   /** Without the stored map, a scatter would ask each node, and so count each replica. A silent node costs at most the request's timeout. */
@@ -124,25 +127,27 @@ export class Children {
     return answered;
   }
 
-  readonly #run = ({ verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown => {
+  #run(parent: Parent, { verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown {
     const { caller } = this.#options;
     const { groups, ...others } = options as { readonly groups?: unknown };
     if (verb === 'scatter' && groups === true) return caller.groups(job, args, others as never);
     if (verb !== 'actor.call' && verb !== 'actor.stream') return caller[verb](job, args, options as never);
     const { kind = '', key = '', node } = actor ?? {};
     const handle =
-      this.#joining(job, { kind, key, node }) ??
+      this.#joining(parent, job, { kind, key, node }) ??
       (caller.actor(kind, key, node === undefined ? {} : { node }) as PlainActor);
     return verb === 'actor.call' ? handle.call(job, args, options) : handle.stream(job, args, options);
-  };
+  }
 
   /** The message that holds an actor may wait for this one. If that waited for the actor's move or reload, neither would ever end. */
   #joining(
+    sender: Parent,
     handler: string,
     { kind, key, node }: { kind: string; key: string; node: string | undefined },
   ): PlainActor | undefined {
     const holder = this.#parents.latestHolderOf({ kind, key });
-    if (holder?.holds?.concurrent.includes(handler) !== true) return undefined;
+    if (holder?.holds?.concurrent.includes(handler) !== true || !waitsFor(this.#parents, holder, sender))
+      return undefined;
     const { name, session } = holder.node;
     return (node ?? name) === name && session.supports('actor-lives')
       ? this.#options.joining(kind, key, name)

@@ -10,6 +10,8 @@ interface Step {
   readonly to: Parent;
   /** True: the request waits in the mailbox of the actor that `to` holds. False: `to` runs for the request. */
   readonly isQueued: boolean;
+  /** It waits for the actor's move, not in its mailbox. */
+  readonly isMoving?: true;
 }
 
 /** An error names at most so many calls at each end of a cycle. */
@@ -28,6 +30,16 @@ export function breakCycles(parents: Parents, parent: Parent, wait: number): voi
     const after = cycle.indexOf(last) + 1;
     last.request.fail(errorFor(last, [...cycle.slice(after), ...cycle.slice(0, after - 1)]));
   }
+}
+
+/** Whether a job is the other one, or has open requests that lead to it. */
+export function waitsFor(parents: Parents, one: Parent, other: Parent): boolean {
+  const reached = new Set([one]);
+  for (const from of reached) {
+    if (from === other) return true;
+    for (const request of from.requests.values()) for (const { to } of stepsOf(parents, from, request)) reached.add(to);
+  }
+  return false;
 }
 
 /** The shortest way from a job back to itself that begins with this wait. */
@@ -53,9 +65,11 @@ function wayTo(last: Step, reached: ReadonlyMap<Parent, Step | undefined>): Step
 
 function* stepsOf(parents: Parents, from: Parent, request: ChildRequest): Generator<Step> {
   const { job, actor } = request.target;
+  let isSent = false;
   for (const { node, counters } of request.casts) {
     for (const counter of counters) {
       if (!node.session.casts.has(counter)) continue;
+      isSent = true;
       const running = parents.find(node, counter);
       const holder = actor && parents.holderOf(node, actor);
       if (running !== undefined) yield { from, request, to: running, isQueued: false };
@@ -64,6 +78,8 @@ function* stepsOf(parents: Parents, from: Parent, request: ChildRequest): Genera
         yield { from, request, to: holder, isQueued: true };
     }
   }
+  const mover = actor && !isSent && !request.over ? parents.holderOfMove(actor) : undefined;
+  if (mover !== undefined) yield { from, request, to: mover, isQueued: true, isMoving: true };
 }
 
 /** The code is one that all released nodes know. They would report a new one as a protocol error. */
@@ -74,9 +90,11 @@ function errorFor(last: Step, before: readonly Step[]): ClusterError {
   const all = [heldBy(last.to), ...calls, calledBy(last.request)];
   const named = all.length > 2 * maxNamed ? [...all.slice(0, maxNamed), '…', ...all.slice(-maxNamed)] : all;
   const { job, actor } = last.request.target;
+  const isMoving = [last, ...before].some((step) => step.isMoving);
+  const moving = isMoving ? ' One of these actors is moving, and then even its concurrent messages wait.' : '';
   return new ClusterError(
     'bad_options',
-    `Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".`,
+    `Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".${moving}`,
     { job: `${actor?.kind}.${job}`, detail: 'cycle' },
   );
 }

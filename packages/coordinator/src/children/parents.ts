@@ -20,6 +20,9 @@ export class Parent {
   }
 }
 
+/** Whether messages to an actor wait until it has ended on this node. */
+export type IsLeaving = (actor: { readonly kind: string; readonly key: string }, node: string) => boolean;
+
 interface OfNode {
   readonly byCounter: Map<number, Parent>;
   readonly byActor: Map<string, Parent>;
@@ -30,7 +33,12 @@ export class Parents {
   readonly #nodes: WeakMap<ClusterNode, OfNode> = new WeakMap();
   /** The latest holder of each actor, on whichever node. */
   readonly #latest: Map<string, Parent> = new Map();
+  readonly #isLeaving: IsLeaving;
   #holders = 0;
+
+  constructor(isLeaving: IsLeaving) {
+    this.#isLeaving = isLeaving;
+  }
 
   get holdActors(): boolean {
     return this.#holders > 0;
@@ -46,6 +54,12 @@ export class Parents {
 
   latestHolderOf(actor: NonNullable<ChildBegin['actor']>): Parent | undefined {
     return this.#latest.get(nameOf(actor));
+  }
+
+  /** The message for whose end the actor's move waits. */
+  holderOfMove(actor: NonNullable<ChildBegin['actor']>): Parent | undefined {
+    const holder = this.latestHolderOf(actor);
+    return holder !== undefined && this.#isLeaving(actor, holder.node.name) ? holder : undefined;
   }
 
   /** The parent for a running job. Its requests are cancelled when it ends. */

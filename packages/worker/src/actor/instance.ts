@@ -72,6 +72,8 @@ export class Instance implements Running {
   readonly ended: Promise<void>;
   readonly #options: InstanceOptions;
   readonly #time: ProcessTime;
+  /** The jobs of the module with which it has started. */
+  readonly #jobs: Executors['jobs'];
   #up: (() => void) | undefined;
   #over!: (error?: ClusterError) => void;
   #isOver = false;
@@ -120,6 +122,7 @@ export class Instance implements Running {
     this.#options = options;
     this.executor = executor;
     this.task = task;
+    this.#jobs = executors.jobs;
     this.#time = ProcessTime.of(executor);
     this.#time.residents.add(this);
     this.ended = new Promise((resolve, reject) => {
@@ -141,6 +144,11 @@ export class Instance implements Running {
       };
     });
     this.ended.catch(() => undefined); // Its supervisor handles the error.
+  }
+
+  /** Whether its own module has this handler, as a concurrent one. */
+  isConcurrent(job: string): boolean {
+    return this.#jobs.get(job)?.actor?.concurrent === true;
   }
 
   /** Sets the reason for a later stop. */

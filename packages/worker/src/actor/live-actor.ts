@@ -122,7 +122,8 @@ export class LiveActor {
     const message = { job, ...listener, concurrent: concurrent && order === undefined };
     this.#messages.set(job, message);
     this.#checkExecutor();
-    this.#perform(this.#core.arrive(message, joins));
+    const mayJoin = joins || (this.#core.isRenewing && this.#instance?.isConcurrent(job.entry.name) === true);
+    this.#perform(this.#core.arrive(message, mayJoin));
   }
 
   /** The index has named it. The answer is `due` if a reminder is. If it is starting or ending, the index names it again. */

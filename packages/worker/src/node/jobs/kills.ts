@@ -126,7 +126,12 @@ export class Kills {
     const reason: Reason = { code: 'maintenance', detail: 'drain', message: 'The time for draining the node is over.' };
     this.#jobs.admission.draining = true;
     this.#jobs.clock.after(ms, () => {
-      for (const job of this.#jobs.all) {
+      const { all, clock, constants } = this.#jobs;
+      // Their answer lets the actor start on another node, so they wait for the last snapshot that follows the end of its message.
+      const isMove = ({ entry }: Job): boolean => entry.actor?.order === 'move' || entry.actor?.order === 'vacate';
+      const endMoves = (): void => this.#jobs.all.filter(isMove).forEach((job) => this.end(job, reason, 0));
+      if (all.some(isMove)) clock.after(2 * constants.kill, endMoves);
+      for (const job of all.filter((each) => !isMove(each))) {
         // The detail tells its caller that a job may have begun.
         const isWaiting = job.executor === undefined && job.entry.actor === undefined;
         this.end(job, isWaiting ? { ...reason, detail: '' } : reason, 0);

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { actor } from '@muster/worker/jobs';
+import type { MemoryNode } from '@muster/worker/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { DurableScene } from '../../test/durable-scene.ts';
+import { DurableScene, told } from '../../test/durable-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
 import { formerHomes, homeOf, settling } from './actor-place.ts';
 
@@ -103,6 +105,67 @@ it.each(['drains', 'is joined by another', 'ends it for a reload'])(
     expect(await scene.world.run(paid, 10_000)).toEqual(keys);
   },
 );
+
+describe('Two actors that call each other, one through a concurrent handler,', () => {
+  async function cross(event: (node: MemoryNode) => unknown): Promise<unknown[]> {
+    const scene = new DurableScene();
+    const later = (ms: number, ctx: { readonly cluster: unknown }, key: string, handler: string) =>
+      scene.sleep(ms).then(() => (ctx.cluster as Cluster).actor('account', key).call(handler));
+    const account = actor({
+      init: () => ({}),
+      snapshot: (state) => state,
+      restore: (_key: string, state: object) => state,
+      concurrent: ['balance'],
+      throws: 'reply',
+      handlers: {
+        balance: async () => 'ok',
+        receive: async () => 'ok',
+        check: (_state, other: string, ctx) => later(500, ctx, other, 'balance'),
+        pay: (_state, other: string, ctx) => later(1_000, ctx, other, 'receive'),
+      },
+    });
+    const nodes = [(await scene.start({ account })).node, (await scene.start({ account })).node];
+    const cluster = await scene.connect(...nodes);
+    const calls = [
+      cluster.actor('account', 'ada').call('check', 'bob'),
+      cluster.actor('account', 'bob').call('pay', 'ada'),
+    ];
+    await scene.world.clock.pass(50);
+    event(nodes.find(({ agent }) => agent.jobs.actors.all.some(({ key }) => key === 'bob')) as MemoryNode);
+    return scene.world.run(Promise.all(calls.map((call) => call.catch(told))), 10_000);
+  }
+
+  it('finish at a reload', async () => {
+    expect(await cross(({ agent }) => agent.jobs.actors.renew())).toEqual(['ok', 'ok']);
+  });
+
+  it('are told of their cycle at a move', async () => {
+    expect(await cross(({ agent }) => agent.drain(30_000))).toContainEqual(
+      expect.stringMatching(/Deadlock.* is moving/),
+    );
+  });
+});
+
+it('A message that waits for a move finds the state of an actor whose handler has outlasted the drain', async () => {
+  const scene = new DurableScene();
+  const account = actor({
+    init: () => ({ balance: 0 }),
+    snapshot: (state) => scene.sleep(100).then(() => state),
+    restore: (_key: string, state: { balance: number }) => state,
+    handlers: {
+      deposit: async (state) => (state.balance += 1),
+      wait: (_state, _args, { signal }) => once(signal, 'abort'),
+    },
+  });
+  const nodes = [(await scene.start({ account })).node, (await scene.start({ account })).node];
+  const ada = (await scene.connect(...nodes)).actor('account', 'ada');
+  await scene.outcome(ada.call('deposit'));
+  void ada.call('wait').catch(told);
+  await scene.world.clock.pass(50);
+  void nodes.find(({ agent }) => agent.jobs.actors.all.length > 0)?.agent.drain(5_000);
+  await scene.world.clock.pass(50);
+  expect(await scene.outcome(ada.call('deposit'))).toBe(2);
+});
 
 describe('The former homes of an actor', () => {
   const jobs = new Map([['account.deposit', false]]);
