@@ -135,8 +135,8 @@ describe('Two actors that call each other, one through a concurrent handler,', (
     return scene.world.run(Promise.all(calls.map((call) => call.catch(told))), 10_000);
   }
 
-  it('finish at a reload', async () => {
-    expect(await cross(({ agent }) => agent.jobs.actors.renew())).toEqual(['ok', 'ok']);
+  it('finish while they stay', async () => {
+    expect(await cross(() => undefined)).toEqual(['ok', 'ok']);
   });
 
   it('are told of their cycle at a move', async () => {
@@ -165,6 +165,29 @@ it('A message that waits for a move finds the state of an actor whose handler ha
   void nodes.find(({ agent }) => agent.jobs.actors.all.length > 0)?.agent.drain(5_000);
   await scene.world.clock.pass(50);
   expect(await scene.outcome(ada.call('deposit'))).toBe(2);
+});
+
+it('A long poll that comes during a reload waits for the next life, and so holds up no other message', async () => {
+  const scene = new DurableScene();
+  const account = actor({
+    init: () => ({ balance: 0 }),
+    snapshot: (state) => state,
+    restore: (_key: string, state: { balance: number }) => state,
+    concurrent: ['poll'],
+    handlers: {
+      deposit: (state) => scene.sleep(1_000).then(() => (state.balance += 1)),
+      async poll(state) {
+        while (state.balance < 2) await scene.sleep(100);
+        return state.balance;
+      },
+    },
+  });
+  const { ada, node } = await scene.start({ account });
+  const first = ada.call('deposit');
+  await scene.world.clock.pass(50);
+  node.agent.jobs.actors.renew();
+  await scene.world.clock.pass(50);
+  expect(await scene.world.run(Promise.all([first, ada.call('poll'), ada.call('deposit')]), 10_000)).toEqual([1, 2, 2]);
 });
 
 describe('The former homes of an actor', () => {

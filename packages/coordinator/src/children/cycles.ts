@@ -91,10 +91,12 @@ function errorFor(last: Step, before: readonly Step[]): ClusterError {
   const named = all.length > 2 * maxNamed ? [...all.slice(0, maxNamed), '…', ...all.slice(-maxNamed)] : all;
   const { job, actor } = last.request.target;
   const isMoving = [last, ...before].some((step) => step.isMoving);
-  const moving = isMoving ? ' One of these actors is moving, and then even its concurrent messages wait.' : '';
+  const advice = isMoving
+    ? 'One of these actors is moving, and then even its concurrent messages wait; try again, or pass the data in the arguments.'
+    : 'An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".';
   return new ClusterError(
     'bad_options',
-    `Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".${moving}`,
+    `Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. ${advice}`,
     { job: `${actor?.kind}.${job}`, detail: 'cycle' },
   );
 }

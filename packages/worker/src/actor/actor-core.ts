@@ -103,11 +103,6 @@ export class ActorCore<M extends Letter> {
     return !goesOn || (this.#ending !== undefined && this.#ending !== 'idle');
   }
 
-  /** Whether it starts again here as soon as its messages have ended. */
-  get isRenewing(): boolean {
-    return this.#phase === 'ready' && (this.#ending === 'reloaded' || this.#ending === 'linked');
-  }
-
   /** Whether messages wait for its next run, which running ones hold up. After a deletion, those have a limit of their own. */
   get isAwaited(): boolean {
     return this.#ending !== undefined && this.#ending !== 'deleted' && this.waiting > 0 && this.running > 0;

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
-import type { Executor, ExecutorEvents, Executors, Task } from '../executor/executor.ts';
+import type { Executor, ExecutorEvents, Executors, JobEntry, Task } from '../executor/executor.ts';
 import { jobOver, packRefusal } from '../wire/refusal.ts';
 import { lineCodec } from '../log/line-codec.ts';
 import type { Running } from '../supervisor/spec.ts';
@@ -146,9 +146,9 @@ export class Instance implements Running {
     this.ended.catch(() => undefined); // Its supervisor handles the error.
   }
 
-  /** Whether its own module has this handler, as a concurrent one. */
-  isConcurrent(job: string): boolean {
-    return this.#jobs.get(job)?.actor?.concurrent === true;
+  /** Whether its own module has this handler of the node's current one, and it gives rows in both or in neither. */
+  hasAlike({ name, stream }: JobEntry): boolean {
+    return this.#jobs.get(name)?.stream === stream;
   }
 
   /** Sets the reason for a later stop. */

@@ -122,8 +122,7 @@ export class LiveActor {
     const message = { job, ...listener, concurrent: concurrent && order === undefined };
     this.#messages.set(job, message);
     this.#checkExecutor();
-    const mayJoin = joins || (this.#core.isRenewing && this.#instance?.isConcurrent(job.entry.name) === true);
-    this.#perform(this.#core.arrive(message, mayJoin));
+    this.#perform(this.#core.arrive(message, joins && this.#instance?.hasAlike(job.entry) !== false));
   }
 
   /** The index has named it. The answer is `due` if a reminder is. If it is starting or ending, the index names it again. */
