@@ -60,6 +60,20 @@ it('A service that calls right after it has connected finds actors on the nodes 
   expect(await deposit(cluster)).toEqual(new Set([2]));
 });
 
+it('A service that calls right after it has connected finds actors although the node that answers first has no actors', async () => {
+  const scene = new DurableScene();
+  const { start, deposit } = accounts(scene);
+  await deposit(await scene.connect(await start(), await start()));
+  const { world } = scene;
+  const plain = await world.node('plain', {});
+  const dial = world.network.dial.bind(world.network);
+  world.network.dial = (address, options) =>
+    scene.sleep(address === plain.address ? 0 : 100).then(() => dial(address, options));
+  const cluster = await world.connect({ minNodes: 1 });
+  onTestFinished(() => world.run(cluster.close()));
+  expect(await deposit(cluster)).toEqual(new Set([2]));
+});
+
 it('A durable actor that lives beside its log goes on when a service asks its node to vacate', async () => {
   const scene = new DurableScene();
   let starts = 0;

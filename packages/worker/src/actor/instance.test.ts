@@ -6,6 +6,29 @@ import { Instance } from './instance.ts';
 import { overdue } from './orders.ts';
 import { rulesOf } from './rules.ts';
 
+const none = (): void => undefined;
+
+/** The options of an actor in this executor. */
+function optionsIn(executor: Executor, own: Pick<InstanceOptions, 'rules' | 'clock' | 'hung'>): InstanceOptions {
+  const executors = { acquire: () => Promise.resolve(executor), release: none, retire: none } as Partial<Executors>;
+  return {
+    executors: executors as Executors,
+    name: 'a/k',
+    kind: 'a',
+    task: 1,
+    args: () => Promise.resolve(Buffer.alloc(0)),
+    up: none,
+    down: none,
+    checked: none,
+    movable: none,
+    prepared: () => false,
+    storeSnapshot: none,
+    operate: () => Promise.reject(new Error('none')),
+    said: none,
+    ...own,
+  };
+}
+
 it('What an actor does by itself may take its time once for each thing, from when that begins', async () => {
   const clock = virtualClock();
   const hung: number[] = [];
@@ -14,30 +37,10 @@ it('What an actor does by itself may take its time once for each thing, from whe
     events.taken(task.id);
     says = (begins) => events.request(task.id, 0, 'own', Buffer.alloc(begins ? 1 : 0));
   };
-  const none = (): void => undefined;
   const executor = { ending: false, run } as Partial<Executor> as Executor;
-  const executors = { acquire: () => Promise.resolve(executor), release: none, retire: none } as Partial<Executors>;
-  await Instance.start(
-    {
-      executors: executors as Executors,
-      rules: rulesOf('a', { limits: { wall: 50 } }),
-      name: 'a/k',
-      kind: 'a',
-      task: 1,
-      args: () => Promise.resolve(Buffer.alloc(0)),
-      clock,
-      up: none,
-      down: none,
-      hung: () => void hung.push(clock.now()),
-      checked: () => undefined,
-      movable: none,
-      prepared: () => false,
-      storeSnapshot: none,
-      operate: () => Promise.reject(new Error('none')),
-      said: none,
-    },
-    new AbortController().signal,
-  );
+  const rules = rulesOf('a', { limits: { wall: 50 } });
+  const options = optionsIn(executor, { rules, clock, hung: () => void hung.push(clock.now()) });
+  await Instance.start(options, new AbortController().signal);
   for (const ms of [40, 49]) {
     says(true);
     await clock.pass(ms);
@@ -67,27 +70,9 @@ async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean, neighbours
     answer: () => undefined,
     kill: (why: string) => (note('killed'), events?.exited(why, 'killed'), Promise.resolve()),
   } as Partial<Executor> as Executor;
-  const none = (): void => undefined;
-  const executors = { acquire: () => Promise.resolve(executor), release: none, retire: none } as Partial<Executors>;
   const controller = new AbortController();
-  const options: InstanceOptions = {
-    executors: executors as Executors,
-    rules: rulesOf('a', { isolation, stopMs: 100 }),
-    name: 'a/k',
-    kind: 'a',
-    task: 1,
-    args: () => Promise.resolve(Buffer.alloc(0)),
-    clock,
-    up: none,
-    down: none,
-    hung: () => note('hung'),
-    checked: () => undefined,
-    movable: none,
-    prepared: () => false,
-    storeSnapshot: none,
-    operate: () => Promise.reject(new Error('none')),
-    said: none,
-  };
+  const rules = rulesOf('a', { isolation, stopMs: 100 });
+  const options = optionsIn(executor, { rules, clock, hung: () => note('hung') });
   for (let made = 0; made < neighbours; made += 1) await Instance.start(options, new AbortController().signal);
   const starting = Instance.start(options, controller.signal);
   starting.catch(none);
