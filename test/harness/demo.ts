@@ -26,7 +26,8 @@ export function saysWhatItKilled(said: string, nodes: readonly string[], jobs: n
     Array.from(round.matchAll(/^ +(n\d) +[▁-█·]+ +(\d+) +(\d+) +(\D+?)  +[\d,]+ ms$/gm), (row) => row.slice(1)),
   );
   const each = String(jobs / nodes.length / 2);
-  const ways = ['guardian', 'closed links', 'lease'];
+  // A guardian that dies while an answer is unread has its link reset, and then the lease decides.
+  const ways = ['guardian', expect.stringMatching(/^(closed links|lease)$/), 'lease'];
   expect(tables, said).toEqual(ways.map((by) => nodes.map((node) => [node, each, each, by])));
   for (const round of rounds) {
     expect(round).toContain(`${jobs} ran,`);

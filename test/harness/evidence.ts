@@ -99,7 +99,11 @@ export async function deathsAfter(since: number, bound: number, scene: Scene): P
   const { workers, incarnation, beat } = scene;
   const patience = since + bound + lateLook - now();
   const silent = (): boolean => runners(workers, incarnation).length === 0;
-  const processes = await until(`no process of ${incarnation} is left`, () => silent() && now(), patience);
+  const processes = await until(`no process of ${incarnation} is left`, () => silent() && now(), patience).catch(
+    (cause: Error) => {
+      throw new Error(`${cause.message} The nodes say: ${JSON.stringify(endsOf(scene))}.`, { cause });
+    },
+  );
   const nodes = scene.observer && (await saidGone(scene.observer, scene));
   const beats = lastBeat(beat);
   await until('the files are silent', () => now() > Math.max(beats, processes) + beatLateness);

@@ -2,8 +2,8 @@ import type { Cluster } from '@muster/coordinator';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
-import { guardiansOf } from '../harness/coordinator.ts';
 import { beginBadJobs, deathsAfter, quiet, scatterBy, tell } from '../harness/evidence.ts';
+import { killBoth } from '../harness/kill-both.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import type { Proxy } from '../harness/proxy.ts';
 import { until } from '../harness/wait.ts';
@@ -52,14 +52,6 @@ async function busy(count: number, constants: Constants = short, job: 'spin' | '
   return { proxies, workers, observer, coordinator, incarnation, beat };
 }
 
-/** Stopped first: a busy machine lets a coordinator start another guardian between two signals. */
-function killBoth({ pid }: Coordinator): number {
-  process.kill(pid, 'SIGSTOP');
-  const at = now();
-  for (const one of [...guardiansOf(pid), pid]) process.kill(one, 'SIGKILL');
-  return at;
-}
-
 /** Who ended the session at each node. */
 function endedBy(workers: readonly Worker[], incarnation: string): unknown[] {
   return workers.map(
@@ -80,10 +72,21 @@ describe('Nothing of a coordinator runs any more', () => {
 
   it('2 s after it and its guardian were killed at once: both links are closed and not back', async () => {
     const scene = await busy(1, usual);
-    const died = killBoth(scene.coordinator);
+    const died = await killBoth(scene.coordinator);
     const deaths = await deathsAfter(died, 2_000, scene);
     tell('both killed', deaths);
     expect(new Set(endedBy(scene.workers, scene.incarnation))).toEqual(new Set(['closed links']));
+    await quiet(lab);
+  });
+
+  it('one lease after both were killed while an answer was unread at the guardian: both links are reset', async () => {
+    const scene = await busy(1);
+    const [wire] = scene.proxies.flatMap((proxy) => proxy.of('guardian'));
+    wire?.hold('down');
+    await until('an answer is on its way', () => wire?.heldBytes('down') !== 0);
+    const died = await killBoth(scene.coordinator, () => wire?.release('down'));
+    tell('both killed, links reset', await deathsAfter(died, short.lease + 500, scene));
+    expect(endedBy(scene.workers, scene.incarnation)).toEqual(['lease']);
     await quiet(lab);
   });
 
@@ -93,7 +96,7 @@ describe('Nothing of a coordinator runs any more', () => {
   ] as const)('one lease after both were killed behind links that stay open: %s', async (_name, constants, job) => {
     const scene = await busy(1, constants, job);
     for (const { wires } of scene.proxies) for (const wire of wires) wire.hold();
-    const died = killBoth(scene.coordinator);
+    const died = await killBoth(scene.coordinator);
     const { lease = 5_000 } = constants as { lease?: number };
     const deaths = await deathsAfter(died, lease + 500, scene);
     tell(`both killed, links held, lease ${lease}`, deaths);

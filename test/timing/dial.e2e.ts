@@ -9,6 +9,7 @@ import type { Coordinator } from '../harness/coordinator.ts';
 import { edge, place } from '../harness/edge.ts';
 import type { Scene } from '../harness/evidence.ts';
 import { beginBadJobs, deathsAfter, quiet, scatterBy, tell } from '../harness/evidence.ts';
+import { killBoth } from '../harness/kill-both.ts';
 import { guardiansIn, type Lab } from '../harness/lab.ts';
 import type { Proxy } from '../harness/proxy.ts';
 import { root } from '../harness/root.ts';
@@ -39,10 +40,7 @@ async function killed(
   const beat = lab.beat();
   await beginBadJobs(scatterBy(coordinator, beat), { beat, nodes: workers.length, busy });
   await before?.(coordinator);
-  // Stopped first: a busy machine lets a coordinator start another guardian between two signals.
-  if (both) coordinator.signal('SIGSTOP');
-  if (both) process.kill(await coordinator.guardian(), 'SIGKILL');
-  const died = coordinator.signal('SIGKILL');
+  const died = both ? await killBoth(coordinator) : coordinator.signal('SIGKILL');
   const scene: Scene = { workers, incarnation, beat };
   tell('service killed', await deathsAfter(died, both ? 2_000 : 1_000, scene));
   const by = both ? 'closed links' : 'fence';
