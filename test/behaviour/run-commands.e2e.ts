@@ -13,6 +13,7 @@ import { runs } from '../../packages/muster/src/runs/runs.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
+const withActor = fileURLToPath(new URL('../fixtures/engine/with-actor.mjs', import.meta.url));
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
 const engineJobs = fileURLToPath(new URL('../../packages/engine/dist/jobs.js', import.meta.url));
 const lab = new Lab({ spares: 0 });
@@ -242,6 +243,16 @@ function project(name: string): string {
 }
 
 describe('muster run', () => {
+  it('keeps the state of an actor at Ctrl-C, although its handler ignores its signal', async () => {
+    const dir = project('actor');
+    const first = start(dir, ['run', withActor]);
+    await first.says('count 1');
+    await until('the handler runs', () => existsSync(join(dir, 'began')));
+    first.child.kill('SIGINT');
+    await first.ended;
+    expect(await start(dir, ['run', withActor]).ended).toMatch(/^0 .*count 2/s);
+  });
+
   it('continues from another directory after a kill, with each line once, while other commands look on', async () => {
     const dir = project('killed');
     const first = start(dir, ['run', jobs, '--define', 'blocking']);

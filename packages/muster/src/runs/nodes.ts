@@ -153,7 +153,11 @@ async function alone<T>(
   { err }: Terminal,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<Done<T>> {
-  const log = warnings((text) => err(`muster: ${printable(text)}\n`));
+  let isEnding = false;
+  // The owners of runs end with the connection, which the node would report as crashes. Other actors may still lose state.
+  const log = warnings((text, actor) => {
+    if (!isEnding || actor?.startsWith('runs/') === false) err(`muster: ${printable(text)}\n`);
+  });
   const secret = randomBytes(32).toString('hex');
   makeOwn(dir);
   const node = await startNode({
@@ -176,9 +180,10 @@ async function alone<T>(
     try {
       return { value: await work(cluster) };
     } finally {
-      // The owners of runs end with the connection, which the node would report as crashes, and other commands as errors.
-      log.level = 'silent';
+      isEnding = true;
+      // Other commands would report the end as an error.
       rmSync(file, { force: true });
+      await node.leaveQueues();
     }
   } finally {
     rmSync(file, { force: true });
@@ -193,14 +198,16 @@ function makeOwn(dir: string): void {
   if (isOwn && !existsSync(ignored)) writeFileSync(ignored, '*\n');
 }
 
-function warnings(tell: (text: string) => void): Log {
+function warnings(tell: (text: string, actor: string | undefined) => void): Log {
   return {
     level: 'warn',
     has(level) {
       return logLevels.indexOf(level) >= logLevels.indexOf(this.level);
     },
-    write(level, message, { why } = {}) {
-      if (this.has(level)) tell(typeof why === 'string' ? `${message}: ${why}` : message);
+    write(level, message, { why, actor, cause } = {}) {
+      const name = typeof actor === 'string' ? actor : undefined;
+      const parts = [message, name, why ?? cause].filter((part) => typeof part === 'string');
+      if (this.has(level)) tell(parts.join(': '), name);
     },
   };
 }
