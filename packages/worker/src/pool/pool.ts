@@ -567,7 +567,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     slot.state = { is: 'ending' };
     const failed = state.is === 'starting' || (state.is === 'spare' && !killed);
     if (failed && this.#closing === undefined)
-      this.#failed(this.#unavailable(`An executor died before it had a job: ${cause}.`), slot);
+      this.#failed(this.#unavailable(`An executor died while it had no job: ${cause}.`), slot);
     else this.#fill();
   }
 
