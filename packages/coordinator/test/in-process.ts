@@ -13,7 +13,7 @@ type Lossy = Link & { lose(ms: number): void; die(): void };
 type NodeSettings = Partial<
   Pick<
     MemoryNodeOptions,
-    'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'secret' | 'logs' | 'memory' | 'snapshots'
+    'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'note' | 'secret' | 'logs' | 'memory' | 'snapshots'
   >
 >;
 

@@ -146,11 +146,15 @@ describe('Two actors that call each other, one through a concurrent handler,', (
     ];
     await scene.world.clock.pass(50);
     event(nodes.find(({ agent }) => agent.jobs.actors.all.some(({ key }) => key === 'bob')) as MemoryNode);
-    return scene.world.run(Promise.all(calls.map((call) => call.catch(told))), 10_000);
+    return scene.world.run(Promise.all(calls.map((call) => call.catch(told))), 35_000);
   }
 
   it('finish while they stay', async () => {
     expect(await cross(() => undefined)).toEqual(['ok', 'ok']);
+  });
+
+  it('finish after 30 s at a reload', async () => {
+    expect(await cross(({ agent }) => agent.jobs.actors.renew())).toEqual(['ok', 'ok']);
   });
 
   it('are told of their cycle at a move', async () => {
@@ -160,26 +164,98 @@ describe('Two actors that call each other, one through a concurrent handler,', (
   });
 });
 
-it('A message that waits for a move finds the state of an actor whose handler has outlasted the drain', async () => {
+describe('An actor whose message would outlast a drain', () => {
+  async function drained(handler: string, { snapshotMs = 4_000, stopMs = 5_000 } = {}) {
+    const scene = new DurableScene();
+    const account = actor({
+      init: () => ({ balance: 0 }),
+      snapshot: (state) => scene.sleep(snapshotMs).then(() => state),
+      restore: (_key: string, state: { balance: number }) => state,
+      stopMs,
+      concurrent: ['look', 'deafLook'],
+      handlers: {
+        deposit: async (state) => (state.balance += 1),
+        wait: (_state, _args, { signal }) => once(signal, 'abort'),
+        look: (_state, _args, { signal }) => once(signal, 'abort'),
+        deafLook: () => new Promise(() => undefined),
+        deaf: () => scene.sleep(22_000),
+        brief: () => scene.sleep(19_000).then(() => 'done'),
+      },
+    });
+    const nodes = [(await scene.start({ account })).node, (await scene.start({ account })).node];
+    const ada = (await scene.connect(...nodes)).actor('account', 'ada');
+    await scene.outcome(ada.call('deposit'));
+    const long = ada.call(handler).catch(told);
+    await scene.world.clock.pass(50);
+    void nodes.find(({ agent }) => agent.jobs.actors.all.length > 0)?.agent.drain(25_000);
+    await scene.world.clock.pass(50);
+    return scene.world.run(Promise.all([long, ada.call('deposit')]), 60_000);
+  }
+
+  const ended = expect.stringMatching(/maintenance.*must take its last snapshot/);
+
+  it.each(['wait', 'look', 'deafLook'])('ends it in time for a slow last snapshot: %s', async (handler) => {
+    expect(await drained(handler)).toEqual([ended, 2]);
+  });
+
+  it('lets a handler that ignores its signal finish until the drain is over', async () => {
+    expect(await drained('deaf', { snapshotMs: 1_000, stopMs: 12_000 })).toEqual([ended, 2]);
+  });
+
+  it('lets one answer that ends more than stopMs before that', async () => {
+    expect(await drained('brief')).toEqual(['done', 2]);
+  });
+});
+
+it('A node that closes before a last snapshot is stored reports that, and nothing for the others', async () => {
   const scene = new DurableScene();
   const account = actor({
-    init: () => ({ balance: 0 }),
-    snapshot: (state) => scene.sleep(100).then(() => state),
-    restore: (_key: string, state: { balance: number }) => state,
-    handlers: {
-      deposit: async (state) => (state.balance += 1),
-      wait: (_state, _args, { signal }) => once(signal, 'abort'),
-    },
+    init: (key) => ({ ms: Number(key) }),
+    snapshot: (state) => scene.sleep(state.ms).then(() => state),
+    restore: (_key: string, state: { ms: number }) => state,
+    handlers: { look: async () => 1 },
   });
-  const nodes = [(await scene.start({ account })).node, (await scene.start({ account })).node];
-  const ada = (await scene.connect(...nodes)).actor('account', 'ada');
-  await scene.outcome(ada.call('deposit'));
-  void ada.call('wait').catch(told);
-  await scene.world.clock.pass(50);
-  void nodes.find(({ agent }) => agent.jobs.actors.all.length > 0)?.agent.drain(5_000);
-  await scene.world.clock.pass(50);
-  expect(await scene.outcome(ada.call('deposit'))).toBe(2);
+  const lost: unknown[] = [];
+  const note = (event: string, facts: object) => void (event === 'snapshot-lost' && lost.push(facts));
+  const node = await scene.world.node('w1', {}, { module: { account }, note });
+  const cluster = await scene.connect(node);
+  for (const key of ['10', '3000']) await scene.outcome(cluster.actor('account', key).call('look'));
+  await scene.world.run(node.agent.close('the test is over'));
+  expect(lost).toMatchObject([{ actor: 'account/3000' }]);
 });
+
+it.each(['reloads', 'is joined by another'])(
+  'A long poll ends after 30 s if the write that it waits for is held back, because its node %s',
+  async (event) => {
+    const scene = new DurableScene();
+    const account = actor({
+      isolation: 'shared',
+      init: () => ({ balance: 0 }),
+      snapshot: (state) => state,
+      restore: (_key: string, state: { balance: number }) => state,
+      concurrent: ['poll'],
+      handlers: {
+        deposit: async (state) => (state.balance += 1),
+        async poll(state, _args, { signal }) {
+          while (state.balance < 2 && !signal.aborted) await scene.sleep(500);
+        },
+      },
+    });
+    const { node } = await scene.start({ account });
+    const cluster = await scene.world.connect({ nodes: [node.address, 'ws://w2:1'], minNodes: 1 });
+    onTestFinished(() => scene.world.run(cluster.close()));
+    const all = (handler: string) =>
+      Promise.all(keys.map((key) => cluster.actor('account', key).call(handler).catch(told)));
+    await scene.world.run(all('deposit'));
+    const polls = all('poll');
+    await scene.world.clock.pass(50);
+    if (event === 'reloads') node.agent.jobs.actors.renew();
+    else await scene.world.node('w2', {}, { module: { account }, snapshots: scene.snapshots, listen: 'ws://w2:1' });
+    await scene.world.clock.pass(10_000);
+    expect(new Set(await scene.world.run(all('deposit'), 32_000))).toEqual(new Set([2]));
+    expect(await scene.world.run(polls)).toContainEqual(expect.stringMatching(/maintenance.*Send it again/));
+  },
+);
 
 it('A long poll that comes during a reload waits for the next life, and so holds up no other message', async () => {
   const scene = new DurableScene();

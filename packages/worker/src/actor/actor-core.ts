@@ -131,9 +131,7 @@ export class ActorCore<M extends Letter> {
   /** `joins`: the running message may wait for this concurrent one, so an end that waits for the former must not hold it back. */
   arrive(message: M, joins: boolean = false): ActorEffect<M>[] {
     if (this.#failed !== undefined) return [refuse(message, this.#failed.refusal)];
-    const isBesideOne = this.#phase === 'ready' && this.#exclusive !== undefined && message.concurrent;
-    const goesOn = this.#ending !== undefined && this.#ending !== 'deleted';
-    if (joins && isBesideOne && goesOn && this.#concurrent.size < this.#rules.size) return [this.#run(message)];
+    if (joins && this.#mayJoin(message)) return [this.#run(message)];
     // It has missed the run that it was for, and the next one may be elsewhere.
     if (joins && this.#phase === 'terminated') return [refuse(message, { code: 'maintenance', detail: 'moved' })];
     if (this.#ending !== undefined && !restartsHere.has(this.#ending))
@@ -149,6 +147,11 @@ export class ActorCore<M extends Letter> {
     const left = this.#mailbox.put(message);
     if (left === undefined) return [];
     return [refuse(left, { code: 'overloaded', detail: left === message ? 'mailbox' : 'dropped' })];
+  }
+
+  /** Treats a waiting message as one that `joins`. */
+  join(message: M): ActorEffect<M>[] {
+    return this.#mayJoin(message) && this.#mailbox.remove(message) ? [this.#run(message)] : [];
   }
 
   /** The message has ended or was cancelled. */
@@ -304,6 +307,12 @@ export class ActorCore<M extends Letter> {
     if (message.concurrent) this.#concurrent.add(message);
     else this.#exclusive = message;
     return { do: 'run', message };
+  }
+
+  #mayJoin({ concurrent }: Letter): boolean {
+    const isBesideOne = this.#phase === 'ready' && this.#exclusive !== undefined && concurrent;
+    const goesOn = this.#ending !== undefined && this.#ending !== 'deleted';
+    return isBesideOne && goesOn && this.#concurrent.size < this.#rules.size;
   }
 
   /** One non-concurrent message at a time, and as many concurrent ones as the mailbox can hold. */

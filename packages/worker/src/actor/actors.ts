@@ -160,6 +160,18 @@ export class Actors implements HandOver {
       if (actor.keeps || this.#roleOf(actor.info.kind) === undefined) void this.#renew(actor);
   }
 
+  /** The node ends in `ms`. */
+  drain(ms: number): void {
+    for (const actor of this.#live.values()) actor.hurry(ms);
+  }
+
+  /** The node waits no longer. Reports those whose last snapshot is missing. */
+  abandon(): void {
+    const cause = 'the node ended before its last snapshot was stored';
+    for (const { name, hasSnapshots, isLinkable } of this.#live.values())
+      if (hasSnapshots && isLinkable) this.#options.note('snapshot-lost', { actor: name, cause });
+  }
+
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
   async handOver({ deadline, late }: Draining): Promise<void> {
     // Logs move a few at a time, so all actors must get ready at once. If nobody takes the logs, messages have the whole time.
@@ -171,7 +183,7 @@ export class Actors implements HandOver {
       else onAbort(late, evict);
     };
     for (const signal of [late, deadline])
-      onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline)));
+      onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline ? 'over' : 'late')));
     await this.close();
     await this.#logOrders.givenAway(deadline);
   }

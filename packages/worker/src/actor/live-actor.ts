@@ -26,6 +26,7 @@ import { nameOf, remindOf, unreachable } from './orders.ts';
 import { mayBeEndless, Overstay } from './overstay.ts';
 import { maxPackingMs } from './process-time.ts';
 import type { ActorRules } from './rules.ts';
+import { hasSnapshots } from './rules.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
 
@@ -86,7 +87,8 @@ export class LiveActor {
     this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
     this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
     const dismiss = (job: Job): void => this.#dismiss(job);
-    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss });
+    const admit = (): void => this.#admit();
+    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
     this.#perform(this.#core.begin());
   }
 
@@ -115,6 +117,10 @@ export class LiveActor {
   /** Whether its next run continues with the same state. */
   get keeps(): boolean {
     return this.#rules.snapshotMs > 0 || this.#rules.durable;
+  }
+
+  get hasSnapshots(): boolean {
+    return hasSnapshots(this.#rules);
   }
 
   enter(job: Job, listener: MessageListener, joins: boolean = false): void {
@@ -185,7 +191,7 @@ export class LiveActor {
       // Its state is safe, and its log may have to leave before a drain is over.
       if (this.#isLeaving && this.#rules.durable) this.#instance?.hurry();
       if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
-      if (why === 'moved' && this.keeps) this.#overstay.endStreams();
+      if (why === 'moved' && this.keeps) this.#overstay.awaited();
       this.#perform(this.#core.end(why, this.#now));
     });
   }
@@ -195,15 +201,21 @@ export class LiveActor {
     if (this.#rules.durable) this.#overstay.endAll((why) => void this.#instance?.executor.kill(why));
   }
 
-  /** Its node drains, and it may need time for a last snapshot. `isOver`: its process is about to be killed. */
-  hurry(isOver: boolean): void {
-    if (!this.keeps || this.#rules.durable) return;
-    return isOver ? this.#overstay.endConcurrent() : this.#overstay.endStreams();
+  /** Its node drains, and it may need time for a last snapshot. `when`: the time that is left, in ms, or the stage of the drain. */
+  hurry(when: number | 'late' | 'over'): void {
+    if (!this.hasSnapshots) return;
+    if (typeof when === 'number') return this.#overstay.drain(when, this.#rules.stopMs);
+    return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited();
   }
 
   #dismiss(job: Job): void {
     const message = this.#messages.get(job);
     if (message !== undefined) this.#perform(this.#core.left(message, this.#now));
+  }
+
+  #admit(): void {
+    for (const message of [...this.#messages.values()])
+      if (this.#instance?.hasAlike(message.job.entry) === true) this.#perform(this.#core.join(message));
   }
 
   /** The messages that have started; default: with any log, or none. */
@@ -245,7 +257,7 @@ export class LiveActor {
 
   #perform(effects: readonly ActorEffect<Message>[]): void {
     for (const effect of effects) this.#do(effect);
-    if (this.#core.isAwaited && this.keeps) this.#overstay.endStreams();
+    if (this.#core.isAwaited && this.keeps) this.#overstay.awaited();
     this.#offer();
     this.#scheduleTick();
   }

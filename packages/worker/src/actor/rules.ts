@@ -239,3 +239,8 @@ export function wrongRule(rules: object): keyof ActorRules | undefined {
   const names = Object.keys(checks) as (keyof ActorRules)[];
   return names.find((name) => !checks[name].holds((rules as Partial<ActorRules>)[name]));
 }
+
+/** Whether the state of such an actor is kept in snapshots alone. */
+export function hasSnapshots({ snapshotMs, durable }: ActorRules): boolean {
+  return snapshotMs > 0 && !durable;
+}

@@ -250,6 +250,7 @@ export class Agent {
       Promise.race([this.jobs.table.idle(), pause(kill, { clock })]),
       Promise.race([this.jobs.actors.shutDown(), pause(Math.max(kill, actorsMs), { clock })]),
     ]);
+    this.jobs.actors.abandon();
     const isOver = this.jobs.all.length === 0;
     for (const { channel } of this.#links.values()) {
       if (isOver) channel.close(CloseCode.goAway, reason);

@@ -43,7 +43,7 @@ export class Kills {
     if (job.executor === undefined) return jobs.finish(job);
     jobs.backpressure.read(job);
     if (job.hasReturned) return jobs.stopping.returned(job);
-    if (jobs.finishing.allows(job, reason)) return jobs.finishing.begin(job, job.executor, reason?.code ?? 'cancelled');
+    if (jobs.finishing.allows(job, reason)) return jobs.finishing.begin(job, job.executor, reason);
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     jobs.stopping.ask(job, job.executor, options, begun);
@@ -125,6 +125,8 @@ export class Kills {
   drain(ms: number): void {
     const reason: Reason = { code: 'maintenance', detail: 'drain', message: 'The time for draining the node is over.' };
     this.#jobs.admission.draining = true;
+    this.#jobs.finishing.drain(ms);
+    this.#jobs.actors.drain(ms);
     this.#jobs.clock.after(ms, () => {
       const { all, clock, constants } = this.#jobs;
       // Their answer lets the actor start on another node, so they wait for the last snapshot that follows the end of its message.
