@@ -61,6 +61,25 @@ it('A service runs no file of a build that was installed after its start, and is
   );
 });
 
+it('A service whose first connection finds the code for that missing is told so, and connects when it is back', async () => {
+  const node = await lab.node('dialled', { args: ['--spares', '0'] });
+  const folder = project(
+    'dialling',
+    `import { readFileSync, readdirSync } from 'node:fs';
+    import { connect } from 'muster';
+    const late = lib + '/' + readdirSync(lib, { recursive: true }).find((file) => /^rexi.*ws-dial.js$/.test(file));
+    const options = { nodes: ['${node.address}'], secret: readFileSync('${lab.secretFile}') };
+    move(late, 'away');
+    await connect({ ...options, constants: { connect: 1_000 } }).catch(({ message }) => console.log(message));
+    move('away', late);
+    await (await connect(options)).close();
+    console.log('connected');`,
+  );
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(
+    /code for connections cannot be loaded.*\nconnected\n$/s,
+  );
+});
+
 it('A node replaces an executor that has missed the code for groups while the packages were away', async () => {
   const folder = project(
     'node',

@@ -1,3 +1,4 @@
+import { ClusterError } from '@muster/base';
 import { withRequire } from '../build/bundled.ts';
 import { unixName } from '../handshake/authority.ts';
 import type { Clock, Entropy, Role, Transport } from '../seams.ts';
@@ -30,8 +31,8 @@ export function wsTransport({ clock, entropy, limits, tls, openWaiting }: WsOpti
   return {
     async dial(address, options) {
       const name = unixName(address);
-      if (name === undefined) return (await withRequire(import('./ws-dial.ts'))).wsDial(address, options, tools);
-      return (await import('./unix-dial.ts')).unixDial(address, name, options, tools);
+      if (name === undefined) return (await loaded(import('./ws-dial.ts'))).wsDial(address, options, tools);
+      return (await loaded(import('./unix-dial.ts'))).unixDial(address, name, options, tools);
     },
     listen: async (address, options) => (await withRequire(import('./ws-listen.ts'))).wsListen(address, options, tools),
   };
@@ -49,8 +50,22 @@ export function prepareTransport(verb: 'dial' | 'listen'): void {
 
 /** All links of a transport share one source of certificates. It is created with the first one. */
 function lazily(options: TlsOptions | undefined): WsTools['tls'] {
-  let source: Promise<TlsSource> | undefined;
-  return options && (() => (source ??= import('./tls-source.ts').then(({ TlsSource: Source }) => new Source(options))));
+  if (options === undefined) return undefined;
+  let source: TlsSource | undefined;
+  const create = ({ TlsSource: Source }: { TlsSource: typeof TlsSource }): TlsSource =>
+    (source ??= new Source(options));
+  return async () => source ?? create(await loaded(import('./tls-source.ts')));
+}
+
+/** @throws ClusterError `unreachable`, so that a dial is repeated: the files may only be away for an installation. */
+async function loaded<T>(module: Promise<T>): Promise<T> {
+  try {
+    return await withRequire(module);
+  } catch (cause) {
+    if (cause instanceof ClusterError) throw cause;
+    const text = `Muster's code for connections cannot be loaded (${String(cause)}). If that lasts, restart this process.`;
+    throw new ClusterError('unreachable', text, { cause });
+  }
 }
 
 /**
