@@ -48,6 +48,9 @@ interface Around {
   readonly warn: (line: string) => void;
 }
 
+/** The compile cache is emptied after so many loads of the jobs module. Node keeps an entry for each path, and each release may have others. */
+const loadsPerCache = 8;
+
 /** Starts executors, each with its directory, its process and its reaper. */
 export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #options: LaunchOptions;
@@ -63,6 +66,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #imprints: Map<number, string> = new Map();
   #imprint = '';
   #ids = 0;
+  #loads = 0;
 
   private constructor(
     options: LaunchOptions,
@@ -109,7 +113,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       workIn: this.#options.directory,
       addon: this.#addon,
       // The node waits for the first executor, which would only lose time by filling it.
-      compiled: id === 1 ? undefined : join(this.#life.scratch, 'compiled'),
+      compiled: id === 1 ? undefined : this.#compiled,
       env: { names, secrets },
       execArgv,
       make,
@@ -142,6 +146,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const before = this.#imprint;
     this.#imprint = this.#imprints.get(id) ?? '';
     void this.#drop(before);
+    this.#loads += 1;
+    // If this fails, the next time has more to remove.
+    if (this.#loads % loadsPerCache === 0) rm(this.#compiled, { recursive: true, force: true }).catch(() => undefined);
   }
 
   hasDescendants({ prey }: ExecutorProcess): boolean {
@@ -172,6 +179,10 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#pairs.close();
     await this.#reaper.close();
     await rm(this.#life.scratch, { recursive: true, force: true, maxRetries: 10 }).finally(this.#life.end);
+  }
+
+  get #compiled(): string {
+    return join(this.#life.scratch, 'compiled');
   }
 
   #dir(id: number): string {
