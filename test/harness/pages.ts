@@ -126,15 +126,25 @@ export class Printed {
     }
   }
 
-  /** What the project's compiler says of them; empty when all is well. Compiles them, too. */
+  /** What the project's compiler says of them; empty when all is well. JavaScript lacks types, so only its unknown names count. Compiles them, too. */
   compile(): string {
-    return compileIn(this.#dir, '--allowJs', '--skipDefaultLibCheck');
+    const errors = compileIn(this.#dir, '--allowJs', '--checkJs', '--skipDefaultLibCheck').split(/\n(?=\S)/);
+    // With this code, the compiler has written its files despite the errors.
+    const counts = (error: string): boolean =>
+      /^\S+\.[cm]?js\(/.test(error) ? isUnknownName(error) : !error.endsWith('has ended with 2.');
+    return errors.filter(counts).join('\n');
   }
 
   /** A compiled file. */
   path(page: string, file: string): string {
     return join(this.#dir, 'dist', folder(page), file.replace(/ts$/, 'js'));
   }
+}
+
+/** An error about a variable, a module, an export or a property, but not of a type that JavaScript cannot tell more precisely. */
+function isUnknownName(error: string): boolean {
+  const isVague = /on type '(\w+Jobs<|Reply<|\{\}|never|object|string \|)/.test(error);
+  return /error TS(2304|2305|2307|2339|2551|2552|2614|2724):/.test(error) && !isVague;
 }
 
 /** Links of a page to other files, and where they do not lead. */
