@@ -2,7 +2,7 @@
 // their places instead of by the packages' names. The workspace's own package.json describes it, so that npm can install it from
 // a Git URL as well; `packageOf` says how that has to look, and a test compares them.
 import { createHash } from 'node:crypto';
-import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -72,8 +72,11 @@ if (process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED?.toLowerCase() !== 'true')
 `;
 
 function includeMsgpackr(write) {
+  // npm puts it beside the package if others of the workspace want another version.
+  const folders = ['packages/rexi', '.'].map((place) => join(root, place, 'node_modules/msgpackr'));
+  const folder = folders.find(existsSync);
   for (const file of ['pack.js', 'unpack.js', 'LICENSE'])
-    write(`./lib/msgpackr/${file}`, readFileSync(join(root, 'node_modules/msgpackr', file), 'utf8'));
+    write(`./lib/msgpackr/${file}`, readFileSync(join(folder, file), 'utf8'));
   write('./lib/msgpackr/index.js', loadsAddon);
   write('./lib/msgpackr/both.js', "export * from './pack.js';\nexport { Unpackr } from './unpack.js';\n");
   write('./lib/msgpackr/addon/package.json', '{ "name": "msgpackr-extract" }\n');

@@ -46,17 +46,19 @@ function checkNode() {
   process.exit(1);
 }
 
-/** Installs once for each state of the lockfile. */
+/** Installs again when the lockfile has changed, or npm's own list of what it has installed. */
 async function install(folder = root, what = 'dependencies') {
-  const lock = createHash('sha256')
-    .update(readFileSync(`${folder}package-lock.json`))
-    .digest('hex');
+  const lists = [`${folder}package-lock.json`, `${folder}node_modules/.package-lock.json`];
+  const state = () =>
+    createHash('sha256')
+      .update(Buffer.concat(lists.filter(existsSync).map((file) => readFileSync(file))))
+      .digest('hex');
   const mark = `${folder}node_modules/.muster-installed`;
-  if (existsSync(mark) && readFileSync(mark, 'utf8') === lock) return;
+  if (existsSync(mark) && readFileSync(mark, 'utf8') === state()) return;
   console.error(`Installing ${what} …`);
   // What the workspace's own scripts would do comes next, and no dependency needs one.
   await run(...npm('ci', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true, cwd: folder });
-  writeFileSync(mark, lock);
+  writeFileSync(mark, state());
 }
 
 /** When each file of the workspace was last changed, without those that Git ignores. Empty without Git. */
@@ -80,7 +82,7 @@ function forgetIfChanged(before, env) {
     `${changed} changed while nx ran, so its results may be wrong. Its cache is emptied; run the command again.`,
   );
   // These tasks have no other result.
-  if (task === 'check' || task === 'pack') process.exitCode ||= 1;
+  if (['check', 'pack', 'build'].includes(task)) process.exitCode ||= 1;
   spawnSync(...tool('nx', 'reset'), {
     cwd: root,
     env: { ...process.env, ...env },
@@ -88,12 +90,22 @@ function forgetIfChanged(before, env) {
   });
 }
 
+/** By default Git escapes names that are not ASCII, and nx then finds no package for them. */
+function plainPaths() {
+  const count = Number(process.env.GIT_CONFIG_COUNT ?? 0);
+  return {
+    GIT_CONFIG_COUNT: String(count + 1),
+    [`GIT_CONFIG_KEY_${count}`]: 'core.quotePath',
+    [`GIT_CONFIG_VALUE_${count}`]: 'false',
+  };
+}
+
 /** The daemon of nx would outlive this process. */
 async function nx(words, { quiet = true } = {}) {
   // Otherwise nx forces colours on its tasks, and each Node warns of the contradiction.
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
   // Its own plugins would each get a process.
-  const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours };
+  const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours, ...plainPaths() };
   // nx keeps the hash of a file while its time of change has the same second, and so misses that another file was moved there.
   rmSync(`${root}.nx/workspace-data/nx_files.nxt`, { force: true });
   const before = changeTimes();
@@ -157,7 +169,8 @@ else if (task === 'test:long') await run(...tool('vitest', 'run', '--config=vite
 else if (task === 'check') await check();
 else if (task === 'pack') await pack();
 else if (task === 'prepare') await prepare();
-else if (task === 'build') console.error('Everything is installed and built.');
+else if (task === 'build')
+  console.error(process.exitCode ? 'The build may be wrong.' : 'Everything is installed and built.');
 else if (task === 'docs') await run(process.execPath, ['scripts/site/main.mjs', ...args]);
 else if (task === 'bench') await run(process.execPath, ['test/bench/main.mjs', ...args]);
 else if (task === 'sim')

@@ -12,13 +12,14 @@ function attempt(look) {
 
 /** The size tells one version of a program from another. */
 function programsIn(folder) {
-  const described = (name) => attempt(() => `${name} ${statSync(join(folder, name)).size}`);
+  const described = (name) => attempt(() => [[name, statSync(join(folder, name)).size]]);
   return attempt(() => readdirSync(folder)).flatMap(described);
 }
 
 const variables = Object.entries(process.env).filter(([name]) => /^(CI$|TEST_ROUNDS$|MUSTER_)|_SEED$/.test(name));
 // Tests are skipped while their server is missing. npm adds folders of its own, which depend on how it was called.
 const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => !folder.includes('node_modules'));
-const programs = new Set(folders.flatMap(programsIn));
+// Of two programs with one name, the first is found.
+const programs = new Map(folders.toReversed().flatMap(programsIn));
 const lines = [process.version, ...variables.map((pair) => pair.join('=')), ...programs];
 console.log(lines.map(String).toSorted().join('\n'));

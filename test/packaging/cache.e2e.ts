@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { root } from '../harness/root.ts';
@@ -71,4 +71,19 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       expect(pack().made).toBe('third');
     },
   );
+});
+
+it('The surroundings of cached tests tell which of two programs with one name is found', () => {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-path-'));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  for (const version of ['old', 'newer']) {
+    mkdirSync(join(dir, version));
+    writeFileSync(join(dir, version, 'server'), version);
+  }
+  const printed = (...versions: string[]): string => {
+    const env = { PATH: versions.map((version) => join(dir, version)).join(delimiter) };
+    return execFileSync(process.execPath, [join(root, 'scripts/surroundings.mjs')], { env, encoding: 'utf8' });
+  };
+  expect(printed('old', 'newer')).toBe(printed('old'));
+  expect(printed('newer', 'old')).not.toBe(printed('old'));
 });
