@@ -243,7 +243,7 @@ function project(name: string): string {
 }
 
 describe('muster run', () => {
-  it('keeps the state of an actor at Ctrl-C, although its handler ignores its signal', async () => {
+  it('takes a module with a queue, and keeps the state of an actor at Ctrl-C, although its handler ignores its signal', async () => {
     const dir = project('actor');
     const first = start(dir, ['run', withActor]);
     await first.says('count 1');

@@ -162,6 +162,7 @@ async function alone<T>(
   makeOwn(dir);
   const node = await startNode({
     ...{ id: 'local', listen: 'ws://127.0.0.1:0', secret, dataDir: nodeIn(dir), log, savesAtClose: true },
+    peers: 'none',
     jobs: jobs?.module ?? import.meta.resolve('@muster/engine/jobs'),
     // A command that only looks needs the first executor, and no other.
     pool: jobs === undefined ? { spares: 0 } : { directory: jobs.directory },
