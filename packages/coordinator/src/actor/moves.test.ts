@@ -207,32 +207,76 @@ describe('An actor whose message would outlast a drain', () => {
   });
 });
 
-it('A node that closes before a last snapshot is stored reports that, and nothing for the others', async () => {
-  const scene = new DurableScene();
-  const account = actor({
-    init: (key) => ({ ms: Number(key) }),
-    snapshot: (state) => scene.sleep(state.ms).then(() => state),
-    restore: (_key: string, state: { ms: number }) => state,
-    handlers: { look: async () => 1 },
+describe('A node reports each last snapshot for which it can wait no longer, once', () => {
+  /** The keys of actors are the times of their snapshots. */
+  async function lostAt(end: (node: MemoryNode) => Promise<void>, times: readonly number[]): Promise<unknown[]> {
+    const scene = new DurableScene();
+    const account = actor({
+      init: (key) => ({ ms: Number(key) }),
+      snapshot: (state) => scene.sleep(state.ms).then(() => state),
+      restore: (_key: string, state: { ms: number }) => state,
+      terminate: () => scene.sleep(2_000),
+      handlers: { look: async () => 1 },
+    });
+    const lost: unknown[] = [];
+    const note = (event: string, facts: { actor?: unknown }) =>
+      void (event === 'snapshot-lost' && lost.push(facts.actor));
+    const node = await scene.world.node('w1', {}, { module: { account }, note });
+    const cluster = await scene.connect(node);
+    for (const ms of times) await scene.outcome(cluster.actor('account', String(ms)).call('look'));
+    await scene.world.run(end(node).then(() => node.agent.close('the test is over')));
+    return lost;
+  }
+
+  it('at its close, but none whose actor only terminates', async () => {
+    expect(await lostAt(async () => undefined, [10, 3_000])).toEqual(['account/3000']);
   });
-  const lost: unknown[] = [];
-  const note = (event: string, facts: object) => void (event === 'snapshot-lost' && lost.push(facts));
-  const node = await scene.world.node('w1', {}, { module: { account }, note });
-  const cluster = await scene.connect(node);
-  for (const key of ['10', '3000']) await scene.outcome(cluster.actor('account', key).call('look'));
-  await scene.world.run(node.agent.close('the test is over'));
-  expect(lost).toMatchObject([{ actor: 'account/3000' }]);
+
+  it('a second after its drain, also if it is stored while the node closes', async () => {
+    expect(await lostAt(({ agent }) => agent.drain(1_000), [1_900, 2_200, 4_000])).toEqual([
+      'account/2200',
+      'account/4000',
+    ]);
+  });
 });
 
-it.each(['reloads', 'is joined by another'])(
-  'A long poll ends after 30 s if the write that it waits for is held back, because its node %s',
-  async (event) => {
+it('A stream that is opened during a reload waits for the next life, however long a message runs', async () => {
+  const scene = new DurableScene();
+  const account = actor({
+    init: () => ({}),
+    snapshot: (state) => state,
+    restore: (_key: string, state: object) => state,
+    concurrent: ['watch'],
+    handlers: {
+      wait: (_state, ms: number) => scene.sleep(ms),
+      async *watch(_state, _args, { signal }) {
+        yield await once(signal, 'abort');
+      },
+    },
+  });
+  const { ada, node } = await scene.start({ account });
+  const first = ada.call('wait', 35_000);
+  await scene.world.clock.pass(50);
+  node.agent.jobs.actors.renew();
+  void ada.stream('watch').toArray().catch(told);
+  expect(await scene.world.run(Promise.all([first, ada.call('wait', 0)]), 36_000)).toHaveLength(2);
+});
+
+it.each([
+  ['reloads', 'with'],
+  ['is joined by another', 'with'],
+  ['is joined by another', 'without'],
+])(
+  'A long poll ends after 30 s if the write that it waits for is held back, because its node %s, %s snapshots',
+  async (event, snapshots) => {
     const scene = new DurableScene();
     const account = actor({
       isolation: 'shared',
       init: () => ({ balance: 0 }),
-      snapshot: (state) => state,
-      restore: (_key: string, state: { balance: number }) => state,
+      ...(snapshots === 'with' && {
+        snapshot: (state: object) => state,
+        restore: (_key: string, state: { balance: number }) => state,
+      }),
       concurrent: ['poll'],
       handlers: {
         deposit: async (state) => (state.balance += 1),
@@ -252,7 +296,9 @@ it.each(['reloads', 'is joined by another'])(
     if (event === 'reloads') node.agent.jobs.actors.renew();
     else await scene.world.node('w2', {}, { module: { account }, snapshots: scene.snapshots, listen: 'ws://w2:1' });
     await scene.world.clock.pass(10_000);
-    expect(new Set(await scene.world.run(all('deposit'), 32_000))).toEqual(new Set([2]));
+    expect(new Set(await scene.world.run(all('deposit'), 32_000))).toEqual(
+      new Set(snapshots === 'with' ? [2] : [1, 2]),
+    );
     expect(await scene.world.run(polls)).toContainEqual(expect.stringMatching(/maintenance.*Send it again/));
   },
 );

@@ -25,6 +25,7 @@ const maxActors = 10_000;
 export class Actors implements HandOver {
   readonly name = 'actors';
   readonly #options: ActorsOptions;
+  readonly #abandoned: WeakSet<LiveActor> = new WeakSet();
   readonly #live: Map<string, LiveActor> = new Map();
   readonly #of: Map<Job, LiveActor> = new Map();
   /** Messages to durable actors that wait until the node knows whether it has the log. */
@@ -165,11 +166,19 @@ export class Actors implements HandOver {
     for (const actor of this.#live.values()) actor.hurry(ms);
   }
 
-  /** The node waits no longer. Reports those whose last snapshot is missing. */
+  /** Whether a last snapshot is still to be stored. */
+  get owesSnapshots(): boolean {
+    return [...this.#live.values()].some((actor) => actor.owesSnapshot);
+  }
+
+  /** The node waits no longer, and its actors may start elsewhere. Reports those whose last snapshot is missing, once. */
   abandon(): void {
-    const cause = 'the node ended before its last snapshot was stored';
-    for (const { name, hasSnapshots, isLinkable } of this.#live.values())
-      if (hasSnapshots && isLinkable) this.#options.note('snapshot-lost', { actor: name, cause });
+    const cause = 'the node could wait no longer for its last snapshot';
+    for (const actor of this.#live.values()) {
+      if (!actor.owesSnapshot || this.#abandoned.has(actor)) continue;
+      this.#abandoned.add(actor);
+      this.#options.note('snapshot-lost', { actor: actor.name, cause });
+    }
   }
 
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */

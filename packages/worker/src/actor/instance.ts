@@ -151,6 +151,11 @@ export class Instance implements Running {
     return this.#jobs.get(name)?.stream === stream;
   }
 
+  /** Whether its last snapshot is still to come, if it takes any. */
+  get owesSnapshot(): boolean {
+    return this.#askedAt === undefined || this.#time.savers.has(this);
+  }
+
   /** Sets the reason for a later stop. */
   setStopReason(why: ActorEnd): void {
     this.#why = why;

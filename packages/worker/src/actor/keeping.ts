@@ -20,6 +20,8 @@ export class SnapshotWriter {
   readonly #options: KeepingOptions;
   readonly #snapshot: Snapshot;
   #writing: Promise<unknown> = Promise.resolve();
+  /** Writes that run or wait. */
+  #writes = 0;
   /** The newest snapshot, while the previous one is being written. */
   #next: Uint8Array | undefined;
   /** The newest snapshot, if it could not be written. */
@@ -39,6 +41,11 @@ export class SnapshotWriter {
   /** Whether only this object has the newest snapshot. */
   get hasFailed(): boolean {
     return this.#failedSnapshot !== undefined;
+  }
+
+  /** Whether the store lacks the newest snapshot. */
+  get isBehind(): boolean {
+    return this.#writes > 0 || this.hasFailed;
   }
 
   /** Repeats a failed write after a pause. */
@@ -80,7 +87,9 @@ export class SnapshotWriter {
   store(snapshot: Uint8Array): void {
     const isPlanned = this.#next !== undefined;
     this.#next = snapshot;
-    if (!isPlanned) this.#writing = this.#writing.then(() => this.#write());
+    if (isPlanned) return;
+    this.#writes += 1;
+    this.#writing = this.#writing.then(() => this.#write());
   }
 
   async #write(): Promise<void> {
@@ -94,6 +103,7 @@ export class SnapshotWriter {
       this.#failedSnapshot = snapshot;
       note('snapshot-lost', { actor: name, cause: textOf(error) });
     }
+    this.#writes -= 1;
   }
 }
 

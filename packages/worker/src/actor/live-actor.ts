@@ -119,8 +119,9 @@ export class LiveActor {
     return this.#rules.snapshotMs > 0 || this.#rules.durable;
   }
 
-  get hasSnapshots(): boolean {
-    return hasSnapshots(this.#rules);
+  /** Whether its state is newer than the snapshot from which another node would start it. */
+  get owesSnapshot(): boolean {
+    return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#snapshots.isBehind);
   }
 
   enter(job: Job, listener: MessageListener, joins: boolean = false): void {
@@ -191,7 +192,7 @@ export class LiveActor {
       // Its state is safe, and its log may have to leave before a drain is over.
       if (this.#isLeaving && this.#rules.durable) this.#instance?.hurry();
       if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
-      if (why === 'moved' && this.keeps) this.#overstay.awaited();
+      if (why === 'moved') this.#overstay.awaited(this.keeps);
       this.#perform(this.#core.end(why, this.#now));
     });
   }
@@ -203,9 +204,9 @@ export class LiveActor {
 
   /** Its node drains, and it may need time for a last snapshot. `when`: the time that is left, in ms, or the stage of the drain. */
   hurry(when: number | 'late' | 'over'): void {
-    if (!this.hasSnapshots) return;
+    if (!hasSnapshots(this.#rules)) return;
     if (typeof when === 'number') return this.#overstay.drain(when, this.#rules.stopMs);
-    return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited();
+    return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited(true);
   }
 
   #dismiss(job: Job): void {
@@ -215,7 +216,8 @@ export class LiveActor {
 
   #admit(): void {
     for (const message of [...this.#messages.values()])
-      if (this.#instance?.hasAlike(message.job.entry) === true) this.#perform(this.#core.join(message));
+      if (!message.job.entry.stream && this.#instance?.hasAlike(message.job.entry) === true)
+        this.#perform(this.#core.join(message));
   }
 
   /** The messages that have started; default: with any log, or none. */
@@ -257,7 +259,7 @@ export class LiveActor {
 
   #perform(effects: readonly ActorEffect<Message>[]): void {
     for (const effect of effects) this.#do(effect);
-    if (this.#core.isAwaited && this.keeps) this.#overstay.awaited();
+    if (this.#core.isAwaited) this.#overstay.awaited(this.keeps);
     this.#offer();
     this.#scheduleTick();
   }

@@ -9,7 +9,7 @@ export interface OverstayOptions extends Pick<ActorsOptions, 'clock' | 'fail'> {
   readonly running: () => readonly Job[];
   /** The actor no longer waits for this message. */
   readonly dismiss: (job: Job) => void;
-  /** Starts the concurrent messages that wait for the next run. */
+  /** Starts the concurrent calls that wait for the next run. */
   readonly admit: () => void;
 }
 
@@ -20,7 +20,7 @@ const stuckMs = 30_000;
 /** How long a handler may ignore the order to end, in ms. */
 const killMs = 500;
 
-/** Ends the messages that keep an actor with a log or snapshots from ending. */
+/** Ends the messages that keep an actor from ending. */
 export class Overstay {
   readonly #options: OverstayOptions;
   readonly #timers: Set<Timer> = new Set();
@@ -31,13 +31,13 @@ export class Overstay {
     this.#options = options;
   }
 
-  /** Somebody waits for the actor's next run, or its node ends soon. */
-  awaited(): void {
+  /** Somebody waits for the actor's next run, or its node ends soon. `keeps`: that run has its state, so streams can go on there. */
+  awaited(keeps: boolean): void {
     if (this.#isAwaited) return;
     this.#isAwaited = true;
     const { name, running } = this.#options;
     const text = `The stream was ended, because the actor ${name} moves or restarts. Open it again.`;
-    this.#after(streamMs, () => this.#endSoon(running().filter(mayBeEndless), text));
+    if (keeps) this.#after(streamMs, () => this.#endSoon(running().filter(mayBeEndless), text));
     this.#watch();
   }
 
@@ -75,7 +75,7 @@ export class Overstay {
 
   /**
    * A running message may wait for one that waits for the next run, as a long poll does for a write. So if it is still there after
-   * `stuckMs`, it ends if it is concurrent. Otherwise the concurrent ones start beside it, as they would if the actor stayed.
+   * `stuckMs`, it ends if it is concurrent. Otherwise concurrent calls start beside it, as they would if the actor stayed.
    */
   #watch(): void {
     const { name, running, admit } = this.#options;

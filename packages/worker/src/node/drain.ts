@@ -3,6 +3,7 @@ import { onAbort, pause } from '@muster/base';
 import type { Log } from '../log/log.ts';
 import type { HandOver } from './hand-over.ts';
 import type { Jobs } from './jobs/jobs.ts';
+import { overtimeOf } from './jobs/kills.ts';
 
 export interface DrainOptions {
   readonly clock: Clock;
@@ -68,7 +69,17 @@ export class Drain {
     const whenQuiet = this.#whenQuiet();
     const handing = this.#options.handOvers.map((one) => this.#handOver(one, whenQuiet));
     await Promise.all([whenQuiet, Promise.race([Promise.all(handing), aborted(this.#deadline.signal)])]);
+    await this.#whenSaved();
     this.#options.log.write('info', 'the node has drained, and ends');
+  }
+
+  /** While the links are open, services ask this node before they start its actors elsewhere. */
+  async #whenSaved(): Promise<void> {
+    const { clock, constants, jobs } = this.#options;
+    if (!jobs.actors.owesSnapshots) return;
+    const left = Math.min(this.#until - clock.now(), 0) + overtimeOf(constants);
+    await Promise.race([jobs.actors.close(), pause(Math.max(0, left), { clock })]);
+    jobs.actors.abandon();
   }
 
   /** Waits for the output of the last jobs, but no longer than the write deadline for a peer that does not read. */

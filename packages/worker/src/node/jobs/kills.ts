@@ -1,4 +1,4 @@
-import type { Kill, Overdue } from '@muster/rexi';
+import type { Constants, Kill, Overdue } from '@muster/rexi';
 import { formatRef } from '@muster/rexi';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
@@ -11,6 +11,9 @@ const maxCastDelay = 100;
 const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
 const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
 const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
+
+/** How long after the end of a drain a node still waits for last snapshots, in ms. */
+export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
 
 /** Every way in which a job ends early. Each leads to `end`, and `Stopping` then gets the job out of its executor. */
 export class Kills {
@@ -131,8 +134,10 @@ export class Kills {
       const { all, clock, constants } = this.#jobs;
       // Their answer lets the actor start on another node, so they wait for the last snapshot that follows the end of its message.
       const isMove = ({ entry }: Job): boolean => entry.actor?.order === 'move' || entry.actor?.order === 'vacate';
-      const endMoves = (): void => this.#jobs.all.filter(isMove).forEach((job) => this.end(job, reason, 0));
-      if (all.some(isMove)) clock.after(2 * constants.kill, endMoves);
+      clock.after(overtimeOf(constants), () => {
+        this.#jobs.actors.abandon();
+        for (const job of this.#jobs.all.filter(isMove)) this.end(job, reason, 0);
+      });
       for (const job of all.filter((each) => !isMove(each))) {
         // The detail tells its caller that a job may have begun.
         const isWaiting = job.executor === undefined && job.entry.actor === undefined;
