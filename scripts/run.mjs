@@ -1,10 +1,10 @@
 // npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { npm, tool } from './tools.mjs';
@@ -79,7 +79,7 @@ function forgetIfChanged(before, env) {
   const changed = [...before.keys(), ...after.keys()].find((file) => before.get(file) !== after.get(file));
   if (changed === undefined) return;
   console.error(
-    `${changed} changed while nx ran, so its results may be wrong. Its cache is emptied; run the command again.`,
+    `${changed} changed while nx ran, so its results may be wrong. Its cache is emptied; run the command again. Git must ignore a file that takes its output.`,
   );
   // These tasks have no other result.
   if (['check', 'pack', 'build'].includes(task)) process.exitCode ||= 1;
@@ -88,6 +88,15 @@ function forgetIfChanged(before, env) {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
+}
+
+/** nx lists its results apart from their files. If only the files were removed, it reports a hit and restores nothing. */
+function forgetIfRemoved() {
+  const mark = `${root}.nx/cache/whole`;
+  if (existsSync(mark)) return;
+  rmSync(`${root}.nx`, { recursive: true, force: true });
+  mkdirSync(dirname(mark), { recursive: true });
+  writeFileSync(mark, '');
 }
 
 /** By default Git escapes names that are not ASCII, and nx then finds no package for them. */
@@ -106,6 +115,7 @@ async function nx(words, { quiet = true } = {}) {
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
   // Its own plugins would each get a process.
   const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours, ...plainPaths() };
+  forgetIfRemoved();
   // nx keeps the hash of a file while its time of change has the same second, and so misses that another file was moved there.
   rmSync(`${root}.nx/workspace-data/nx_files.nxt`, { force: true });
   const before = changeTimes();
@@ -121,7 +131,9 @@ async function nx(words, { quiet = true } = {}) {
 function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
   const which = hasBase ? 'affected' : 'run-many';
-  return nx([which, '-t', 'build,types,lint,test,unused,pages', ...args], { quiet: false });
+  // nx splits no list of an option that comes twice, and would then succeed without a task.
+  const hasTargets = args.some((word) => /^(-t|--targets?)(=|$)/.test(word));
+  return nx([which, ...(hasTargets ? [] : ['-t', 'build,types,lint,test,unused,pages']), ...args], { quiet: false });
 }
 
 /** The one package that people install, made of what is built. npm calls this where it installs from a Git URL. */

@@ -35,7 +35,7 @@ const files = {
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
   it(
-    'forgets what a step has made of a file that changed meanwhile, keeps other results, and sees a change that keeps the time of a file',
+    'forgets what a step has made of a file that changed meanwhile, keeps other results, sees a change that keeps the time of a file, and makes anew what was removed from it',
     { timeout: 180_000 },
     () => {
       const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
@@ -68,6 +68,8 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       const { atime, mtime } = statSync(join(cwd, 'source.txt'));
       writeFileSync(join(cwd, 'source.txt'), 'third');
       utimesSync(join(cwd, 'source.txt'), atime, mtime);
+      expect(pack().made).toBe('third');
+      for (const folder of ['.nx/cache', 'dist']) rmSync(join(cwd, folder), { recursive: true });
       expect(pack().made).toBe('third');
     },
   );
