@@ -9,7 +9,7 @@
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
 // --flat names an entry that no user sees, and makes one file of it and all that it needs.
 // --inline names an entry of another package that becomes a part of this one. No other package may depend on its state.
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { isAbsolute, posix, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
@@ -110,10 +110,6 @@ function requiring(id, from) {
   writeFileSync(`dist/shared/${id}.cjs`, lines.join(''));
   return `./${posix.relative(posix.dirname(from), `shared/${id}.cjs`)}`;
 }
-
-// What an earlier build has left would be packed, and a test could import it.
-for (const file of readdirSync('dist', { recursive: true, encoding: 'utf8' }))
-  if (/\.c?js(\.map)?$/.test(file)) rmSync(`dist/${file}`);
 
 const entries = new Set([...built({ bin, exports, imports }), ...started(), ...positionals]);
 const { flat } = values;

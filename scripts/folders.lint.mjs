@@ -192,6 +192,9 @@ export default {
   overrides: [
     restriction('**/packages/*/src/*/**', unlisted),
     ...Object.entries(mayImport).flatMap(([name, folders]) => restrictionsOf(name, folders)),
-    { files: ['**/*.{test,test-d,long}.ts', '**/testing/**'], rules: { 'eslint/no-restricted-imports': 'off' } },
+    {
+      files: ['**/*.{test,test-d,long}.ts', '**/packages/*/src/**/testing/**'],
+      rules: { 'eslint/no-restricted-imports': 'off' },
+    },
   ],
 };

@@ -57,7 +57,7 @@ async function install(folder = root, what = 'dependencies') {
   if (existsSync(mark) && readFileSync(mark, 'utf8') === state()) return;
   console.error(`Installing ${what} …`);
   // What the workspace's own scripts would do comes next, and no dependency needs one.
-  await run(...npm('ci', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true, cwd: folder });
+  await run(...npm('ci', '--include=dev', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true, cwd: folder });
   writeFileSync(mark, state());
 }
 
@@ -167,7 +167,8 @@ const isBuilt = process.env.MUSTER_BUILT !== undefined;
 if (task !== 'prepare' && !isBuilt) await install();
 if (task === 'docs') await install(`${root}scripts/site/`, 'the tools that build the site');
 // Node reads these authorities whenever a process starts, which takes longer than all else that it does then, and nothing from here
-// on asks anybody beyond this machine. But benchmarks install what they compare with.
+// on asks anybody beyond this machine. But benchmarks install what they compare with, and long tests give them back to npm.
+if (process.env.NODE_EXTRA_CA_CERTS) process.env.REGISTRY_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
 // The tests of released builds run only on Linux.
 const isTest = (task === 'test' || task === 'test:long') && process.platform === 'linux';

@@ -11,6 +11,7 @@ import { lacks } from '../../packages/store/src/testing/servers.ts';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { npm as npmCommand } from '../../scripts/tools.mjs';
 import { processesWith } from './machine.ts';
+import { forRegistry } from './registry.ts';
 import { root } from './root.ts';
 import { skipsFor } from './skips.ts';
 
@@ -134,8 +135,8 @@ exec "$@"`,
   // npm installs the tools for Linux, and nx loads its addon from where that is installed.
   const tools = { npm_config_os: 'linux', npm_config_libc: 'glibc', NX_SKIP_NATIVE_FILE_CACHE: 'true' };
   const variables = { ...common, ...tools, PATH: `${bin}:${process.env['PATH']}`, TMPDIR: home };
-  const run = (program: string): Run => runner(dir, [...inside, program], variables);
-  return { home, node: run('node'), npm: run('npm'), pathOf: String, close: async () => undefined };
+  const run = (program: string, more = {}): Run => runner(dir, [...inside, program], { ...variables, ...more });
+  return { home, node: run('node'), npm: run('npm', forRegistry), pathOf: String, close: async () => undefined };
 }
 
 /** A Wine of its own, with the Windows build of Node. Programs work on drives that do not have the /proc of Linux. */

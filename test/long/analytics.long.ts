@@ -12,6 +12,7 @@ import { installMuster } from '../harness/installed.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import type { Connection, Database, Rows } from '../harness/random-sql.ts';
 import { compareOne, makeTables } from '../harness/random-sql.ts';
+import { forRegistry } from '../harness/registry.ts';
 import { root } from '../harness/root.ts';
 import { until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
@@ -36,7 +37,7 @@ beforeAll(async () => {
   cpSync(join(root, 'examples/analytics'), project, { recursive: true, filter });
   installMuster(lab.dir);
   const words = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--ignore-scripts'];
-  await promisify(execFile)('npm', words, { cwd: project });
+  await promisify(execFile)('npm', words, { cwd: project, env: { ...process.env, ...forRegistry } });
 }, 1_800_000);
 afterAll(() => {
   for (const program of programs) program.signal('SIGKILL');

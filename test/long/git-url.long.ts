@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+import { forRegistry } from '../harness/registry.ts';
 
 const lab = new Lab();
 afterAll(() => lab.close());
@@ -16,7 +17,7 @@ it('A project that has installed Muster from its Git URL runs the first job of t
   copyPrograms('README.md', project);
   const run = (command: string, ...args: string[]): string => {
     // npm may have its registry from the environment.
-    const env = command === 'npm' ? { ...process.env, ...lab.env } : lab.env;
+    const env = command === 'npm' ? { ...process.env, ...lab.env, ...forRegistry } : lab.env;
     const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env, encoding: 'utf8' });
     expect(status, stderr).toBe(0);
     return stdout;

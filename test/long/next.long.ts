@@ -8,6 +8,7 @@ import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
+import { forRegistry } from '../harness/registry.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab();
@@ -57,7 +58,7 @@ beforeAll(async () => {
     writeFileSync(join(project, name), text);
   }
   const npm = (...words: string[]): Promise<{ stdout: string }> =>
-    promisify(execFile)('npm', words, { cwd: project, env: { ...process.env, ...lab.env } });
+    promisify(execFile)('npm', words, { cwd: project, env: { ...process.env, ...lab.env, ...forRegistry } });
   const { stdout } = await npm('pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, root);
   const packages = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', join(lab.dir, stdout.trim())];
   await npm('install', '--no-audit', '--no-fund', '--ignore-scripts', ...packages);
