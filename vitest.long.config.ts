@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
@@ -21,7 +21,9 @@ function withRounds(folder: string): string[] {
   return tests.filter((file) => /\brounds\(/.test(readFileSync(join(root, file), 'utf8')));
 }
 
-const sources = readdirSync(join(root, 'packages')).map((name) => `packages/${name}/src`);
+const sources = readdirSync(join(root, 'packages'))
+  .map((name) => `packages/${name}/src`)
+  .filter((folder) => existsSync(join(root, folder)));
 const systems = ['test/long/systems.long.ts'];
 const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };
 const again = { env, testTimeout: 3_600_000 };

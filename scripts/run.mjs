@@ -46,28 +46,53 @@ function checkNode() {
   process.exit(1);
 }
 
-/** Installs again when the lockfile has changed, or npm's own list of what it has installed. */
+/** A hash of what the packages in a folder ask for, of its lockfile, and of npm's own list of what it has installed. */
+function stateOf(folder) {
+  const read = (file) => (existsSync(folder + file) ? readFileSync(folder + file, 'utf8') : '{}');
+  const lock = read('package-lock.json');
+  const places = Object.keys(JSON.parse(lock).packages ?? {}).filter((place) => !place.includes('node_modules'));
+  const asked = places.map((place) =>
+    Object.entries(JSON.parse(read(join(place, 'package.json')))).filter(([key]) =>
+      /dependencies|overrides/i.test(key),
+    ),
+  );
+  const all = JSON.stringify([asked, lock, read('node_modules/.package-lock.json')]);
+  return createHash('sha256').update(all).digest('hex');
+}
+
+/** Installs once for each state. */
 async function install(folder = root, what = 'dependencies') {
-  const lists = [`${folder}package-lock.json`, `${folder}node_modules/.package-lock.json`];
-  const state = () =>
-    createHash('sha256')
-      .update(Buffer.concat(lists.filter(existsSync).map((file) => readFileSync(file))))
-      .digest('hex');
   const mark = `${folder}node_modules/.muster-installed`;
-  if (existsSync(mark) && readFileSync(mark, 'utf8') === state()) return;
+  if (existsSync(mark) && readFileSync(mark, 'utf8') === stateOf(folder)) return;
   console.error(`Installing ${what} …`);
   // What the workspace's own scripts would do comes next, and no dependency needs one.
   await run(...npm('ci', '--include=dev', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true, cwd: folder });
-  writeFileSync(mark, state());
+  writeFileSync(mark, stateOf(folder));
 }
 
-/** When each file of the workspace was last changed, without those that Git ignores. Empty without Git. */
-function changeTimes() {
-  const words = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+/** Asks Git for files of the workspace. None without Git. */
+function listed(...which) {
+  const words = ['ls-files', '-z', '--exclude-standard', ...which];
   const { stdout } = spawnSync('git', words, { cwd: root, encoding: 'utf8', maxBuffer: Infinity });
-  const files = new Set((stdout ?? '').split('\0').filter(Boolean));
+  return (stdout ?? '').split('\0').filter(Boolean);
+}
+
+/** nx and the linter do not see a file that Git ignores, even if it is tracked. Returns the options for nx. */
+function optionsForHidden() {
+  const [hidden] = listed('--cached', '--ignored');
+  if (hidden === undefined) return [];
+  console.error(
+    `Git ignores the tracked file ${hidden}, so the cache is off and checks fail. "git check-ignore --no-index -v" finds the rule.`,
+  );
+  if (task === 'check') process.exit(1);
+  return ['--skip-nx-cache'];
+}
+
+/** When each file of the workspace was last changed, without those that Git ignores. */
+function changeTimes() {
+  const files = listed('--cached', '--others');
   const timeOf = (file) => statSync(join(root, file), { throwIfNoEntry: false })?.mtimeMs;
-  return new Map([...files].map((file) => [file, timeOf(file)]));
+  return new Map(files.map((file) => [file, timeOf(file)]));
 }
 
 /**
@@ -122,7 +147,7 @@ async function nx(words, { quiet = true } = {}) {
   const forget = () => forgetIfChanged(before, env);
   // A failure or Ctrl-C ends this process, but the steps before it are cached.
   process.once('exit', forget);
-  await run(...tool('nx', ...words, '--outputStyle=static'), { quiet, env });
+  await run(...tool('nx', ...words, ...optionsForHidden(), '--outputStyle=static'), { quiet, env });
   process.off('exit', forget);
   forget();
 }
@@ -131,9 +156,14 @@ async function nx(words, { quiet = true } = {}) {
 function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
   const which = hasBase ? 'affected' : 'run-many';
-  // nx splits no list of an option that comes twice, and would then succeed without a task.
-  const hasTargets = args.some((word) => /^(-t|--targets?)(=|$)/.test(word));
-  return nx([which, ...(hasTargets ? [] : ['-t', 'build,types,lint,test,unused,pages']), ...args], { quiet: false });
+  const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
+  const options = { targets: { type: 'string', short: 't' } };
+  const { targets } = parseArgs({ args, options, strict: false }).values;
+  // nx would succeed without a task, also if it got two lists.
+  const unknown = targets?.split(',').find((name) => ![...all, 'pack', 'native'].includes(name));
+  if (unknown === undefined) return nx([which, ...(targets ? [] : ['-t', all.join()]), ...args], { quiet: false });
+  console.error(`There is no step "${unknown}"; there are ${all.join(', ')}, pack and native.`);
+  return process.exit(2);
 }
 
 /** The one package that people install, made of what is built. npm calls this where it installs from a Git URL. */
@@ -158,6 +188,8 @@ function model(folder, variable) {
 checkNode();
 // As npm does for its scripts, for those who call this one directly.
 process.env.PATH = `${join(root, 'node_modules/.bin')}${delimiter}${process.env.PATH}`;
+// Debian puts some servers where only root looks for programs.
+if (process.platform === 'linux') process.env.PATH += ':/usr/sbin';
 // npm 10 prepares a package that it packs even if it was told to ignore scripts: then everything is built already, and may be in use.
 const { npm_command: command, npm_config_ignore_scripts: ignored } = process.env;
 if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit(0);
@@ -165,6 +197,7 @@ if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit
 const isBuilt = process.env.MUSTER_BUILT !== undefined;
 // npm has installed what there is before it calls for the package.
 if (task !== 'prepare' && !isBuilt) await install();
+if (task === 'install') process.exit(0);
 if (task === 'docs') await install(`${root}scripts/site/`, 'the tools that build the site');
 // Node reads these authorities whenever a process starts, which takes longer than all else that it does then, and nothing from here
 // on asks anybody beyond this machine. But benchmarks install what they compare with, and long tests give them back to npm.
@@ -204,7 +237,7 @@ else if (task === 'queues') await model('queue', 'MUSTER_QUEUES');
 else if (task === 'runs') await model('engine', 'MUSTER_RUNS');
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, build, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
+    `There is no task "${task}"; there are start, test, test:long, check, install, build, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
   );
   process.exit(2);
 }

@@ -19,7 +19,16 @@ function programsIn(folder) {
 const variables = Object.entries(process.env).filter(([name]) => /^(CI$|TEST_ROUNDS$|MUSTER_)|_SEED$/.test(name));
 // Tests are skipped while their server is missing. npm adds folders of its own, which depend on how it was called.
 const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => !folder.includes('node_modules'));
+// Tests look for PostgreSQL and PgBouncer where Debian puts them.
+const postgres = attempt(() => readdirSync('/usr/lib/postgresql')).map(
+  (version) => `/usr/lib/postgresql/${version}/bin`,
+);
 // Of two programs with one name, the first is found.
 const programs = new Map(folders.toReversed().flatMap(programsIn));
-const lines = [process.version, ...variables.map((pair) => pair.join('=')), ...programs];
+const lines = [
+  process.version,
+  ...variables.map((pair) => pair.join('=')),
+  ...programs,
+  ...['/usr/sbin', ...postgres].flatMap(programsIn),
+];
 console.log(lines.map(String).toSorted().join('\n'));

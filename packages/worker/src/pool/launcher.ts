@@ -48,8 +48,8 @@ interface Around {
   readonly warn: (line: string) => void;
 }
 
-/** The compile cache is emptied after so many loads of the jobs module. Node keeps an entry for each path, and each release may have others. */
-const loadsPerCache = 8;
+/** The compile cache is emptied after so many starts. Node keeps an entry for each URL, and each release or executor may import others. */
+const startsPerCache = 64;
 
 /** Starts executors, each with its directory, its process and its reaper. */
 export class Launcher implements ExecutorSource<ExecutorProcess> {
@@ -66,7 +66,6 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #imprints: Map<number, string> = new Map();
   #imprint = '';
   #ids = 0;
-  #loads = 0;
 
   private constructor(
     options: LaunchOptions,
@@ -101,6 +100,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   async launch(keeper: ExecutorListener, make: Make): Promise<ExecutorProcess> {
     const { env: names, secrets, execArgv = [], niceness = 10 } = this.#options;
     const id = (this.#ids += 1);
+    const compiled = join(this.#life.scratch, 'compiled');
+    // If this fails, the next time has more to remove.
+    if (id % startsPerCache === 0) await rm(compiled, { recursive: true, force: true }).catch(() => undefined);
     const cwd = this.#dir(id);
     await mkdir(cwd, { recursive: true });
     const mark = `${this.#life.mark}-${id}`;
@@ -113,7 +115,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       workIn: this.#options.directory,
       addon: this.#addon,
       // The node waits for the first executor, which would only lose time by filling it.
-      compiled: id === 1 ? undefined : this.#compiled,
+      compiled: id === 1 ? undefined : compiled,
       env: { names, secrets },
       execArgv,
       make,
@@ -146,9 +148,6 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const before = this.#imprint;
     this.#imprint = this.#imprints.get(id) ?? '';
     void this.#drop(before);
-    this.#loads += 1;
-    // If this fails, the next time has more to remove.
-    if (this.#loads % loadsPerCache === 0) rm(this.#compiled, { recursive: true, force: true }).catch(() => undefined);
   }
 
   hasDescendants({ prey }: ExecutorProcess): boolean {
@@ -179,10 +178,6 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#pairs.close();
     await this.#reaper.close();
     await rm(this.#life.scratch, { recursive: true, force: true, maxRetries: 10 }).finally(this.#life.end);
-  }
-
-  get #compiled(): string {
-    return join(this.#life.scratch, 'compiled');
   }
 
   #dir(id: number): string {
