@@ -1,7 +1,7 @@
 // npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -72,17 +72,18 @@ async function install(folder = root, what = 'dependencies') {
 
 /** Asks Git for files of the workspace. None without Git. */
 function listed(...which) {
-  const words = ['ls-files', '-z', '--exclude-standard', ...which];
+  const words = ['ls-files', '-z', ...which];
   const { stdout } = spawnSync('git', words, { cwd: root, encoding: 'utf8', maxBuffer: Infinity });
   return (stdout ?? '').split('\0').filter(Boolean);
 }
 
-/** nx and the linter do not see a file that Git ignores, even if it is tracked. Returns the options for nx. */
+/** nx does not see a file that an ignore file names, even if it is tracked. Returns the options for nx. */
 function optionsForHidden() {
-  const [hidden] = listed('--cached', '--ignored');
+  const rules = ['standard', 'per-directory=.ignore', 'per-directory=.nxignore'];
+  const [hidden] = rules.flatMap((rule) => listed('--cached', '--ignored', `--exclude-${rule}`));
   if (hidden === undefined) return [];
   console.error(
-    `Git ignores the tracked file ${hidden}, so the cache is off and checks fail. "git check-ignore --no-index -v" finds the rule.`,
+    `The tracked file ${hidden} is ignored, so the cache is off and checks fail. Remove its rule from .ignore, .nxignore or the ignore files of Git.`,
   );
   if (task === 'check') process.exit(1);
   return ['--skip-nx-cache'];
@@ -90,7 +91,7 @@ function optionsForHidden() {
 
 /** When each file of the workspace was last changed, without those that Git ignores. */
 function changeTimes() {
-  const files = listed('--cached', '--others');
+  const files = listed('--cached', '--others', '--exclude-standard');
   const timeOf = (file) => statSync(join(root, file), { throwIfNoEntry: false })?.mtimeMs;
   return new Map(files.map((file) => [file, timeOf(file)]));
 }
@@ -124,6 +125,13 @@ function forgetIfRemoved() {
   writeFileSync(mark, '');
 }
 
+/** Without .git, as in an archive, nx obeys the ignore files of the folders above, and hangs if they hide everything. */
+function markRoot() {
+  if (existsSync(`${root}.git`)) return;
+  mkdirSync(`${root}.git`);
+  process.once('exit', () => readdirSync(`${root}.git`).length === 0 && rmdirSync(`${root}.git`));
+}
+
 /** By default Git escapes names that are not ASCII, and nx then finds no package for them. */
 function plainPaths() {
   const count = Number(process.env.GIT_CONFIG_COUNT ?? 0);
@@ -140,6 +148,7 @@ async function nx(words, { quiet = true } = {}) {
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
   // Its own plugins would each get a process.
   const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours, ...plainPaths() };
+  markRoot();
   forgetIfRemoved();
   // nx keeps the hash of a file while its time of change has the same second, and so misses that another file was moved there.
   rmSync(`${root}.nx/workspace-data/nx_files.nxt`, { force: true });
@@ -157,10 +166,9 @@ function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
   const which = hasBase ? 'affected' : 'run-many';
   const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
-  const options = { targets: { type: 'string', short: 't' } };
-  const { targets } = parseArgs({ args, options, strict: false }).values;
+  const targets = /(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/.exec(args.join(' '))?.[1].split(/[ ,]/);
   // nx would succeed without a task, also if it got two lists.
-  const unknown = targets?.split(',').find((name) => ![...all, 'pack', 'native'].includes(name));
+  const unknown = targets?.find((name) => ![...all, 'pack', 'native'].includes(name));
   if (unknown === undefined) return nx([which, ...(targets ? [] : ['-t', all.join()]), ...args], { quiet: false });
   console.error(`There is no step "${unknown}"; there are ${all.join(', ')}, pack and native.`);
   return process.exit(2);

@@ -35,7 +35,7 @@ const files = {
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
   it(
-    'forgets what a step has made of a file that changed meanwhile, keeps other results, sees a change that keeps the time of a file, and makes anew what was removed from it',
+    'forgets what a step has made of a file that changed meanwhile, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it',
     { timeout: 180_000 },
     () => {
       const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
@@ -71,6 +71,11 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       expect(pack().made).toBe('third');
       for (const folder of ['.nx/cache', 'dist']) rmSync(join(cwd, folder), { recursive: true });
       expect(pack().made).toBe('third');
+      execFileSync('git', ['add', 'source.txt'], { cwd });
+      writeFileSync(join(cwd, '.ignore'), 'source.txt');
+      pack();
+      writeFileSync(join(cwd, 'source.txt'), 'fourth');
+      expect(pack()).toMatchObject({ made: 'fourth', said: expect.stringContaining('source.txt is ignored') });
     },
   );
 });
