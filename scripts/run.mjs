@@ -70,6 +70,12 @@ async function install(folder = root, what = 'dependencies') {
   writeFileSync(mark, stateOf(folder));
 }
 
+/** Whether Git answers for this workspace. For an archive, the repository of a folder above may. */
+function isTracked() {
+  const { status, stdout } = spawnSync('git', ['rev-parse', '--show-prefix'], { cwd: root, encoding: 'utf8' });
+  return status === 0 && stdout.trim() === '';
+}
+
 /** Asks Git for files of the workspace. None without Git. */
 function listed(...which) {
   const words = ['ls-files', '-z', ...which];
@@ -79,13 +85,15 @@ function listed(...which) {
 
 /** nx does not see a file that an ignore file names, even if it is tracked. Returns the options for nx. */
 function optionsForHidden() {
+  // The guards of the cache need Git.
+  if (!isTracked()) return ['--skip-nx-cache'];
   const rules = ['standard', 'per-directory=.ignore', 'per-directory=.nxignore'];
   const [hidden] = rules.flatMap((rule) => listed('--cached', '--ignored', `--exclude-${rule}`));
   if (hidden === undefined) return [];
   console.error(
     `The tracked file ${hidden} is ignored, so the cache is off and checks fail. Remove its rule from .ignore, .nxignore or the ignore files of Git.`,
   );
-  if (task === 'check') process.exit(1);
+  if (task === 'check' || (task === 'build' && process.env.CI)) process.exit(1);
   return ['--skip-nx-cache'];
 }
 
@@ -164,7 +172,7 @@ async function nx(words, { quiet = true } = {}) {
 /** Checks the packages that differ from origin/main and those that use them; all, if there is nothing to compare with. */
 function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
-  const which = hasBase ? 'affected' : 'run-many';
+  const which = hasBase && isTracked() ? 'affected' : 'run-many';
   const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
   const targets = /(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/.exec(args.join(' '))?.[1].split(/[ ,]/);
   // nx would succeed without a task, also if it got two lists.
