@@ -108,6 +108,8 @@ export interface Processes {
   readonly variables: Readonly<Record<string, string>>;
   /** Whether `writeSync` may be used on the descriptor of a socket that is also read. */
   readonly writesDirectly: boolean;
+  /** Whether a child may inherit a socket that this process has used. */
+  readonly handsOnSockets: boolean;
   /** Makes a tree of a child that was just started with `leading`. It must be killed in the end. `scratch`: its own folder, in one of the parent's. @throws */
   adopt(child: ChildProcess & { readonly pid: number }, marker: string, scratch: string): ProcessTree;
   /** The tree of this process, which its parent has adopted with the same arguments. */

@@ -61,7 +61,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #groups: Groups;
   readonly #modules: OwnModules;
   readonly #addon: string | undefined;
-  readonly #pairs: SocketPairs = new SocketPairs();
+  readonly #pairs: SocketPairs | undefined = processes.handsOnSockets ? new SocketPairs() : undefined;
   /** Directories of the imprints: that of each executor, and the one for new executors. */
   readonly #imprints: Map<number, string> = new Map();
   #imprint = '';
@@ -108,7 +108,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const mark = `${this.#life.mark}-${id}`;
     const main = this.#modules.pathOf(executorModule);
     const spawned = await spawnExecutor({
-      pair: await this.#pairs.open(),
+      pair: await this.#pairs?.open(),
       main,
       mark,
       cwd,
@@ -175,7 +175,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async close(): Promise<void> {
-    this.#pairs.close();
+    this.#pairs?.close();
     await this.#reaper.close();
     await rm(this.#life.scratch, { recursive: true, force: true, maxRetries: 10 }).finally(this.#life.end);
   }

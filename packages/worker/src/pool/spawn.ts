@@ -13,7 +13,8 @@ import { environmentOfJobs, withAbsolutePaths } from './environment.ts';
 import { processes } from '../reaper/processes.ts';
 
 export interface SpawnOptions {
-  readonly pair: SocketPair;
+  /** Undefined: it gets one of Node's pipes. */
+  readonly pair: SocketPair | undefined;
   /** The path of the executor's own module, `executorModule`, or of a copy. */
   readonly main: string;
   /** `<node id>/<life>-<number>`, unique; see `Life`. */
@@ -74,10 +75,10 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     // Standard output joins the error stream: a node's own output is for machines. Behind the socket comes the watchdog's:
     // nothing is said there, and its end, which nobody but the agent holds, is the agent's. The last is for
     // questions whose answers its main thread waits for.
-    stdio: ['ignore', 2, 2, pair.far, 'pipe', 'pipe'],
+    stdio: ['ignore', 2, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
     ...processes.leading,
   });
-  pair.far.destroy(); // It has its own.
+  pair?.far.destroy(); // It has its own.
   return new Promise((resolve, reject) => {
     child.on('error', reject);
     const { pid } = child;
@@ -85,10 +86,13 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     const leash = child.stdio[4] as Socket;
     // The types know of five.
     const aside = (child.stdio as unknown as Socket[])[5] as Socket;
+    const socket = pair?.near ?? (child.stdio[3] as Socket);
+    const receive: Spawned['receive'] = (take) =>
+      void (pair === undefined ? socket.on('data', take) : (pair.take = take));
     quiet(leash);
     try {
       const prey = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
-      resolve({ child, cwd, socket: pair.near, receive: (take) => void (pair.take = take), leash, aside, prey });
+      resolve({ child, cwd, socket, receive, leash, aside, prey });
     } catch (error) {
       discard(child);
       reject(error);

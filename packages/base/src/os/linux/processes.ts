@@ -17,6 +17,7 @@ export function linuxProcesses(): Processes {
     leading: { detached: true, windowsHide: false },
     variables: {},
     writesDirectly: true,
+    handsOnSockets: true,
     adopt: ({ pid }, marker) => ({ pid, start: startOf(pid), marker }),
     ownTree: (marker) => ({ pid: process.pid, start: startOf(process.pid), marker }),
     detached: () => undefined,

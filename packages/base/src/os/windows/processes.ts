@@ -53,6 +53,8 @@ class WindowsProcesses implements Processes {
   readonly variables: Processes['variables'] = {};
   // The pipe is overlapped, and a plain write may take the end of a read for its own.
   readonly writesDirectly = false;
+  // It would stay bound to our completion port, and the child would have to wait for each write in a thread pool.
+  readonly handsOnSockets = false;
   readonly viewPauseMs = 0;
   // SIGBREAK is Ctrl-Break, and SIGHUP a console that is being closed.
   readonly signals: Processes['signals'] = { end: ['SIGTERM', 'SIGINT', 'SIGBREAK', 'SIGHUP'], reload: reloadEvent };
