@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/rexi';
 import { spawn } from 'node:child_process';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
@@ -97,52 +97,6 @@ describe('a node whose jobs module is loaded anew', () => {
     expect([await cluster.call('version'), await afterAllHaveDied()]).toEqual([3.25, 3.25]);
     await cluster.close();
   });
-
-  it.each(['replaced', 'deleted'])(
-    'gives jobs the old files that they import only when they run, after those were %s',
-    async (how) => {
-      const dir = join(lab.dir, how);
-      const release = (version: number): void => {
-        const files = {
-          'package.json': '{ "imports": { "#named": "./named.mjs" } }',
-          'module.mjs': `export { version } from './inner.mjs';`,
-          'inner.mjs': `export const version = ${version};`,
-          'named.mjs': `export const version = ${version};`,
-          'common.cjs': `const version = ${version}; module.exports = { version, again: () => require('./last.cjs') };`,
-          'barrel.cjs': `module.exports = require('./common.cjs');`,
-          'last.cjs': `module.exports = ${version};`,
-          'jobs.mjs': `export const pid = async () => process.pid;
-            export const exit = async () => process.exit(1);
-            export async function versions() {
-              const all = [await import('./module.mjs'), await import('#named'), await import('./barrel.cjs'), await import('./common.cjs')];
-              return [${version}, ...all.map(({ version }) => version), all[3].default.again(), all[2].default === all[3].default];
-            }`,
-        };
-        mkdirSync(dir, { recursive: true });
-        for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
-      };
-      const change = (): void => (how === 'deleted' ? rmSync(dir, { recursive: true }) : release(2));
-      release(1);
-      const node = await lab.node(how, { jobs: join(dir, 'jobs.mjs'), args: ['--executors', '1'] });
-      const cluster = await lab.cluster([node.address]);
-      const another = async (): Promise<unknown> => (await failureOf(cluster.call('exit')), cluster.call('pid'));
-      const old = [1, 1, 1, 1, 1, 1, true];
-
-      // The executor that has taken the copies, and one that starts after the change.
-      const first = await cluster.call('pid');
-      change();
-      expect([await cluster.call('versions'), await cluster.call('pid')]).toEqual([old, first]);
-      await another();
-      expect(await cluster.call('versions')).toEqual(old);
-
-      // One that starts before the change.
-      release(1);
-      await another();
-      change();
-      expect(await cluster.call('versions')).toEqual(old);
-      await cluster.close();
-    },
-  );
 
   it('is none where no node runs, which is said', async () => {
     const refused = await run('reload', '--data-dir', lab.beats);

@@ -37,12 +37,10 @@ it.each(['module', 'commonjs'])(
       'package.json': JSON.stringify({ type, devDependencies: { tsx: '4' } }),
       'tsconfig.json': '{ "compilerOptions": { "paths": { "~/*": ["./src/*"] } } }',
       'src/rates.ts': rates,
-      'src/late.ts': 'export enum Late { One = 1 }',
       'src/jobs.ts': `import { checkpoint } from '@muster/engine/jobs';
         import { Rate } from '~/rates';
         export { convert } from './rates.js';
         export const step = checkpoint(async (): Promise<Rate> => Rate.Euro);
-        export const late = async () => (await import('./late.js')).Late.One;
         export const exit = async () => process.exit(1);`,
     });
     mkdirSync(join(dir, 'node_modules'));
@@ -56,9 +54,7 @@ it.each(['module', 'commonjs'])(
     expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
 
     rmSync(join(dir, 'src'), { recursive: true });
-    expect(await cluster.call('late')).toBe(1);
     await failureOf(cluster.call('exit', undefined, { node: 'n1' }));
-    expect(await cluster.call('late')).toBe(1);
     expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
     expect(await codeOfStep()).toBe(code);
   },

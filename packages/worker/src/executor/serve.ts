@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import { onOtherBuild } from '@muster/base';
 import type { Reader } from '@muster/rexi';
 import { formatsWritten, onJobWaits, readMemory, spoil, systemClock } from '@muster/rexi';
-import { guardLateImports, importJobs, loadAsBefore } from '../imprint/load.ts';
+import { importJobs, loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
 import { outsideWaits } from '../nested/outside-waits.ts';
@@ -174,7 +174,7 @@ async function keep(dir: string, entry: string): Promise<string> {
   try {
     // Loaded only when needed: one of many executors does this.
     const { takeImprint } = await import('../imprint/take.ts');
-    await guardLateImports(takeImprint({ dir, entry, since: performance.timeOrigin }), dir);
+    takeImprint({ dir, entry, since: performance.timeOrigin });
     return '';
   } catch (error) {
     return described(error).message;

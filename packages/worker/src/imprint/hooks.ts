@@ -18,9 +18,6 @@ export const resolve: Hook = (name, context, next) => {
   if (isKept(name) || isRequired(context)) return next(name, context);
   const url = imprint?.imports[edge(pathOf(context.parentURL), name)] ?? name;
   const copy = copyAt(url);
-  // Node finds the names of a CommonJS module that was not loaded before in the copy, which `replay` makes stand for the file.
-  if (copy !== undefined && /\.c[jt]s$/.test(copy) && imprint?.names[pathOf(url)] === undefined)
-    return next(copy, context);
   // Node derives the module type from the name of the copy.
   return copy === undefined ? next(url, context) : after(next(copy, context), (found) => ({ ...found, url }));
 };

@@ -23,8 +23,6 @@ export interface Imprint {
   readonly imports: Readonly<Record<string, string>>;
   /** The results of `require`, which can differ for the same package: paths. */
   readonly requires: Readonly<Record<string, string>>;
-  /** Whether jobs may load one of the project's own files only when they run. Absent: no. */
-  readonly loadsLate?: boolean;
 }
 
 /** Why an executor gives up its start. The next one loads the copies. */

@@ -14,11 +14,9 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   if (imprint === undefined) return importJobs(jobs);
   if (isCurrent(imprint, dir)) {
     // Neither the jobs nor the error of changed files are those of this version.
-    const loaded = await importJobs(imprint.entry).finally(() => {
+    return importJobs(imprint.entry).finally(() => {
       if (!isCurrent(imprint, dir)) throw new Error(changedMeanwhile);
     });
-    await guardLateImports(imprint, dir);
-    return loaded;
   }
   const doubt = join(dir, 'doubt');
   const isDoubted = existsSync(doubt);
@@ -40,11 +38,6 @@ export async function importJobs(url: string): Promise<object> {
   // Loaded only when needed, and behind all modules of ours: each that is loaded later costs two threads some time.
   if (findsOtherCopy(url)) (await import('./follow-build.ts')).followBuild(url);
   return importModule(url);
-}
-
-/** A file may change before a job imports it. Not for all modules, since Node 20 needs a thread for this. */
-export async function guardLateImports(imprint: Imprint, dir: string): Promise<void> {
-  if (imprint.loadsLate === true) await useCopies(imprint, dir);
 }
 
 let replaying: Promise<void> | undefined;

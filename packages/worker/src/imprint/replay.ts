@@ -1,6 +1,6 @@
-import fs, { realpathSync } from 'node:fs';
+import fs from 'node:fs';
 import Module, { createRequire } from 'node:module';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as hooks from './hooks.ts';
 import type { Imprint } from './imprint.ts';
@@ -30,27 +30,16 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
     const url = imprint.imports[key];
     return url !== undefined && /\.(?:[cm]?ts|tsx)$/.test(url) ? fileURLToPath(url) : undefined;
   };
-  const find: CommonJs['_resolveFilename'] = (name, parent, ...more) =>
+  commonJs._resolveFilename = (name, parent, ...more) =>
     (isKept(name) ? resolve(name, parent, ...more) : undefined) ??
     imprint.requires[edge(parent?.filename ?? '', name)] ??
     (isCompiled ? imported(edge(parent?.filename ?? '', name)) : undefined) ??
     (Object.hasOwn(imprint.copies, name) ? name : resolve(name, parent, ...more));
-  const copies = realpathSync(dir);
-  const originals = new Map(Object.entries(imprint.copies).map(([path, copy]) => [join(copies, copy), path]));
-  commonJs._resolveFilename = (name, parent, ...more) => {
-    const original = originals.get(parent?.filename ?? '');
-    if (original === undefined) return find(name, parent, ...more);
-    // Node looks for the names that an imported copy exports from other files.
-    const path = find(name, { ...parent, filename: original }, ...more);
-    return copyOf(imprint, copies, path) ?? path;
-  };
   // oxlint-disable-next-line typescript/no-deprecated -- Node keeps it for all who do this
   const { extensions } = createRequire(import.meta.url);
   const loaders = Object.fromEntries(Object.getOwnPropertyNames(extensions).map((name) => [name, extensions[name]]));
   for (const [extension, load] of Object.entries(loaders)) {
     extensions[extension] = (module, path) => {
-      const original = originals.get(path);
-      if (original !== undefined) return void (module.exports = createRequire(original)(original) as unknown);
       const copy = copyOf(imprint, dir, path);
       if (copy === undefined) return load?.(module, path);
       const compiling = module as CompiledModule;

@@ -5,7 +5,6 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import type { Imprint } from './imprint.ts';
 import { edge, imprintFile, stampOf } from './imprint.ts';
-import { isMuster } from './own-build.ts';
 
 /** Maximum size of all files in bytes. For a larger jobs module, no imprint is taken. */
 const maxBytes = 64 * 2 ** 20;
@@ -14,11 +13,11 @@ const maxBytes = 64 * 2 ** 20;
 const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
 
 /**
- * The names that a source file may import. Names in dynamic imports count only if they are relative or begin with `#`.
- * False matches in comments or strings do no harm.
+ * The names that a source file may import. Names in dynamic imports count only if they are relative. False matches in
+ * comments or strings do no harm.
  */
 const importPattern =
-  /\b(?:from\s*|import\s*(\(\s*(?:(new URL\(\s*)|(?=["'`][.#])))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\4/g;
+  /\b(?:from\s*|import\s*(?:\(\s*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3/g;
 
 /** Only ES modules contain these. */
 const esmPattern = /(?:^|[;}])\s*(?:import|export)\b/m;
@@ -36,18 +35,15 @@ export interface TakeOptions {
  * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later.
  * @throws Error if that is not possible.
  */
-export function takeImprint({ dir, entry, since }: TakeOptions): Imprint {
+export function takeImprint({ dir, entry, since }: TakeOptions): void {
   const { cache } = createRequire(import.meta.url);
   const stamps: Record<string, string> = {};
   const copies: Record<string, string> = {};
   const names: Record<string, readonly string[]> = {};
   const imports: Record<string, string> = {};
   const requires: Record<string, string> = {};
-  const importsOf = new Map<string, readonly ResolvedImport[]>();
   let count = 0;
   let size = 0;
-  // In a CommonJS project, a compiler makes CommonJS of all TypeScript.
-  const isCompiled = entry.endsWith('.ts') && fileURLToPath(entry) in cache;
   mkdirSync(dir, { recursive: true });
   // Grows during the loop.
   const paths = new Set([fileURLToPath(entry), ...Object.keys(cache)]);
@@ -61,14 +57,11 @@ export function takeImprint({ dir, entry, since }: TakeOptions): Imprint {
     if (size > maxBytes) throw new Error(`it is loaded from more than ${maxBytes / 2 ** 20} MiB`);
     const text = path.endsWith('.json') ? '' : bytes.toString();
     const exported: unknown = cache[path]?.exports;
-    const kind =
-      isCommonJs(path, text, exported) || (isCompiled && path.endsWith('.ts') && exported === undefined) ? 'c' : 'm';
+    const kind = isCommonJs(path, text, exported) ? 'c' : 'm';
     copies[path] = `${(count += 1)}${extname(path).replace(/^\.(?=[jt]s$)/, `.${kind}`)}`;
     writeFileSync(join(dir, copies[path]), bytes);
     if (kind === 'c' && exported !== undefined && text !== '') names[path] = namesOf(exported, text);
-    const resolved = [...resolvedImports(path, text, cache)];
-    importsOf.set(path, resolved);
-    for (const { name, found, url } of resolved) {
+    for (const { name, found, url } of resolvedImports(path, text, cache)) {
       if (url === undefined) requires[edge(path, name)] = found;
       else imports[edge(path, name)] = url;
       paths.add(found);
@@ -76,25 +69,8 @@ export function takeImprint({ dir, entry, since }: TakeOptions): Imprint {
       if (link !== undefined) stamps[link] = stampOf(link);
     }
   }
-  const loadsLate = ownImports(fileURLToPath(entry), importsOf).some(({ isLate }) => isLate);
-  const imprint: Imprint = { entry, stamps, copies, names, imports, requires, loadsLate };
+  const imprint: Imprint = { entry, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
-  return imprint;
-}
-
-/** How the project's own files import each other. Nearly every package has a file that it may load later. */
-function ownImports(entry: string, importsOf: ReadonlyMap<string, readonly ResolvedImport[]>): ResolvedImport[] {
-  const isOwn = ({ name, found }: ResolvedImport): boolean =>
-    importsOf.has(found) && (name.startsWith('.') || !(isMuster(name) || /[\\/]node_modules[\\/]/.test(found)));
-  const all: ResolvedImport[] = [];
-  // Grows during the loop.
-  const paths = new Set([entry]);
-  for (const path of paths) {
-    const own = importsOf.get(path)?.filter(isOwn) ?? [];
-    all.push(...own);
-    for (const { found } of own) paths.add(found);
-  }
-  return all;
 }
 
 /** `exported`: the exports of a module that `require` has loaded. */
@@ -109,21 +85,18 @@ interface ResolvedImport {
   readonly found: string;
   /** Undefined: the file is required, not imported. */
   readonly url: string | undefined;
-  /** The file may not be loaded yet. */
-  readonly isLate: boolean;
 }
 
 /** The files that the names in a source file resolve to. */
 function* resolvedImports(path: string, text: string, cache: object): Generator<ResolvedImport> {
   const from = pathToFileURL(path).href;
   const { resolve } = createRequire(path);
-  for (const [, isDynamic, isUrl, isRequired, , written = ''] of text.matchAll(importPattern)) {
+  for (const [, isUrl, isRequired, , written = ''] of text.matchAll(importPattern)) {
     const name = isUrl && !/^(?:[./]|\w+:)/.test(written) ? `./${written}` : written;
     const url = isRequired ? undefined : attempt(() => import.meta.resolve(name, from));
     const found = isRequired ? attempt(() => resolve(name)) : url?.startsWith('file:') && fileURLToPath(url);
     if (!found || !isAbsolute(found)) continue;
-    const isLate = (isDynamic ?? isRequired) !== undefined && !(found in cache);
-    if (!isRequired || /^[.#]/.test(name) || found in cache) yield { name, found, url, isLate };
+    if (!isRequired || name.startsWith('.') || found in cache) yield { name, found, url };
   }
 }
 
