@@ -122,6 +122,34 @@ describe('A jobs module that was loaded once is loaded the same', () => {
     expect(project.later()).toBe('[1,2,3,true]');
   });
 
+  it('when the text of its files hides which kind of module they are', () => {
+    const files = {
+      'jobs.mjs': `import { one } from './typed/one.js'; import './typed/strict.js';
+        const { two } = await import(/* a comment */ './two.js');
+        export const run = async () => [one, two, globalThis.isStrict];`,
+      'typed/package.json': '{ "type": "module" }',
+      'typed/one.js': '/** One. */ export const one = 1;',
+      'typed/strict.js': 'globalThis.isStrict = (function () { return this === undefined; })();',
+      'two.js': '/** Two. */ export const two = 2;',
+    };
+    const project = new Project('jobs.mjs', files);
+    expect(project.first()).toBe('[1,2,true]');
+    project.remove('typed', 'two.js');
+    expect(project.later()).toBe('[1,2,true]');
+  });
+
+  it('when it looks for a file in other folders under a name that it has required', () => {
+    const project = new Project('jobs.cjs', {
+      'jobs.cjs': `const own = require('./config.json');
+        exports.run = async () => [own, require(require.resolve('./config.json', { paths: [__dirname + '/other'] }))];`,
+      'config.json': '1',
+      'other/config.json': '2',
+    });
+    expect(project.first()).toBe('[1,2]');
+    project.remove('jobs.cjs');
+    expect(project.later()).toBe('[1,2]');
+  });
+
   it('when it imports names that a CommonJS module only might have set', () => {
     const project = new Project('jobs.mjs', {
       'jobs.mjs': `import * as all from './one.cjs'; import { one, none } from './one.cjs';

@@ -35,12 +35,16 @@ it.each(['module', 'commonjs'])(
   async (type) => {
     const dir = project(type, {
       'package.json': JSON.stringify({ type, devDependencies: { tsx: '4' } }),
-      'tsconfig.json': '{ "compilerOptions": { "paths": { "~/*": ["./src/*"] } } }',
+      'tsconfig.json': '{ "compilerOptions": { "experimentalDecorators": true, "paths": { "~/*": ["./src/*"] } } }',
       'src/rates.ts': rates,
       'src/jobs.ts': `import { checkpoint } from '@muster/engine/jobs';
         import { Rate } from '~/rates';
         export { convert } from './rates.js';
         export const step = checkpoint(async (): Promise<Rate> => Rate.Euro);
+        const fields: unknown[] = [];
+        const column = (_: object, name: string): void => void fields.push(name);
+        class Row { @column id = 1 }
+        export const columns = async () => fields;
         export const exit = async () => process.exit(1);`,
     });
     mkdirSync(join(dir, 'node_modules'));
@@ -57,6 +61,7 @@ it.each(['module', 'commonjs'])(
     await failureOf(cluster.call('exit', undefined, { node: 'n1' }));
     expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
     expect(await codeOfStep()).toBe(code);
+    expect(await cluster.call('columns')).toEqual(['id']);
   },
 );
 

@@ -28,6 +28,11 @@ describe('The files of a jobs module', () => {
     );
   });
 
+  it('include those whose name follows a comment, or stands in backticks', () => {
+    const jobs = save('jobs.mjs', 'await import(/* @vite-ignore */ "./a.mjs"); await import(`./b.mjs`);');
+    expect(found(jobs)).toEqual(expect.arrayContaining(['a.mjs', 'b.mjs']));
+  });
+
   it('include those that are missing, whatever ending they may get', () => {
     const jobs = save('jobs.cjs', `require('./later'); require('./typed.js');`);
     expect(found(jobs)).toEqual(expect.arrayContaining(['later.js', 'later/index.js', 'typed.js', 'typed.ts']));

@@ -24,15 +24,22 @@ export interface HookContext {
 
 type Register = (hooks: Pick<Hooks, 'resolve' | 'load'>) => void;
 
+const { registerHooks: register } = nodeModule as unknown as { readonly registerHooks?: Register };
+
 /**
  * Registers the hooks of a module, `url`. Node 20 can only run them in another thread, and later versions warn of that (DEP0205).
  */
 export function registerHooks(url: URL, hooks: Hooks, data: string = ''): void {
-  const { registerHooks: register } = nodeModule as unknown as { readonly registerHooks?: Register };
   if (register === undefined) return nodeModule.register(url, { data });
   const { initialize, ...own } = hooks;
   initialize?.(data);
   register(own);
+}
+
+/** Sets a variable in the thread of the hooks, which has a copy of the environment from its start. */
+export function tellHooks(name: string, value: string): void {
+  const code = `process.env.${name} = ${JSON.stringify(value)}`;
+  if (register === undefined) nodeModule.register(`data:text/javascript,${encodeURIComponent(code)}`);
 }
 
 /** Goes on with the result, which may be a promise. */

@@ -31,7 +31,7 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
     return url !== undefined && /\.(?:[cm]?ts|tsx)$/.test(url) ? fileURLToPath(url) : undefined;
   };
   commonJs._resolveFilename = (name, parent, ...more) =>
-    (isKept(name) ? resolve(name, parent, ...more) : undefined) ??
+    (isKept(name) || namesPaths(more[1]) ? resolve(name, parent, ...more) : undefined) ??
     imprint.requires[edge(parent?.filename ?? '', name)] ??
     (isCompiled ? imported(edge(parent?.filename ?? '', name)) : undefined) ??
     (Object.hasOwn(imprint.copies, name) ? name : resolve(name, parent, ...more));
@@ -50,6 +50,11 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
       (loaders[extname(copy)] ?? loaders['.js'])?.(module, copy);
     };
   }
+}
+
+/** With the option `paths` of `require.resolve`, a name means another file than the one that was recorded. */
+function namesPaths(options: unknown): boolean {
+  return (options as { readonly paths?: unknown } | undefined)?.paths !== undefined;
 }
 
 /** A compiler reads the file itself. Under the name of the copy, it would miss the project's options and put that name into stacks. */

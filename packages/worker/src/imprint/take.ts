@@ -3,8 +3,10 @@ import { createRequire } from 'node:module';
 import { dirname, extname, isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
+import { compileFunction } from 'node:vm';
 import type { Imprint } from './imprint.ts';
 import { edge, imprintFile, stampOf } from './imprint.ts';
+import { above } from './typescript.ts';
 
 /** Maximum size of all files in bytes. For a larger jobs module, no imprint is taken. */
 const maxBytes = 64 * 2 ** 20;
@@ -17,10 +19,10 @@ const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
  * comments or strings do no harm.
  */
 const importPattern =
-  /\b(?:from\s*|import\s*(?:\(\s*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3/g;
+  /\b(?:from\s*|import\s*(?:\(\s*(?:\/\*[^*]*\*\/\s*)*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3/g;
 
-/** Only ES modules contain these. */
-const esmPattern = /(?:^|[;}])\s*(?:import|export)\b/m;
+/** What an ES module in TypeScript is known by. */
+const esmPattern = /(?:^|[;}]|\*\/)\s*(?:import|export)\b/m;
 
 export interface TakeOptions {
   /** The directory of the imprint. */
@@ -42,6 +44,7 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
   const names: Record<string, readonly string[]> = {};
   const imports: Record<string, string> = {};
   const requires: Record<string, string> = {};
+  const kinds = new Map<string, boolean>();
   let count = 0;
   let size = 0;
   mkdirSync(dir, { recursive: true });
@@ -57,7 +60,7 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
     if (size > maxBytes) throw new Error(`it is loaded from more than ${maxBytes / 2 ** 20} MiB`);
     const text = path.endsWith('.json') ? '' : bytes.toString();
     const exported: unknown = cache[path]?.exports;
-    const kind = isCommonJs(path, text, exported) ? 'c' : 'm';
+    const kind = isCommonJs(path, text, exported, kinds) ? 'c' : 'm';
     copies[path] = `${(count += 1)}${extname(path).replace(/^\.(?=[jt]s$)/, `.${kind}`)}`;
     writeFileSync(join(dir, copies[path]), bytes);
     if (kind === 'c' && exported !== undefined && text !== '') names[path] = namesOf(exported, text);
@@ -74,9 +77,18 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
 }
 
 /** `exported`: the exports of a module that `require` has loaded. */
-function isCommonJs(path: string, text: string, exported: unknown): boolean {
+function isCommonJs(path: string, text: string, exported: unknown, kinds: Map<string, boolean>): boolean {
   if (exported !== undefined) return !types.isModuleNamespaceObject(exported);
-  return !/\.m[jt]s$/.test(path) && !esmPattern.test(text);
+  if (!/\.[jt]s$/.test(path)) return /\.c[jt]s$/.test(path);
+  if (isInModules(dirname(path), kinds)) return false;
+  return path.endsWith('.ts') ? !esmPattern.test(text) : attempt(() => compileFunction(text)) !== undefined;
+}
+
+/** Whether the package of a folder has the type "module". `known`: earlier answers. */
+function isInModules(dir: string, known: Map<string, boolean>): boolean {
+  const read = (): unknown => JSON.parse(readFileSync(above(join(dir, '_'), 'package.json')[0] ?? '', 'utf8').trim());
+  if (!known.has(dir)) known.set(dir, (attempt(read) as { readonly type?: unknown } | undefined)?.type === 'module');
+  return known.get(dir) === true;
 }
 
 interface ResolvedImport {

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { tellHooks } from './register.ts';
 
 const typeScript = /\.(?:[cm]?ts|tsx)$/;
 
@@ -35,7 +36,7 @@ async function useTsx(module: string): Promise<boolean> {
   if (tsx === undefined) return false;
   // It would look in the working directory, which is a temporary one.
   const [config] = above(module, 'tsconfig.json');
-  if (config !== undefined) process.env['TSX_TSCONFIG_PATH'] ??= config;
+  if (config !== undefined) tellHooks('TSX_TSCONFIG_PATH', (process.env['TSX_TSCONFIG_PATH'] ??= config));
   await import(pathToFileURL(tsx).href);
   return true;
 }
@@ -56,7 +57,7 @@ function namesTsx(file: string): boolean {
 }
 
 /** The files of this name in the folders above a path, the nearest first. */
-function above(path: string, name: string): string[] {
+export function above(path: string, name: string): string[] {
   const dir = dirname(path);
   if (dir === path) return [];
   return [...(existsSync(join(dir, name)) ? [join(dir, name)] : []), ...above(dir, name)];
