@@ -1,10 +1,13 @@
 // Makes the one package that people install, `muster`, of the packages in this workspace: their built files in lib/, which name each other by
 // their places instead of by the packages' names. The workspace's own package.json describes it, so that npm can install it from
 // a Git URL as well; `packageOf` says how that has to look, and a test compares them.
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
+import { npm } from './tools.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const names = [
@@ -280,9 +283,17 @@ function keepNames(folder) {
   }
 }
 
-// `npm run fix` brings the workspace's package.json up to date.
-if (process.argv[1] === fileURLToPath(import.meta.url))
+/** The fields of the workspace's package.json that no longer agree with the packages. */
+export function staleFields() {
+  const described = readJson('package.json');
+  return Object.entries(packageOf()).flatMap(([key, value]) => (isDeepStrictEqual(described[key], value) ? [] : key));
+}
+
+// `npm run fix` brings the workspace's package.json up to date, and the lockfile with it.
+if (process.argv[1] === fileURLToPath(import.meta.url) && staleFields().length > 0) {
   writeFileSync(
     join(root, 'package.json'),
     `${JSON.stringify({ ...readJson('package.json'), ...packageOf() }, undefined, 2)}\n`,
   );
+  execFileSync(...npm('install', '--include=dev', '--ignore-scripts'), { cwd: root, stdio: 'inherit' });
+}

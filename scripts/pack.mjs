@@ -2,10 +2,15 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { assemble, copyPackage } from './assemble.mjs';
+import { assemble, copyPackage, staleFields } from './assemble.mjs';
 import { npm } from './tools.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
+const stale = staleFields();
+if (stale.length > 0) {
+  console.error(`The workspace's package.json differs from the packages in ${stale.join(', ')}. Run npm run fix.`);
+  process.exit(1);
+}
 const [to, compatible] = [`${root}dist`, `${root}node_modules/.cache/compatible`];
 for (const old of [to, compatible]) rmSync(old, { recursive: true, force: true });
 mkdirSync(to);

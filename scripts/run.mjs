@@ -12,27 +12,26 @@ import { npm, tool } from './tools.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [task = 'start', ...args] = process.argv.slice(2);
 
-/** What runs now. */
-let child;
-
 /** On Windows only a terminal sends signals, and one that is passed on would end a process at once. */
 const isFromTerminal = (signal) => process.platform === 'win32' || (signal === 'SIGINT' && process.stdin.isTTY);
 
-// Whoever ends this process means what it runs, which cleans up and is waited for. Ctrl-C goes to all of a terminal's
-// processes: passed on as well, it would come twice, which means "at once" to some.
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'])
-  process.on(signal, () => isFromTerminal(signal) || child?.kill(signal));
+const signals = ['SIGTERM', 'SIGINT', 'SIGHUP'];
 
 /** Runs a command, in the workspace's root unless told otherwise; a failure ends this process with the same code. */
 async function run(command, words, { quiet = false, env = {}, cwd = root } = {}) {
   const stdio = quiet ? ['ignore', 'pipe', 'pipe'] : 'inherit';
-  child = spawn(command, words, { cwd, stdio, env: { ...process.env, ...env } });
+  // Whoever ends this process means what it runs, which cleans up and is waited for. Ctrl-C goes to all of a terminal's
+  // processes: passed on as well, it would come twice, which means "at once" to some.
+  const passOn = (signal) => isFromTerminal(signal) || child.kill(signal);
+  for (const name of signals) process.on(name, passOn);
+  const child = spawn(command, words, { cwd, stdio, env: { ...process.env, ...env } });
   const output = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', (chunk) => output.push(chunk));
   const { code, signal, error } = await new Promise((resolve) => {
     child.once('error', (failure) => resolve({ error: failure }));
     child.once('close', (status, by) => resolve({ code: status, signal: by }));
   });
+  for (const name of signals) process.off(name, passOn);
   if (code === 0) return;
   process.stderr.write(Buffer.concat(output));
   if (error) console.error(`${command}: ${error.message}`);
@@ -49,12 +48,20 @@ function checkNode() {
 /** A hash of what the packages in a folder ask for, of its lockfile, and of npm's own list of what it has installed. */
 function stateOf(folder) {
   const read = (file) => (existsSync(folder + file) ? readFileSync(folder + file, 'utf8') : '{}');
+  const parsed = (file) => {
+    try {
+      return JSON.parse(read(file));
+    } catch (error) {
+      console.error(`${folder}${file} is no JSON; does it have a conflict? ${error.message}`);
+      return process.exit(1);
+    }
+  };
   const lock = read('package-lock.json');
-  const places = Object.keys(JSON.parse(lock).packages ?? {}).filter((place) => !place.includes('node_modules'));
+  const places = Object.keys(parsed('package-lock.json').packages ?? {}).filter(
+    (place) => !place.includes('node_modules'),
+  );
   const asked = places.map((place) =>
-    Object.entries(JSON.parse(read(join(place, 'package.json')))).filter(([key]) =>
-      /dependencies|overrides/i.test(key),
-    ),
+    Object.entries(parsed(join(place, 'package.json'))).filter(([key]) => /dependencies|overrides/i.test(key)),
   );
   const all = JSON.stringify([asked, lock, read('node_modules/.package-lock.json')]);
   return createHash('sha256').update(all).digest('hex');
@@ -101,36 +108,46 @@ function optionsForHidden() {
 function changeTimes() {
   const files = listed('--cached', '--others', '--exclude-standard');
   const timeOf = (file) => statSync(join(root, file), { throwIfNoEntry: false })?.mtimeMs;
-  return new Map(files.map((file) => [file, timeOf(file)]));
+  return Object.fromEntries(files.map((file) => [file, timeOf(file)]));
+}
+
+function changedSince(before) {
+  const after = changeTimes();
+  return Object.keys({ ...before, ...after }).find((file) => before[file] !== after[file]);
+}
+
+/** Empty while the cache can be trusted. From the start of nx until its results were checked, it has the times of all files. */
+const cacheMark = `${root}.nx/cache/whole`;
+
+/** nx lists its results apart from their files. If only the files were removed, it reports a hit and restores nothing. */
+function isCacheTrusted() {
+  try {
+    const unchecked = readFileSync(cacheMark, 'utf8');
+    return unchecked === '' || changedSince(JSON.parse(unchecked)) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+function emptyCache() {
+  // First, in case this is interrupted.
+  rmSync(cacheMark, { force: true });
+  rmSync(`${root}.nx`, { recursive: true, force: true, maxRetries: 5 });
 }
 
 /**
  * nx reads the files once, at its start. So it keeps what a step has made of a later edit as the result of the earlier text, and would
  * bring that back whenever the edit is undone.
  */
-function forgetIfChanged(before, env) {
-  const after = changeTimes();
-  const changed = [...before.keys(), ...after.keys()].find((file) => before.get(file) !== after.get(file));
-  if (changed === undefined) return;
+function forgetIfChanged(before) {
+  const changed = changedSince(before);
+  if (changed === undefined) return void (existsSync(cacheMark) && writeFileSync(cacheMark, ''));
+  emptyCache();
   console.error(
     `${changed} changed while nx ran, so its results may be wrong. Its cache is emptied; run the command again. Git must ignore a file that takes its output.`,
   );
   // These tasks have no other result.
   if (['check', 'pack', 'build'].includes(task)) process.exitCode ||= 1;
-  spawnSync(...tool('nx', 'reset'), {
-    cwd: root,
-    env: { ...process.env, ...env },
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-}
-
-/** nx lists its results apart from their files. If only the files were removed, it reports a hit and restores nothing. */
-function forgetIfRemoved() {
-  const mark = `${root}.nx/cache/whole`;
-  if (existsSync(mark)) return;
-  rmSync(`${root}.nx`, { recursive: true, force: true });
-  mkdirSync(dirname(mark), { recursive: true });
-  writeFileSync(mark, '');
 }
 
 /** Without .git, as in an archive, nx obeys the ignore files of the folders above, and hangs if they hide everything. */
@@ -156,15 +173,18 @@ async function nx(words, { quiet = true } = {}) {
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
   // Its own plugins would each get a process.
   const env = { NX_DAEMON: 'false', NX_TUI: 'false', NX_ISOLATE_PLUGINS: 'false', ...colours, ...plainPaths() };
-  markRoot();
-  forgetIfRemoved();
+  const options = optionsForHidden();
+  if (!isCacheTrusted()) emptyCache();
   // nx keeps the hash of a file while its time of change has the same second, and so misses that another file was moved there.
   rmSync(`${root}.nx/workspace-data/nx_files.nxt`, { force: true });
   const before = changeTimes();
-  const forget = () => forgetIfChanged(before, env);
+  mkdirSync(dirname(cacheMark), { recursive: true });
+  writeFileSync(cacheMark, JSON.stringify(before));
+  markRoot();
+  const forget = () => forgetIfChanged(before);
   // A failure or Ctrl-C ends this process, but the steps before it are cached.
   process.once('exit', forget);
-  await run(...tool('nx', ...words, ...optionsForHidden(), '--outputStyle=static'), { quiet, env });
+  await run(...tool('nx', ...words, ...options, '--outputStyle=static'), { quiet, env });
   process.off('exit', forget);
   forget();
 }

@@ -28,6 +28,7 @@ const files = {
   'source.txt': 'first',
   'step.cjs': `const fs = require('node:fs');
     if (process.env.EDIT) fs.writeFileSync('source.txt', process.env.EDIT);
+    if (process.env.KILL) process.kill(Number(fs.readFileSync('.nx/pid')), 'SIGKILL');
     fs.mkdirSync('dist', { recursive: true });
     fs.writeFileSync('dist/muster-1', fs.readFileSync('source.txt'));
     fs.writeFileSync('dist/id', String(Math.random()));`,
@@ -35,7 +36,7 @@ const files = {
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
   it(
-    'forgets what a step has made of a file that changed meanwhile, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it',
+    'forgets what a step has made of a file that changed meanwhile, also after a kill, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it',
     { timeout: 180_000 },
     () => {
       const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
@@ -48,12 +49,13 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       const pack = (more = {}): { made: string; id: string; said: string } => {
         // Nothing of the run that has started this test may reach that nx.
         const env = { PATH: process.env['PATH'], MUSTER_BUILT: '1', ...more };
-        const { status, stderr } = spawnSync(process.execPath, ['scripts/run.mjs', 'pack'], {
+        const script = `mkdir -p .nx; echo $$ > .nx/pid; exec '${process.execPath}' scripts/run.mjs pack`;
+        const { status, stderr } = spawnSync('/bin/sh', ['-c', script], {
           cwd,
           env,
           encoding: 'utf8',
         });
-        expect(status, stderr).toBe('EDIT' in more ? 1 : 0);
+        expect(status, stderr).toBe('KILL' in more ? null : 'EDIT' in more ? 1 : 0);
         const read = (name: string): string => readFileSync(join(cwd, 'dist', name), 'utf8');
         return { made: read('muster-1'), id: read('id'), said: stderr };
       };
@@ -64,6 +66,11 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       expect([disturbed.made, undone.made]).toEqual(['second', 'first']);
       expect(disturbed.said).toContain('source.txt changed while nx ran');
       expect(pack()).toEqual(undone);
+      // Our script is killed before it can look, and nx goes on.
+      writeFileSync(join(cwd, 'source.txt'), 'before the kill');
+      expect(pack({ EDIT: 'an edit', KILL: '1' }).made).toBe('an edit');
+      writeFileSync(join(cwd, 'source.txt'), 'before the kill');
+      expect(pack().made).toBe('before the kill');
       // As after git mv in a fresh clone, whose files have the same time.
       const { atime, mtime } = statSync(join(cwd, 'source.txt'));
       writeFileSync(join(cwd, 'source.txt'), 'third');

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { StatsCompilation } from 'webpack';
 import webpack from 'webpack';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { packageOf } from '../../scripts/assemble.mjs';
+import { packageOf, staleFields } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
 import { linkDependencies, packedIn } from '../harness/packed.ts';
 import { copyPrograms, pages, readPage, root, shownIn } from '../harness/pages.ts';
@@ -38,8 +38,7 @@ export async function* upTo({ most }: { most: number }) { for (let n = 0; n < mo
 
 describe('The package that people install', () => {
   it("is described by the workspace's package.json, from which npm installs it where a Git URL is given", () => {
-    const described = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as unknown;
-    expect(described).toMatchObject(packageOf() as object);
+    expect(staleFields(), 'Run npm run fix.').toEqual([]);
   });
 
   it('has the version that its nodes announce, and the pages name its file', () => {

@@ -162,6 +162,15 @@ describe('A dashboard at an address of its own', () => {
     expect((await fetch(`${url}api/history`, { headers })).status).toBe(401);
   });
 
+  it('refuses a login that a page of another site sends, even with the right password', async () => {
+    const { url } = await loggedIn();
+    const body = new URLSearchParams({ name: 'ben', password: 'a long password' });
+    const from = (site: string) =>
+      fetch(`${url}login`, { method: 'POST', body, headers: { 'sec-fetch-site': site }, redirect: 'manual' });
+    const [own, other] = [await from('same-origin'), await from('cross-site')];
+    expect([own.headers.has('set-cookie'), other.headers.has('set-cookie'), other.status]).toEqual([true, false, 403]);
+  });
+
   it('ends the events of every tab with a login when one of them logs out', async () => {
     const { url, clock, headers } = await loggedIn();
     const stream = follow(await fetch(`${url}api/events`, { headers }));
