@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import * as nodeModule from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -148,6 +149,59 @@ describe('A jobs module that was loaded once is loaded the same', () => {
     expect(project.first()).toBe('[1,2]');
     project.remove('jobs.cjs');
     expect(project.later()).toBe('[1,2]');
+  });
+
+  it('when only a file has changed that a CommonJS module exports again', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `const words = ["from"];import { größe } from "./all.cjs"; export const run = async () => größe;`,
+      'all.cjs': `module.exports = require('./one.cjs');`,
+      'one.cjs': 'exports.größe = 1;',
+    });
+    expect(project.first()).toBe('1');
+    project.write({ 'one.cjs': 'exports.größe = 2;' });
+    expect(project.later()).toBe('1');
+    project.remove('all.cjs');
+    expect(project.later()).toBe('1');
+  });
+
+  it('when a file is gone whose name it has computed for require', () => {
+    const project = new Project('jobs.cjs', {
+      'jobs.cjs': `let port = 0; try { port = require('./config/' + 'test'); } catch {} exports.run = async () => port;`,
+      'config/test.json': '1',
+    });
+    expect(project.first()).toBe('1');
+    project.remove('config');
+    expect(project.later()).toBe('1');
+  });
+
+  it('when only a link to a folder, or a name in its package.json, leads elsewhere', () => {
+    const imports = (to: number): string => JSON.stringify({ imports: { '#named': `./${to}/one.mjs` } });
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `import linked from './shared/one.mjs'; import named from '#named'; export const run = async () => [linked, named];`,
+      'package.json': imports(1),
+      '1/one.mjs': 'export default 1;',
+      '2/one.mjs': 'export default 2;',
+    });
+    project.link('shared', '1');
+    expect(project.first()).toBe('[1,1]');
+    project.write({ 'package.json': imports(2) });
+    expect(project.later()).toBe('[1,1]');
+    project.write({ 'package.json': imports(1) });
+    project.link('shared', '2');
+    expect(project.later()).toBe('[1,1]');
+  });
+
+  it('when it requires an ES module whose import has changed; Node 20 says that it cannot', () => {
+    const project = new Project('jobs.cjs', {
+      'jobs.cjs': `const { one } = require('./all.mjs'); exports.run = async () => one;`,
+      'all.mjs': `export { one } from './one.mjs';`,
+      'one.mjs': 'export const one = 1;',
+    });
+    expect(project.first()).toBe('1');
+    project.write({ 'one.mjs': 'export const one = 2;' });
+    expect(project.later()).toMatch(
+      'registerHooks' in nodeModule ? /^1$/ : /cannot load the earlier version of .*one\.mjs/,
+    );
   });
 
   it('when it imports names that a CommonJS module only might have set', () => {

@@ -37,6 +37,9 @@ it.each(['module', 'commonjs'])(
       'package.json': JSON.stringify({ type, devDependencies: { tsx: '4' } }),
       'tsconfig.json': '{ "compilerOptions": { "experimentalDecorators": true, "paths": { "~/*": ["./src/*"] } } }',
       'src/rates.ts': rates,
+      'src/plain/package.json': '{ "type": "module" }',
+      'src/plain/index.js': `export { one } from './one.js';`,
+      'src/plain/one.js': 'export const one = 1;',
       'src/jobs.ts': `import { checkpoint } from '@muster/engine/jobs';
         import { Rate } from '~/rates';
         export { convert } from './rates.js';
@@ -45,6 +48,8 @@ it.each(['module', 'commonjs'])(
         const column = (_: object, name: string): void => void fields.push(name);
         class Row { @column id = 1 }
         export const columns = async () => fields;
+        import { one } from './plain/index.js';
+        export const plain = async () => one;
         export const exit = async () => process.exit(1);`,
     });
     mkdirSync(join(dir, 'node_modules'));
@@ -61,7 +66,7 @@ it.each(['module', 'commonjs'])(
     await failureOf(cluster.call('exit', undefined, { node: 'n1' }));
     expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
     expect(await codeOfStep()).toBe(code);
-    expect(await cluster.call('columns')).toEqual(['id']);
+    expect([await cluster.call('columns'), await cluster.call('plain')]).toEqual([['id'], 1]);
   },
 );
 

@@ -18,15 +18,22 @@ export const resolve: Hook = (name, context, next) => {
   if (isKept(name) || isRequired(context)) return next(name, context);
   const url = imprint?.imports[edge(pathOf(context.parentURL), name)] ?? name;
   const copy = copyAt(url);
-  // Node derives the module type from the name of the copy.
-  return copy === undefined ? next(url, context) : after(next(copy, context), (found) => ({ ...found, url }));
+  if (copy === undefined) return next(url, context);
+  // Node derives the module type from the name of the copy. For TypeScript, Node 20 leaves that to a compiler, which asks the disk.
+  const format = copy.endsWith('.mts') ? 'module' : undefined;
+  return after(next(copy, context), (found) => ({
+    ...found,
+    url,
+    format: (found as { format?: string }).format ?? format,
+  }));
 };
 
 export const load: Hook = (url, context, next) => {
-  const copy = isRequired(context) ? undefined : copyAt(url);
-  if (copy === undefined) return next(url, context);
+  if (isRequired(context)) return next(url, context);
   const names = imprint?.names[pathOf(url)];
   if (names !== undefined) return { format: 'module', source: facade(pathOf(url), names), shortCircuit: true };
+  const copy = copyAt(url);
+  if (copy === undefined) return next(url, context);
   // Node 20 would otherwise name the module after the copy.
   return after(next(copy, context), (loaded) => Object.assign(loaded, { responseURL: url }));
 };
@@ -45,7 +52,10 @@ function pathOf(url: string = ''): string {
   return url.startsWith('file:') ? fileURLToPath(url) : '';
 }
 
-/** Node would look for the export names of a CommonJS module in its file, which may have changed or disappeared. */
+/**
+ * Node would look for the export names of a CommonJS module in its file and in those that it exports again, and then run what it has read.
+ * Any of them may have changed or disappeared.
+ */
 function facade(path: string, names: readonly string[]): string {
   const place = JSON.stringify(path);
   return [

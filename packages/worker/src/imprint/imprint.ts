@@ -56,12 +56,15 @@ export function stampOf(path: string): string {
  * Whether the files are still the loaded ones, even if they were rewritten with the same content or are linked from
  * elsewhere. Each executor checks this before it loads its jobs, so it must be fast.
  */
-export function isCurrent({ stamps, copies }: Imprint, dir: string): boolean {
-  for (const path in stamps) {
-    const copy = copies[path];
-    if (stampOf(path) !== stamps[path] && (copy === undefined || !isCopied(path, join(dir, copy)))) return false;
-  }
+export function isCurrent(imprint: Imprint, dir: string): boolean {
+  for (const path in imprint.stamps) if (hasChanged(imprint, dir, path)) return false;
   return true;
+}
+
+/** False for a file that the imprint does not have. */
+export function hasChanged({ stamps, copies }: Imprint, dir: string, path: string): boolean {
+  const [stamp, copy] = [stamps[path], copies[path]];
+  return stamp !== undefined && stampOf(path) !== stamp && (copy === undefined || !isCopied(path, join(dir, copy)));
 }
 
 function isCopied(path: string, copy: string): boolean {

@@ -23,7 +23,10 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   try {
     if (isDoubted) return await importJobs(jobs);
     await useCopies(imprint, dir);
-    return await importJobs(imprint.entry);
+    const { checkRequiredModules } = await import('./replay.ts');
+    const loaded = await importJobs(imprint.entry);
+    checkRequiredModules(imprint, dir);
+    return loaded;
   } catch (error) {
     // If the old version cannot be loaded, the next executor tries the current files, and the one after it the old
     // version again, until one of them loads.

@@ -26,6 +26,9 @@ type Register = (hooks: Pick<Hooks, 'resolve' | 'load'>) => void;
 
 const { registerHooks: register } = nodeModule as unknown as { readonly registerHooks?: Register };
 
+/** Whether hooks run in the thread that loads. */
+export const hasHooksInThread: boolean = register !== undefined;
+
 /**
  * Registers the hooks of a module, `url`. Node 20 can only run them in another thread, and later versions warn of that (DEP0205).
  */

@@ -1,12 +1,13 @@
 import fs from 'node:fs';
 import Module, { createRequire } from 'node:module';
-import { extname } from 'node:path';
+import { dirname, extname, isAbsolute, resolve as resolvePath } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { types } from 'node:util';
 import * as hooks from './hooks.ts';
 import type { Imprint } from './imprint.ts';
-import { copyOf, edge } from './imprint.ts';
+import { copyOf, edge, hasChanged } from './imprint.ts';
 import { isKept } from './own-build.ts';
-import { registerHooks } from './register.ts';
+import { hasHooksInThread, registerHooks } from './register.ts';
 import { prepareFor } from './typescript.ts';
 
 /** The internals of Node's CommonJS loader that compilers of other languages also use. */
@@ -18,6 +19,9 @@ interface CompiledModule extends NodeJS.Module {
   _compile(source: string, path: string, ...more: unknown[]): unknown;
 }
 
+/** What `require` and `tsx` try after a name. */
+const endings = ['', '.js', '.json', '.ts', '/index.js', '/index.json', '/index.ts'];
+
 /** From now on, the files of an imprint are loaded as they were, under their original names. */
 export async function replay(imprint: Imprint, dir: string): Promise<void> {
   registerHooks(new URL('./hooks.js', import.meta.url), hooks, dir);
@@ -25,16 +29,23 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
   const isCompiled = await prepareFor(imprint.entry);
   const commonJs = Module as unknown as CommonJs;
   const resolve = commonJs._resolveFilename.bind(commonJs);
-  // In a CommonJS project, a compiler makes `require` of `import`.
-  const imported = (key: string): string | undefined => {
-    const url = imprint.imports[key];
-    return url !== undefined && /\.(?:[cm]?ts|tsx)$/.test(url) ? fileURLToPath(url) : undefined;
+  commonJs._resolveFilename = (name, parent, ...more) => {
+    if (isKept(name) || namesPaths(more[1])) return resolve(name, parent, ...more);
+    const from = parent?.filename ?? '';
+    try {
+      return (
+        imprint.requires[edge(from, name)] ??
+        (Object.hasOwn(imprint.copies, name) ? name : resolve(name, parent, ...more))
+      );
+    } catch (error) {
+      // A name that was computed, of a file that is gone.
+      const paths =
+        name.startsWith('.') || isAbsolute(name) ? endings.map((end) => resolvePath(dirname(from), name + end)) : [];
+      const found = paths.find((path) => Object.hasOwn(imprint.copies, path));
+      if (found === undefined) throw error;
+      return found;
+    }
   };
-  commonJs._resolveFilename = (name, parent, ...more) =>
-    (isKept(name) || namesPaths(more[1]) ? resolve(name, parent, ...more) : undefined) ??
-    imprint.requires[edge(parent?.filename ?? '', name)] ??
-    (isCompiled ? imported(edge(parent?.filename ?? '', name)) : undefined) ??
-    (Object.hasOwn(imprint.copies, name) ? name : resolve(name, parent, ...more));
   // oxlint-disable-next-line typescript/no-deprecated -- Node keeps it for all who do this
   const { extensions } = createRequire(import.meta.url);
   const loaders = Object.fromEntries(Object.getOwnPropertyNames(extensions).map((name) => [name, extensions[name]]));
@@ -43,13 +54,34 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
       const copy = copyOf(imprint, dir, path);
       if (copy === undefined) return load?.(module, path);
       const compiling = module as CompiledModule;
-      if (isCompiled && /\.(?:[cm]?ts|tsx)$/.test(path))
-        return readingCopy(compiling, path, copy, () => load?.(module, path));
+      if (isCompiled && !path.endsWith('.json')) return readingCopy(compiling, path, copy, () => load?.(module, path));
       const compile = compiling._compile.bind(module);
       compiling._compile = (source, _copy, ...more) => compile(source, path, ...more);
       (loaders[extname(copy)] ?? loaders['.js'])?.(module, copy);
     };
   }
+}
+
+/**
+ * On Node 20, what a required ES module imports does not pass the hooks.
+ * @throws Error if this process has thus loaded a file that has changed.
+ */
+export function checkRequiredModules(imprint: Imprint, dir: string): void {
+  if (hasHooksInThread) return;
+  const { cache } = createRequire(import.meta.url);
+  const edges = Object.entries(imprint.imports).map(([key, url]) => [key.split('\n', 1)[0], url] as const);
+  // Grows during the loop.
+  const paths = new Set(Object.keys(cache).filter((path) => types.isModuleNamespaceObject(cache[path]?.exports)));
+  for (const path of paths)
+    for (const [from, url] of edges) {
+      if (from !== path) continue;
+      const imported = fileURLToPath(url);
+      if (hasChanged(imprint, dir, imported))
+        throw new Error(
+          `Before version 22.15, Node cannot load the earlier version of ${imported}, since an ES module that is required imports it. Reload the node.`,
+        );
+      paths.add(imported);
+    }
 }
 
 /** With the option `paths` of `require.resolve`, a name means another file than the one that was recorded. */

@@ -1,6 +1,6 @@
 import { lstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, extname, isAbsolute, join } from 'node:path';
+import { dirname, extname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { compileFunction } from 'node:vm';
@@ -15,11 +15,11 @@ const maxBytes = 64 * 2 ** 20;
 const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
 
 /**
- * The names that a source file may import. Names in dynamic imports count only if they are relative. False matches in
- * comments or strings do no harm.
+ * The names that a source file may import. Names in dynamic imports count only if they are relative. A match consumes
+ * nothing, so a false one in a comment or string hides no other.
  */
 const importPattern =
-  /\b(?:from\s*|import\s*(?:\(\s*(?:\/\*[^*]*\*\/\s*)*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3/g;
+  /\b(?=(?:from\s*|import\s*(?:\(\s*(?:\/\*[^*]*\*\/\s*)*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3)/g;
 
 /** What an ES module in TypeScript is known by. */
 const esmPattern = /(?:^|[;}]|\*\/)\s*(?:import|export)\b/m;
@@ -44,7 +44,7 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
   const names: Record<string, readonly string[]> = {};
   const imports: Record<string, string> = {};
   const requires: Record<string, string> = {};
-  const kinds = new Map<string, boolean>();
+  const packageOf = packageFinder();
   let count = 0;
   let size = 0;
   mkdirSync(dir, { recursive: true });
@@ -60,16 +60,17 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
     if (size > maxBytes) throw new Error(`it is loaded from more than ${maxBytes / 2 ** 20} MiB`);
     const text = path.endsWith('.json') ? '' : bytes.toString();
     const exported: unknown = cache[path]?.exports;
-    const kind = isCommonJs(path, text, exported, kinds) ? 'c' : 'm';
+    const kind = isCommonJs(path, text, exported, packageOf) ? 'c' : 'm';
     copies[path] = `${(count += 1)}${extname(path).replace(/^\.(?=[jt]s$)/, `.${kind}`)}`;
     writeFileSync(join(dir, copies[path]), bytes);
     if (kind === 'c' && exported !== undefined && text !== '') names[path] = namesOf(exported, text);
-    for (const { name, found, url } of resolvedImports(path, text, cache)) {
+    for (const { name, found, url } of resolvedImports(path, text, cache, kind === 'c')) {
       if (url === undefined) requires[edge(path, name)] = found;
       else imports[edge(path, name)] = url;
       paths.add(found);
-      const link = linkTo(name, path);
-      if (link !== undefined) stamps[link] = stampOf(link);
+      // That says which file the name stands for.
+      if (!name.startsWith('.')) paths.add(packageOf(found).file);
+      for (const link of linksTo(found, name, path)) stamps[link] = stampOf(link);
     }
   }
   const imprint: Imprint = { entry, stamps, copies, names, imports, requires };
@@ -77,18 +78,30 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
 }
 
 /** `exported`: the exports of a module that `require` has loaded. */
-function isCommonJs(path: string, text: string, exported: unknown, kinds: Map<string, boolean>): boolean {
+function isCommonJs(path: string, text: string, exported: unknown, packageOf: (path: string) => Package): boolean {
   if (exported !== undefined) return !types.isModuleNamespaceObject(exported);
   if (!/\.[jt]s$/.test(path)) return /\.c[jt]s$/.test(path);
-  if (isInModules(dirname(path), kinds)) return false;
+  if (packageOf(path).isModule) return false;
   return path.endsWith('.ts') ? !esmPattern.test(text) : attempt(() => compileFunction(text)) !== undefined;
 }
 
-/** Whether the package of a folder has the type "module". `known`: earlier answers. */
-function isInModules(dir: string, known: Map<string, boolean>): boolean {
-  const read = (): unknown => JSON.parse(readFileSync(above(join(dir, '_'), 'package.json')[0] ?? '', 'utf8').trim());
-  if (!known.has(dir)) known.set(dir, (attempt(read) as { readonly type?: unknown } | undefined)?.type === 'module');
-  return known.get(dir) === true;
+interface Package {
+  /** The path of its package.json. Empty: there is none. */
+  readonly file: string;
+  readonly isModule: boolean;
+}
+
+/** Finds the package that a file belongs to, once for each folder. */
+function packageFinder(): (path: string) => Package {
+  const known = new Map<string, Package>();
+  return (path) => {
+    let found = known.get(dirname(path));
+    if (found !== undefined) return found;
+    const [file = ''] = above(path, 'package.json');
+    const said = attempt(() => JSON.parse(readFileSync(file, 'utf8').trim()) as { readonly type?: unknown });
+    known.set(dirname(path), (found = { file, isModule: said?.type === 'module' }));
+    return found;
+  };
 }
 
 interface ResolvedImport {
@@ -100,15 +113,18 @@ interface ResolvedImport {
 }
 
 /** The files that the names in a source file resolve to. */
-function* resolvedImports(path: string, text: string, cache: object): Generator<ResolvedImport> {
+function* resolvedImports(path: string, text: string, cache: object, isCommon: boolean): Generator<ResolvedImport> {
   const from = pathToFileURL(path).href;
-  const { resolve } = createRequire(path);
+  const { resolve: required } = createRequire(path);
   for (const [, isUrl, isRequired, , written = ''] of text.matchAll(importPattern)) {
     const name = isUrl && !/^(?:[./]|\w+:)/.test(written) ? `./${written}` : written;
     const url = isRequired ? undefined : attempt(() => import.meta.resolve(name, from));
-    const found = isRequired ? attempt(() => resolve(name)) : url?.startsWith('file:') && fileURLToPath(url);
-    if (!found || !isAbsolute(found)) continue;
-    if (!isRequired || name.startsWith('.') || found in cache) yield { name, found, url };
+    const file = url?.startsWith('file:') ? attempt(() => fileURLToPath(url)) : undefined;
+    if (file !== undefined) yield { name, found: file, url };
+    // In a CommonJS project, a compiler makes `require` of `import`.
+    const found = isRequired || isCommon ? attempt(() => required(name)) : undefined;
+    if (found !== undefined && isAbsolute(found) && (name.startsWith('.') || found in cache))
+      yield { name, found, url: undefined };
   }
 }
 
@@ -123,19 +139,30 @@ function attempt<T>(find: () => T): T | undefined {
 
 /** Like Node, finds the names in the source. Names that are never set are imported as undefined. */
 function namesOf(exported: unknown, source: string): string[] {
-  const said = Array.from(source.matchAll(/\bexports(?:\.|, ?["'])([\w$]+)/g), ([, name = '']) => name);
+  const said = Array.from(source.matchAll(/\bexports(?:\.|, ?["'])([\p{IDC}$]+)/gu), ([, name = '']) => name);
   const all = new Set([...Object.keys(Object(exported)), ...said]);
-  return [...all].filter((name) => name !== 'default' && /^[a-z_$][\w$]*$/i.test(name));
+  return [...all].filter((name) => name !== 'default' && /^[\p{IDS}_$][\p{IDC}$]*$/u.test(name));
 }
 
-/** The symbolic link to a package, as some package managers create it. It may point to another version later. */
-function linkTo(name: string, from: string): string | undefined {
+/** The symbolic links on the way to an imported file. They may point to another version later. */
+function linksTo(found: string, name: string, from: string): string[] {
+  if (!/^[./]/.test(name)) return linkToPackage(name, from);
+  const written = resolve(dirname(from), name);
+  if (found.startsWith(written)) return [];
+  const links = [];
+  for (let path = written; path !== dirname(path); path = dirname(path))
+    if (attempt(() => lstatSync(path))?.isSymbolicLink()) links.push(path);
+  return links;
+}
+
+/** Some package managers link each package. */
+function linkToPackage(name: string, from: string): string[] {
   const folder = /^(?:@[^/]+\/)?[^./#][^/]*/.exec(name)?.[0];
-  if (folder === undefined) return undefined;
+  if (folder === undefined) return [];
   for (let dir = dirname(from); ; dir = dirname(dir)) {
     const path = join(dir, 'node_modules', folder);
     const stats = lstatSync(path, { throwIfNoEntry: false });
-    if (stats !== undefined) return stats.isSymbolicLink() ? path : undefined;
-    if (dir === dirname(dir)) return undefined;
+    if (stats !== undefined) return stats.isSymbolicLink() ? [path] : [];
+    if (dir === dirname(dir)) return [];
   }
 }
