@@ -117,10 +117,7 @@ function* entries() {
 export function packageOf() {
   const shown = [...entries()].filter(({ entry }) => entry !== undefined);
   const typed = shown.filter(({ types }) => types !== undefined);
-  const { dependencies } = descriptions.get('muster');
-  const all = [...descriptions.values()];
-  const merged = (field) => Object.assign({}, ...all.map((description) => description[field]));
-  const outside = Object.entries({ ...merged('dependencies'), ...dependencies }).filter(
+  const outside = Object.entries(merged('dependencies')).filter(
     ([name]) => !name.startsWith('@muster/') && name !== 'msgpackr',
   );
   const byName = (list) => Object.fromEntries(list.toSorted(([a], [b]) => (a < b ? -1 : 1)));
@@ -154,6 +151,20 @@ export function packageOf() {
     peerDependencies: merged('peerDependencies'),
     peerDependenciesMeta: merged('peerDependenciesMeta'),
   };
+}
+
+/** One field of all packages. Users get one version of each dependency, so the packages must agree. */
+function merged(field) {
+  const all = {};
+  for (const [name, description] of descriptions)
+    for (const [key, value] of Object.entries(description[field] ?? {})) {
+      if (key in all && !isDeepStrictEqual(all[key], value))
+        throw new Error(
+          `In ${field}, packages/${name} has ${key} as ${JSON.stringify(value)}, and another package as ${JSON.stringify(all[key])}. Make them the same.`,
+        );
+      all[key] = value;
+    }
+  return all;
 }
 
 /** Where a module of a package, or one of its own `#imports`, is in lib/. */

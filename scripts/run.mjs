@@ -45,7 +45,9 @@ function checkNode() {
   process.exit(1);
 }
 
-/** A hash of what the packages in a folder ask for, of its lockfile, and of npm's own list of what it has installed. */
+const hashOf = (value) => createHash('sha256').update(JSON.stringify(value)).digest('hex');
+
+/** Hashes of what the packages in a folder and its lockfile ask for, and of npm's own list of what it has installed. */
 function stateOf(folder) {
   const read = (file) => (existsSync(folder + file) ? readFileSync(folder + file, 'utf8') : '{}');
   const parsed = (file) => {
@@ -57,24 +59,30 @@ function stateOf(folder) {
     }
   };
   const lock = read('package-lock.json');
-  const places = Object.keys(parsed('package-lock.json').packages ?? {}).filter(
-    (place) => !place.includes('node_modules'),
-  );
-  const asked = places.map((place) =>
-    Object.entries(parsed(join(place, 'package.json'))).filter(([key]) => /dependencies|overrides/i.test(key)),
-  );
-  const all = JSON.stringify([asked, lock, read('node_modules/.package-lock.json')]);
-  return createHash('sha256').update(all).digest('hex');
+  parsed('package-lock.json');
+  const inside = (parent) =>
+    existsSync(folder + parent) ? readdirSync(folder + parent).map((name) => join(parent, name)) : [];
+  const { workspaces = [] } = parsed('package.json');
+  const asked = ['', ...workspaces.flatMap((place) => (place.endsWith('/*') ? inside(dirname(place)) : place))]
+    .map((place) => Object.entries(parsed(join(place, 'package.json'))))
+    .flatMap((fields) => fields.filter(([key]) => /^name$|dependencies|overrides/i.test(key)));
+  return { wanted: hashOf([asked, lock]), installed: hashOf(read('node_modules/.package-lock.json')) };
 }
 
-/** Installs once for each state. */
+/** Installs once for each state, and again if that changes meanwhile. */
 async function install(folder = root, what = 'dependencies') {
   const mark = `${folder}node_modules/.muster-installed`;
-  if (existsSync(mark) && readFileSync(mark, 'utf8') === stateOf(folder)) return;
-  console.error(`Installing ${what} …`);
-  // What the workspace's own scripts would do comes next, and no dependency needs one.
-  await run(...npm('ci', '--include=dev', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true, cwd: folder });
-  writeFileSync(mark, stateOf(folder));
+  for (;;) {
+    const { wanted, installed } = stateOf(folder);
+    if (existsSync(mark) && readFileSync(mark, 'utf8') === wanted + installed) return;
+    console.error(`Installing ${what} …`);
+    // What the workspace's own scripts would do comes next, and no dependency needs one.
+    await run(...npm('ci', '--include=dev', '--no-audit', '--no-fund', '--ignore-scripts'), {
+      quiet: true,
+      cwd: folder,
+    });
+    writeFileSync(mark, wanted + stateOf(folder).installed);
+  }
 }
 
 /** Whether Git answers for this workspace. For an archive, the repository of a folder above may. */
@@ -107,7 +115,8 @@ function optionsForHidden() {
 /** When each file of the workspace was last changed, without those that Git ignores. */
 function changeTimes() {
   const files = listed('--cached', '--others', '--exclude-standard');
-  const timeOf = (file) => statSync(join(root, file), { throwIfNoEntry: false })?.mtimeMs;
+  // A file that is moved into place keeps its mtime.
+  const timeOf = (file) => statSync(join(root, file), { throwIfNoEntry: false })?.ctimeMs;
   return Object.fromEntries(files.map((file) => [file, timeOf(file)]));
 }
 
@@ -196,9 +205,9 @@ function check() {
   const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
   const targets = /(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/.exec(args.join(' '))?.[1].split(/[ ,]/);
   // nx would succeed without a task, also if it got two lists.
-  const unknown = targets?.find((name) => ![...all, 'pack', 'native'].includes(name));
+  const unknown = targets?.find((name) => ![...all, 'pack', 'released', 'native'].includes(name));
   if (unknown === undefined) return nx([which, ...(targets ? [] : ['-t', all.join()]), ...args], { quiet: false });
-  console.error(`There is no step "${unknown}"; there are ${all.join(', ')}, pack and native.`);
+  console.error(`There is no step "${unknown}"; there are ${all.join(', ')}, pack, released and native.`);
   return process.exit(2);
 }
 

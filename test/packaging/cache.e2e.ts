@@ -27,10 +27,12 @@ const files = {
   }),
   'source.txt': 'first',
   'step.cjs': `const fs = require('node:fs');
+    if (process.env.UNDO) fs.renameSync('source.txt', '.nx/backup');
     if (process.env.EDIT) fs.writeFileSync('source.txt', process.env.EDIT);
     if (process.env.KILL) process.kill(Number(fs.readFileSync('.nx/pid')), 'SIGKILL');
     fs.mkdirSync('dist', { recursive: true });
     fs.writeFileSync('dist/muster-1', fs.readFileSync('source.txt'));
+    if (process.env.UNDO) fs.renameSync('.nx/backup', 'source.txt');
     fs.writeFileSync('dist/id', String(Math.random()));`,
 };
 
@@ -71,6 +73,8 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       expect(pack({ EDIT: 'an edit', KILL: '1' }).made).toBe('an edit');
       writeFileSync(join(cwd, 'source.txt'), 'before the kill');
       expect(pack().made).toBe('before the kill');
+      writeFileSync(join(cwd, 'source.txt'), 'moved back');
+      expect([pack({ EDIT: 'an edit', UNDO: '1' }).made, pack().made]).toEqual(['an edit', 'moved back']);
       // As after git mv in a fresh clone, whose files have the same time.
       const { atime, mtime } = statSync(join(cwd, 'source.txt'));
       writeFileSync(join(cwd, 'source.txt'), 'third');
@@ -85,6 +89,31 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
       expect(pack()).toMatchObject({ made: 'fourth', said: expect.stringContaining('source.txt is ignored') });
     },
   );
+});
+
+it('The installation is repeated if the lockfile changes while npm installs, or if there is a new package', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'muster-install-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
+  writeFileSync(join(cwd, 'package.json'), '{ "workspaces": ["packages/*"] }');
+  writeFileSync(join(cwd, 'package-lock.json'), '1');
+  const npm = `const fs = require('node:fs');
+    fs.mkdirSync('node_modules', { recursive: true });
+    fs.appendFileSync('installed', fs.readFileSync('package-lock.json'));
+    fs.writeFileSync('package-lock.json', '2');`;
+  writeFileSync(join(cwd, 'npm-cli.js'), npm);
+  const install = (): string => {
+    execFileSync(process.execPath, ['scripts/run.mjs', 'install'], {
+      cwd,
+      env: { npm_execpath: join(cwd, 'npm-cli.js') },
+      stdio: 'pipe',
+    });
+    return readFileSync(join(cwd, 'installed'), 'utf8');
+  };
+  expect([install(), install()]).toEqual(['12', '12']);
+  mkdirSync(join(cwd, 'packages/new'), { recursive: true });
+  writeFileSync(join(cwd, 'packages/new/package.json'), '{ "name": "new" }');
+  expect(install()).toBe('122');
 });
 
 it('The surroundings of cached tests tell which of two programs with one name is found', () => {
