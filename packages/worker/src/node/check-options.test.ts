@@ -11,6 +11,15 @@ const options: NodeOptions = {
 };
 const open = { ...options, listen: 'ws://0.0.0.0:7101', plaintext: true };
 
+it.each([
+  ['listen', undefined, 'got undefined'],
+  ['jobs', new URL('file:///c:/jobs.mjs'), 'use its href'],
+])('The option %s is refused by name if it is no string', (name, value, text) => {
+  expect(() => checkOptions({ ...options, [name]: value })).toThrow(
+    expect.objectContaining({ detail: name, message: expect.stringContaining(text) as unknown }) as Error,
+  );
+});
+
 describe('the labels of a node', () => {
   it('are names and values that can be written on a command line', () => {
     const labels = { zone: 'eu-1', 'topology.kubernetes.io/rack': '7' };

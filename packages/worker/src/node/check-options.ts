@@ -17,6 +17,8 @@ function bad(option: keyof NodeOptions, message: string, cause?: unknown): Clust
  * @throws ClusterError `bad_options` with the option's name as `detail`.
  */
 export function checkOptions({ id, listen, advertise = [], dial = [], plaintext, tls, ...options }: NodeOptions): void {
+  expectString('listen', listen);
+  if (options.seams?.executors === undefined) expectString('jobs', options.jobs);
   if (!/^[A-Za-z0-9._-]{1,64}$/.test(id))
     throw bad('id', `Invalid node id "${id}"; use 1 to 64 characters of A-Z a-z 0-9 . _ -`);
   const secret = secretBytes(options.secret);
@@ -63,6 +65,11 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
       `${listen} can be reached from other machines and is not encrypted; use wss:// with certificates, listen on 127.0.0.1, or add --plaintext if the network is trusted.`,
     );
   }
+}
+
+function expectString(option: keyof NodeOptions, value: unknown): void {
+  const got = value instanceof URL ? 'a URL; use its href' : String(value);
+  if (typeof value !== 'string') throw bad(option, `The option ${option} must be a string; got ${got}.`);
 }
 
 function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
