@@ -52,7 +52,7 @@ class Project {
       const jobs = await import(entry);
       ${meanwhile}
       const { takeImprint } = await import(${built('take')});
-      takeImprint({ dir: ${JSON.stringify(this.#imprint)}, entry, since: performance.timeOrigin });`);
+      await takeImprint({ dir: ${JSON.stringify(this.#imprint)}, entry, since: performance.timeOrigin });`);
   }
 
   /** What it says in one that starts later. */
@@ -161,6 +161,27 @@ describe('A jobs module that was loaded once is loaded the same', () => {
     project.write({ 'one.cjs': 'exports.größe = 2;' });
     expect(project.later()).toBe('1');
     project.remove('all.cjs');
+    expect(project.later()).toBe('1');
+  });
+
+  it('when it imports all names of a CommonJS module, which are those that Node has found', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `import * as all from /* rules */ "./bob's.cjs"; export const run = async () => Object.entries(all);`,
+      "bob's.cjs": `exports['en-GB'] = 1; Object.assign(exports, { hidden: 2 }); // exports.moved = 3`,
+    });
+    const first = project.first();
+    project.write({ "bob's.cjs": broken });
+    expect([first, project.later()]).toEqual([expect.stringContaining('["en-GB",1]'), first]);
+  });
+
+  it('when its package gets another type', () => {
+    const project = new Project('jobs.js', {
+      'package.json': '{}',
+      'jobs.js': `const one = require('./one.js'); exports.run = async () => one;`,
+      'one.js': 'module.exports = 1;',
+    });
+    expect(project.first()).toBe('1');
+    project.write({ 'package.json': '{ "type": "module" }', 'jobs.js': broken });
     expect(project.later()).toBe('1');
   });
 

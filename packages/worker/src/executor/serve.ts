@@ -174,7 +174,7 @@ async function keep(dir: string, entry: string): Promise<string> {
   try {
     // Loaded only when needed: one of many executors does this.
     const { takeImprint } = await import('../imprint/take.ts');
-    takeImprint({ dir, entry, since: performance.timeOrigin });
+    await takeImprint({ dir, entry, since: performance.timeOrigin });
     return '';
   } catch (error) {
     return described(error).message;

@@ -61,8 +61,11 @@ function facade(path: string, names: readonly string[]): string {
   return [
     "import { createRequire } from 'node:module';",
     `const whole = createRequire(${place})(${place});`,
-    'const read = (name) => { try { return whole[name]; } catch {} };',
+    'const read = (name) => { try { if (Object.hasOwn(whole, name)) return whole[name]; } catch {} };',
     'export { whole as default };',
-    ...names.map((name, at) => `const _${at} = read('${name}'); export { _${at} as ${name} };`),
+    ...names.map((name, at) => {
+      const quoted = JSON.stringify(name);
+      return `const _${at} = ${name === 'module.exports' ? 'whole' : `read(${quoted})`}; export { _${at} as ${quoted} };`;
+    }),
   ].join('\n');
 }

@@ -76,8 +76,8 @@ function isCopied(path: string, copy: string): boolean {
   }
 }
 
-/** The path of a file's copy if the file has changed. */
-export function copyOf({ stamps, copies }: Imprint, dir: string, path: string): string | undefined {
+/** The path of a file's copy. It is also used for a file that has not changed, since that may happen before Node reads it. */
+export function copyOf({ copies }: Imprint, dir: string, path: string): string | undefined {
   const copy = copies[path];
-  return copy === undefined || stampOf(path) === stamps[path] ? undefined : join(dir, copy);
+  return copy === undefined ? undefined : join(dir, copy);
 }

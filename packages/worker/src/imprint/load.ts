@@ -32,7 +32,9 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
     // version again, until one of them loads.
     if (isDoubted) rmSync(doubt, { force: true });
     else writeFileSync(doubt, '');
-    throw error;
+    if (isDoubted || !(error instanceof Error)) throw error;
+    const text = `its files have changed and their copies fail, so the next executor tries the current files: ${error.message}`;
+    throw new Error(text, { cause: error });
   }
 }
 
@@ -45,7 +47,7 @@ export async function importJobs(url: string): Promise<object> {
 
 let replaying: Promise<void> | undefined;
 
-/** From now on, this process loads files that have changed from their copies. */
+/** From now on, this process loads the files of the imprint from their copies. */
 export async function useCopies(imprint: Imprint, dir: string): Promise<void> {
   // Loaded only when needed.
   const { replay } = await import('./replay.ts');

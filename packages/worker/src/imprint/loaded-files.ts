@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { copyOf, edge, readImprint } from './imprint.ts';
+import { edge, hasChanged, readImprint } from './imprint.ts';
 import { useCopies } from './load.ts';
 
 /** The files of a jobs module as this process has loaded them, whatever is on the disk now. All names of files are paths. */
@@ -22,7 +22,7 @@ export function loadedFiles(jobs: string, dir: string, since: number): LoadedFil
   const asked = new Set<string>();
   return {
     async hold() {
-      if (imprint !== undefined && [...asked].some((path) => copyOf(imprint, dir, path) !== undefined))
+      if (imprint !== undefined && [...asked].some((path) => hasChanged(imprint, dir, path)))
         await useCopies(imprint, dir);
     },
     entry: fileURLToPath(imprint?.entry ?? import.meta.resolve(jobs)),

@@ -14,12 +14,18 @@ const maxBytes = 64 * 2 ** 20;
 /** Other files, such as native code, are loaded from their original location. */
 const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
 
+/** White space and comments. */
+const gap = String.raw`(?:\s|/\*[^*]*\*/|//.*\n)*`;
+
 /**
  * The names that a source file may import. Names in dynamic imports count only if they are relative. A match consumes
  * nothing, so a false one in a comment or string hides no other.
  */
-const importPattern =
-  /\b(?=(?:from\s*|import\s*(?:\(\s*(?:\/\*[^*]*\*\/\s*)*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3)/g;
+const importPattern = new RegExp(
+  String.raw`\b(?=(?:from|import(?:\s*\(${gap}(?:(new URL\()|(?=["'\x60]\.)))?|(require)\s*\()${gap}` +
+    String.raw`(["']|(?<=\(\s*)\x60)((?:(?!\3).){1,1000})\3)`,
+  'g',
+);
 
 /** What an ES module in TypeScript is known by. */
 const esmPattern = /(?:^|[;}]|\*\/)\s*(?:import|export)\b/m;
@@ -37,13 +43,14 @@ export interface TakeOptions {
  * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later.
  * @throws Error if that is not possible.
  */
-export function takeImprint({ dir, entry, since }: TakeOptions): void {
+export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<void> {
   const { cache } = createRequire(import.meta.url);
   const stamps: Record<string, string> = {};
   const copies: Record<string, string> = {};
   const names: Record<string, readonly string[]> = {};
   const imports: Record<string, string> = {};
   const requires: Record<string, string> = {};
+  const imported = new Map<string, string>();
   const packageOf = packageFinder();
   let count = 0;
   let size = 0;
@@ -67,11 +74,18 @@ export function takeImprint({ dir, entry, since }: TakeOptions): void {
     for (const { name, found, url } of resolvedImports(path, text, cache, kind === 'c')) {
       if (url === undefined) requires[edge(path, name)] = found;
       else imports[edge(path, name)] = url;
+      // A compiler may have made `require` of it, and would run the file a second time.
+      if (url !== undefined && (kind === 'm' || !/\.(?:[cm]?ts|tsx)$/.test(entry))) imported.set(found, url);
       paths.add(found);
       // That says which file the name stands for.
       if (!name.startsWith('.')) paths.add(packageOf(found).file);
       for (const link of linksTo(found, name, path)) stamps[link] = stampOf(link);
     }
+  }
+  for (const [path, url] of imported) {
+    if (!(path in names)) continue;
+    const namespace = (await import(url).catch(() => undefined)) as object | undefined;
+    if (namespace !== undefined) names[path] = Object.keys(namespace).filter((name) => name !== 'default');
   }
   const imprint: Imprint = { entry, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
@@ -137,7 +151,7 @@ function attempt<T>(find: () => T): T | undefined {
   }
 }
 
-/** Like Node, finds the names in the source. Names that are never set are imported as undefined. */
+/** A guess at the names that Node would find, for a module that nobody is known to import. */
 function namesOf(exported: unknown, source: string): string[] {
   const said = Array.from(source.matchAll(/\bexports(?:\.|, ?["'])([\p{IDC}$]+)/gu), ([, name = '']) => name);
   const all = new Set([...Object.keys(Object(exported)), ...said]);
