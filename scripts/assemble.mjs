@@ -147,7 +147,7 @@ export function packageOf() {
         .flatMap(([name, { bin = {} }]) => Object.entries(bin).map(([command, file]) => [command, inLib(name, file)])),
     ),
     dependencies: byName(outside),
-    optionalDependencies: nativeStrings,
+    optionalDependencies: { ...merged('optionalDependencies'), ...nativeStrings },
     peerDependencies: merged('peerDependencies'),
     peerDependenciesMeta: merged('peerDependenciesMeta'),
   };
@@ -306,5 +306,5 @@ if (process.argv[1] === fileURLToPath(import.meta.url) && staleFields().length >
     join(root, 'package.json'),
     `${JSON.stringify({ ...readJson('package.json'), ...packageOf() }, undefined, 2)}\n`,
   );
-  execFileSync(...npm('install', '--include=dev', '--ignore-scripts'), { cwd: root, stdio: 'inherit' });
+  execFileSync(...npm('install', '--package-lock-only', '--ignore-scripts'), { cwd: root, stdio: 'inherit' });
 }

@@ -47,7 +47,7 @@ function checkNode() {
 
 const hashOf = (value) => createHash('sha256').update(JSON.stringify(value)).digest('hex');
 
-/** Hashes of what the packages in a folder and its lockfile ask for, and of npm's own list of what it has installed. */
+/** Hashes of what the packages in a folder and its lockfile ask for, and of what is installed. */
 function stateOf(folder) {
   const read = (file) => (existsSync(folder + file) ? readFileSync(folder + file, 'utf8') : '{}');
   const parsed = (file) => {
@@ -59,14 +59,17 @@ function stateOf(folder) {
     }
   };
   const lock = read('package-lock.json');
-  parsed('package-lock.json');
+  // An interrupted npm leaves other versions than its list says.
+  const versions = Object.keys(parsed('package-lock.json').packages ?? {})
+    .filter((place) => place.includes('node_modules'))
+    .map((place) => /"version": *"(.*?)"/.exec(read(`${place}/package.json`))?.[1]);
   const inside = (parent) =>
     existsSync(folder + parent) ? readdirSync(folder + parent).map((name) => join(parent, name)) : [];
   const { workspaces = [] } = parsed('package.json');
   const asked = ['', ...workspaces.flatMap((place) => (place.endsWith('/*') ? inside(dirname(place)) : place))]
     .map((place) => Object.entries(parsed(join(place, 'package.json'))))
     .flatMap((fields) => fields.filter(([key]) => /^name$|dependencies|overrides/i.test(key)));
-  return { wanted: hashOf([asked, lock]), installed: hashOf(read('node_modules/.package-lock.json')) };
+  return { wanted: hashOf([asked, lock]), installed: hashOf([read('node_modules/.package-lock.json'), versions]) };
 }
 
 /** Installs once for each state, and again if that changes meanwhile. */
@@ -76,6 +79,8 @@ async function install(folder = root, what = 'dependencies') {
     const { wanted, installed } = stateOf(folder);
     if (existsSync(mark) && readFileSync(mark, 'utf8') === wanted + installed) return;
     console.error(`Installing ${what} …`);
+    // npm would keep what an interrupted run has left, since the workspace has the name of one of its packages. The mark goes first.
+    for (const old of [mark, dirname(mark)]) rmSync(old, { recursive: true, force: true, maxRetries: 5 });
     // What the workspace's own scripts would do comes next, and no dependency needs one.
     await run(...npm('ci', '--include=dev', '--no-audit', '--no-fund', '--ignore-scripts'), {
       quiet: true,
