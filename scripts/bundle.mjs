@@ -10,6 +10,7 @@
 // --flat names an entry that no user sees, and makes one file of it and all that it needs.
 // --inline names an entry of another package that becomes a part of this one. No other package may depend on its state.
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { isAbsolute, posix, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
@@ -22,7 +23,8 @@ const { values, positionals } = parseArgs({
     inline: { type: 'string' },
   },
 });
-const { bin, exports, imports } = JSON.parse(readFileSync('package.json', 'utf8'));
+const description = JSON.parse(readFileSync('package.json', 'utf8'));
+const { bin, exports, imports } = description;
 
 /** Every path in a value of the package's description that names a built file. */
 function* built(value) {
@@ -155,3 +157,16 @@ const { output } = await bundle.write({
 });
 if (output.some(({ facadeModuleId: id, fileName }) => id && isSource(id, flat) && fileName !== `${flat}.js`))
   throw new Error(`The bundler cannot make one file of the entry ${flat}. Use --together in place of --flat.`);
+
+// The workspace has many more packages than users get.
+const { dependencies, optionalDependencies, peerDependencies } = description;
+const declared = { [description.name]: '', ...dependencies, ...optionalDependencies, ...peerDependencies };
+const files = new Set(output.map(({ fileName }) => fileName));
+for (const { imports: first = [], dynamicImports: later = [] } of output)
+  for (const id of [...first, ...later]) {
+    const [name] = /^(?:@[^/]+\/)?[^/]+/.exec(id);
+    if (!files.has(id) && !isBuiltin(id) && !/^[#.]/.test(id) && !(name in declared))
+      throw new Error(
+        `${description.name} imports ${id}, which users would not have. Add ${name} to its dependencies.`,
+      );
+  }
