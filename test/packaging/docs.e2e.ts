@@ -6,7 +6,6 @@ import { commands, usage } from '../../packages/muster/dist/commands/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { freePort, lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { usage as workerUsage } from '../../packages/worker/dist/bin/options.js';
-import { missingTypes } from '../harness/declarations.ts';
 import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
 import {
@@ -87,25 +86,6 @@ describe('The code in the pages', () => {
 
   it("compiles, with the tsconfig.json that they tell to use, against the packages' types", () => {
     expect(said).toBe('');
-  });
-});
-
-describe('The types of a package', () => {
-  it.each([
-    'rexi',
-    'metrics',
-    'store',
-    'log',
-    'stream',
-    'batch',
-    'worker',
-    'coordinator',
-    'engine',
-    'dashboard',
-    'muster',
-    'testkit',
-  ])('need nothing but what comes with it: %s', (name) => {
-    expect(missingTypes(name)).toEqual([]);
   });
 });
 

@@ -1,6 +1,7 @@
 import { ownBuild } from '@muster/rexi';
 import { build as esbuild, stop as stopEsbuild } from 'esbuild';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build as vite } from 'vite';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,7 +15,7 @@ import { copyPrograms, pages, readPage, root, shownIn } from '../harness/pages.t
 
 const lab = new Lab({ spares: 0 });
 const { project, modules, installPackage, outputOf, bundling } = packedIn(lab);
-beforeAll(installPackage, 120_000);
+beforeAll(installPackage, 300_000);
 afterAll(() => lab.close());
 
 const service = `
@@ -96,6 +97,48 @@ describe('The package that people install', () => {
     expect(await outputOf(process.execPath, words, folder)).toBe('');
     if (module === 'nodenext')
       expect(await outputOf(process.execPath, ['dist/main.js'], folder)).toBe('3 4 function function function\n');
+  });
+
+  it('has types that need no other package than those that come with it, and for Redis its client', async () => {
+    const folder = mkdtempSync(join(lab.dir, 'types-'));
+    const installed = join(folder, 'node_modules');
+    cpSync(join(modules, 'muster'), join(installed, 'muster'), { recursive: true });
+    linkDependencies(installed, '@types/node');
+    const all = Object.keys((packageOf() as { exports: object }).exports).map((path) => `muster${path.slice(1)}`);
+    const typed = all.filter((path) => !['muster/muster', 'muster/muster-worker'].includes(path));
+    const compile = (paths: readonly string[]): Promise<string> => {
+      writeFileSync(join(folder, 'main.mts'), paths.map((path) => `import type {} from '${path}';`).join('\n'));
+      const options = '--noEmit --strict --module nodenext --types node --lib es2023,esnext.disposable'.split(' ');
+      const compiler = join(root, 'node_modules/typescript-native/bin/tsc');
+      return outputOf(process.execPath, [compiler, ...options, 'main.mts'], folder);
+    };
+    expect(await compile(typed.filter((path) => !path.endsWith('/redis')))).toBe('');
+    symlinkSync(join(root, 'node_modules/@redis'), join(installed, '@redis'));
+    expect(await compile(typed.filter((path) => path.endsWith('/redis')))).toBe('');
+  });
+
+  it('imports no package that it does not declare', async () => {
+    const lib = join(modules, 'muster/lib');
+    const files = readdirSync(lib, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.js'));
+    const { metafile } = await esbuild({
+      absWorkingDir: lib,
+      entryPoints: files,
+      external: ['*'],
+      bundle: true,
+      format: 'esm',
+      platform: 'node',
+      metafile: true,
+      write: false,
+      outdir: 'unused',
+      logLevel: 'silent',
+    }).finally(stopEsbuild);
+    const imported = Object.values(metafile.inputs).flatMap(({ imports }) => imports.map(({ path }) => path));
+    const names = imported
+      .filter((path) => !isBuiltin(path))
+      .flatMap((path) => /^(?:@[^/]+\/)?\w[^/]*/.exec(path) ?? []);
+    const { dependencies, peerDependencies } = packageOf() as Record<string, object>;
+    expect(names).toContain('slimdom');
+    expect(names.filter((name) => !(name in { ...dependencies, ...peerDependencies }))).toEqual([]);
   });
 
   it('has the commands, and one copy of what is imported by its released name', async () => {

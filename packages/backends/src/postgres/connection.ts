@@ -5,8 +5,8 @@ import { Outage } from '../outage.ts';
 import { timeoutOf } from '../timeout.ts';
 import { failureOf, isReadOnly, stateOf } from './errors.ts';
 import type { PostgresOptions } from './options.ts';
-import { PostgresSocket, type Request } from './socket.ts';
-import { reading, writing, type Row, type Table } from './sql.ts';
+import { PostgresSocket } from './socket.ts';
+import { reading, writing, type Request, type Row, type Table } from './sql.ts';
 
 /** The feature that uses a connection. */
 interface PostgresUser {

@@ -5,17 +5,7 @@ import type { Client, ClientConfig, QueryArrayResult } from 'pg';
 import { BackendError } from '../backend-error.ts';
 import { failureOf } from './errors.ts';
 import type { PostgresOptions } from './options.ts';
-import type { Row } from './sql.ts';
-
-export interface Request {
-  readonly text: string;
-  /** Only for a text with one statement. */
-  readonly values?: readonly unknown[];
-  /** Until it is aborted, the request outlasts the silence of its connection. */
-  readonly patience?: AbortSignal;
-  /** The server is to finish it even if that takes longer than anybody waits. */
-  readonly isLong?: boolean;
-}
+import type { Request, Row } from './sql.ts';
 
 interface SocketOptions extends Pick<PostgresOptions, 'url' | 'tls'> {
   readonly library: { readonly Client: new (config: ClientConfig) => object };

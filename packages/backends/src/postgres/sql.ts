@@ -1,6 +1,16 @@
 /** Values as PostgreSQL writes them, whatever parsers the program has set for `pg`. */
 export type Row = readonly (string | null)[];
 
+export interface Request {
+  readonly text: string;
+  /** Only for a text with one statement. */
+  readonly values?: readonly unknown[];
+  /** Until it is aborted, the request outlasts the silence of its connection. */
+  readonly patience?: AbortSignal;
+  /** The server is to finish it even if that takes longer than anybody waits. */
+  readonly isLong?: boolean;
+}
+
 export interface Table {
   readonly name: string;
   /** What `create table` has in brackets. */
