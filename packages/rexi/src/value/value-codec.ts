@@ -6,6 +6,7 @@ import { addBallast } from './fast/ballast.ts';
 import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';
+import { noteDecoded } from './native-strings.ts';
 import { revive } from './revive.ts';
 import { Shapes } from './shape.ts';
 import type { Shape } from './shape.ts';
@@ -15,27 +16,6 @@ import { ValueWriter } from './fast/value-writer.ts';
 import { Walk } from './walk.ts';
 import type { RefHook, Snapshot, WalkContext } from './snapshot.ts';
 import { ESCAPED, HEADER, MARKED, MAX_RECORDS } from './wire.ts';
-
-/** After this many bytes, loading the native decoder for strings has paid off. */
-const loadAfterBytes = 4 * 1024 * 1024;
-
-let decoded = 0;
-
-/**
- * Counts the decoded bytes. After many of them, it loads msgpackr's native decoder for strings, which halves the time
- * for rows. Loading it takes as long as starting an empty process, and many processes are short-lived and decode
- * little.
- */
-function noteDecoded(bytes: number): void {
-  if (decoded >= loadAfterBytes) return;
-  decoded += bytes;
-  if (decoded >= loadAfterBytes) void loadNativeStrings();
-}
-
-/** The package's main module adds its native part to the decoder of `msgpackr/pack`. If that fails, nothing changes. */
-async function loadNativeStrings(): Promise<void> {
-  await import('msgpackr').catch(() => undefined);
-}
 
 export interface ValueCodecOptions {
   readonly limits?: Partial<ValueLimits>;

@@ -2,6 +2,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';
 import type { Worker } from 'node:worker_threads';
 import type { Clock, Timer } from '@muster/rexi';
+import { isLoadingNativeStrings } from '@muster/rexi';
 import type { Forks, ProcessView } from '../../reaper/processes.ts';
 import { processes } from '../../reaper/processes.ts';
 import type { Verdict } from '../../wire/messages.ts';
@@ -24,7 +25,7 @@ import { Watchers } from './watchers.ts';
 /** Sockets and files take a moment to close, so the executor is checked again after these delays in ms. */
 const retryDelaysMs = [1, 10, 50];
 
-/** The same while objects are being released. */
+/** The same while objects are being released, or the executor loads code of its own. */
 const releaseMs = 10;
 
 /** The same while programs die. */
@@ -119,7 +120,7 @@ export class LeftoverCheck {
       holder: () => this.#holder(),
       add: (belonging) => this.#belongings.add(belonging),
       note: (holder, activity) => {
-        if (!holder.isOver) return;
+        if (!holder.isOver || isLoadingNativeStrings()) return;
         if (holder.hasFailed === true) this.#failedAt = options.clock.now();
         this.#belongings.note(holder, activity);
         this.#lookAfter(lookMs.soon);
@@ -205,10 +206,13 @@ export class LeftoverCheck {
   watchWork(allowsPools: boolean): () => Promise<string> {
     const before = this.#open();
     const left = (): string => this.#resources.ofJob(before, this.#open(), allowsPools);
+    const pause = (ms: number): Promise<void> =>
+      new Promise((go) => void outside(() => this.#options.clock.after(ms, go)));
     return async () => {
+      while (isLoadingNativeStrings()) await pause(releaseMs);
       for (const wait of retryDelaysMs) {
         if (left() === '') return '';
-        await new Promise<void>((go) => void outside(() => this.#options.clock.after(wait, go)));
+        await pause(wait);
       }
       return left();
     };
@@ -222,7 +226,8 @@ export class LeftoverCheck {
     const { left, hasOpened = false } = this.#resources.find(this.#open());
     const why = left === '' ? this.#belongings.left() : `a job left ${left} behind`;
     if (why === undefined) return this.#checkPrograms(tell, hasOpened);
-    const [wait, ...rest] = tenants()?.isReleasing === true ? [releaseMs, ...retryDelaysMs] : tries;
+    const isBusy = tenants()?.isReleasing === true || isLoadingNativeStrings();
+    const [wait, ...rest] = isBusy ? [releaseMs, ...retryDelaysMs] : tries;
     if (wait === undefined) return tell('spoiled', why, false);
     const ends = this.#ends;
     clock.after(wait, () => {
