@@ -46,26 +46,28 @@ class Project {
   }
 
   /** What the job says in a process that has loaded the module as it is, and has taken its imprint. */
-  first(meanwhile: string = ''): string {
-    return this.#run(`
+  first(meanwhile: string = '', options: readonly string[] = []): string {
+    const code = `
       const entry = import.meta.resolve(${this.#jobs});
       const jobs = await import(entry);
       ${meanwhile}
       const { takeImprint } = await import(${built('take')});
-      await takeImprint({ dir: ${JSON.stringify(this.#imprint)}, entry, since: performance.timeOrigin });`);
+      await takeImprint({ dir: ${JSON.stringify(this.#imprint)}, entry, since: performance.timeOrigin });`;
+    return this.#run(code, options);
   }
 
   /** What it says in one that starts later. */
-  later(): string {
-    return this.#run(`
+  later(options: readonly string[] = []): string {
+    const code = `
       const { loadAsBefore } = await import(${built('load')});
-      const jobs = await loadAsBefore(${this.#jobs}, ${JSON.stringify(this.#imprint)});`);
+      const jobs = await loadAsBefore(${this.#jobs}, ${JSON.stringify(this.#imprint)});`;
+    return this.#run(code, options);
   }
 
-  #run(code: string): string {
+  #run(code: string, options: readonly string[]): string {
     const script = `${code}\nconsole.log(JSON.stringify(await jobs.run()));`;
     const flags = ['--experimental-import-meta-resolve', '--throw-deprecation', '--input-type=module', '-e'];
-    const { stdout, stderr } = spawnSync(process.execPath, [...flags, script], { encoding: 'utf8' });
+    const { stdout, stderr } = spawnSync(process.execPath, [...options, ...flags, script], { encoding: 'utf8' });
     return stdout.trim() || (/^\w*Error.*$/m.exec(stderr)?.[0] ?? stderr);
   }
 }
@@ -106,6 +108,33 @@ describe('A jobs module that was loaded once is loaded the same', () => {
     project.first();
     project.remove(...Object.keys(modules));
     expect(project.later()).toBe('[1,2,3,true]');
+  });
+
+  it('when a preloaded module has hooks, which get the files under their own names', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `import { name } from /** same */ './same.mjs'; import { gone } from './gone.mjs';
+        export const run = async () => ['old NAME', name, gone];`,
+      'same.mjs': `export const name = 'NAME' + new URL(import.meta.url).search;`,
+      'gone.mjs': `export const gone = 'NAME';`,
+      'hooks.mjs': `const after = (result, go) => (result.then ? result.then(go) : go(result));
+        export const resolve = (name, context, next) =>
+          after(next(name, context), (found) => (name === './same.mjs' ? { ...found, url: found.url + '?traced' } : found));
+        export const load = (url, context, next) =>
+          after(next(url, context), (loaded) => {
+            const [name] = /\\w+(?=\\.mjs)/.exec(url) ?? [];
+            return name ? { ...loaded, source: Buffer.from(loaded.source).toString().replace('NAME', name) } : loaded;
+          });`,
+      'preload.mjs': `import module from 'node:module'; import * as hooks from './hooks.mjs';
+        if (module.registerHooks) module.registerHooks({ ...hooks });
+        else module.register('./hooks.mjs', import.meta.url);`,
+    });
+    const options = ['--import', pathToFileURL(project.at('preload.mjs')).href];
+    expect(project.first('', options)).toBe('["old jobs","same?traced","gone"]');
+    project.write({ 'jobs.mjs': broken });
+    project.remove('gone.mjs');
+    expect(project.later(options)).toBe('["old jobs","same?traced","gone"]');
+    project.write({ 'same.mjs': broken });
+    expect(project.later(options)).toBe('["old jobs","same","gone"]');
   });
 
   it('when it is CommonJS', () => {

@@ -30,10 +30,16 @@ async function stackOf(cluster: Cluster): Promise<string | undefined> {
   return ((await failureOf(cluster.call('convert', { currency: 'X' }))).cause as Error).stack;
 }
 
-it.each(['module', 'commonjs'])(
-  'The tsx of a project of type %s runs its jobs and checkpoints, with their lines, also when the files are gone',
-  async (type) => {
-    const dir = project(type, {
+it.each([
+  ['module', 'Muster'],
+  ['commonjs', 'Muster'],
+  ['module', '--import'],
+  ['commonjs', '--import'],
+])(
+  'The tsx of a project of type %s, loaded by %s, runs its jobs and checkpoints, with their lines, also when the files are gone',
+  async (type, by) => {
+    const execArgv = by === 'Muster' ? [] : [by, import.meta.resolve('tsx-for-tests')];
+    const dir = project(type + by, {
       'package.json': JSON.stringify({ type, devDependencies: { tsx: '4' } }),
       'tsconfig.json': '{ "compilerOptions": { "experimentalDecorators": true, "paths": { "~/*": ["./src/*"] } } }',
       'src/rates.ts': rates,
@@ -55,7 +61,14 @@ it.each(['module', 'commonjs'])(
     mkdirSync(join(dir, 'node_modules'));
     symlinkSync(join(root, 'node_modules/@muster'), join(dir, 'node_modules/@muster'));
     symlinkSync(join(root, 'node_modules/tsx-for-tests'), join(dir, 'node_modules/tsx'));
-    await using cluster = await Cluster.local({ jobs: join(dir, 'src/jobs.js'), nodes: 1, spares: 0, executors: 1 });
+    vi.stubEnv('TSX_TSCONFIG_PATH', execArgv.length > 0 ? join(dir, 'tsconfig.json') : undefined);
+    await using cluster = await Cluster.local({
+      jobs: join(dir, 'src/jobs.js'),
+      nodes: 1,
+      spares: 0,
+      executors: 1,
+      execArgv,
+    });
     const codeOfStep = async (): Promise<unknown> =>
       ((await cluster.call('step', { do: 'describe', args: [] })) as { readonly parsed: unknown }).parsed;
     const code = await codeOfStep();

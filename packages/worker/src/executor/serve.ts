@@ -2,6 +2,7 @@ import { Socket } from 'node:net';
 import { onOtherBuild } from '@muster/base';
 import type { Reader } from '@muster/rexi';
 import { formatsWritten, onJobWaits, readMemory, spoil, systemClock } from '@muster/rexi';
+import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
@@ -123,7 +124,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     watchOutput();
     leftovers.follow([socket, process.stdout, process.stderr]);
     // Without symbolic links, so that the loaded module stays the same when a link changes.
-    const entry = anew ? import.meta.resolve(jobs) : jobs;
+    const entry = anew ? resolved(jobs) : jobs;
     const loaded = asNoJob(() => (anew ? importJobs(entry) : loadAsBefore(jobs, imprint)));
     const table = loadJobs(await loaded, async () => {
       // Loaded only when needed.

@@ -1,10 +1,21 @@
 /** Gives Node the modules of an imprint that it imports. */
+import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Imprint } from './imprint.ts';
-import { copyOf, edge, readImprint } from './imprint.ts';
+import { copyOf, edge, hasChanged, readImprint } from './imprint.ts';
 import { isKept } from './own-build.ts';
 import type { Hook } from './register.ts';
-import { after } from './register.ts';
+import { after, either } from './register.ts';
+
+/** A preloaded compiler or tracer may have hooks behind these. It knows a file by its own name, not by that of the copy. */
+// oxlint-disable-next-line no-restricted-globals -- the options of this process decide which hooks it has
+const options = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
+const hasPreloads = /(?:^|[\s"])(?:-r|--require|--import|--(?:experimental-)?loader)\b/.test(options);
+
+interface Resolved {
+  readonly url: string;
+  readonly format: string | undefined;
+}
 
 let dir = '';
 let imprint: Imprint | undefined;
@@ -21,11 +32,17 @@ export const resolve: Hook = (name, context, next) => {
   if (copy === undefined) return next(url, context);
   // Node derives the module type from the name of the copy. For TypeScript, Node 20 leaves that to a compiler, which asks the disk.
   const format = copy.endsWith('.mts') ? 'module' : undefined;
-  return after(next(copy, context), (found) => ({
-    ...found,
-    url,
-    format: (found as { format?: string }).format ?? format,
-  }));
+  return after(next(copy, context), (found: Partial<Resolved>) => {
+    const kept = { ...found, url, format: found.format ?? format };
+    if (!hasPreloads || !isAsBefore(url) || imprint?.names[pathOf(url)] !== undefined) return kept;
+    // A tracer marks the URLs of the modules that it patches.
+    const marked = (now: Partial<Resolved>): Resolved =>
+      now.url !== undefined && pathOf(now.url) === pathOf(url) ? { ...kept, url: now.url } : kept;
+    return either(
+      () => after(next(name, context), marked),
+      () => kept,
+    );
+  });
 };
 
 export const load: Hook = (url, context, next) => {
@@ -34,6 +51,12 @@ export const load: Hook = (url, context, next) => {
   if (names !== undefined) return { format: 'module', source: facade(pathOf(url), names), shortCircuit: true };
   const copy = copyAt(url);
   if (copy === undefined) return next(url, context);
+  if (hasPreloads && context.format?.startsWith('module') === true) {
+    const fromCopy = (): unknown => next(url, { ...context, source: readFileSync(new URL(copy)) });
+    // A tracer loads other files with the same context, so a source is given only where it is needed.
+    const fromFile = (): unknown => after(next(url, context), (loaded) => (isAsBefore(url) ? loaded : fromCopy()));
+    return isAsBefore(url) ? either(fromFile, fromCopy) : fromCopy();
+  }
   // Node 20 would otherwise name the module after the copy.
   return after(next(copy, context), (loaded) => Object.assign(loaded, { responseURL: url }));
 };
@@ -41,6 +64,10 @@ export const load: Hook = (url, context, next) => {
 /** `replay` looks after what is required. */
 function isRequired({ conditions = [] }: Parameters<Hook>[1]): boolean {
   return conditions.includes('require');
+}
+
+function isAsBefore(url: string): boolean {
+  return imprint !== undefined && !hasChanged(imprint, dir, pathOf(url));
 }
 
 function copyAt(url: string): string | undefined {

@@ -1,6 +1,7 @@
 /** Makes jobs import the muster packages that their executor runs, and lets those find the libraries of the jobs. */
 import { insideOwn, isMuster, keptFolder } from './own-build.ts';
 import type { Hook } from './register.ts';
+import { either } from './register.ts';
 
 /** `lib/` of the installed package. */
 const ownFolder = insideOwn.replace(/(?:[^/]+\/){2}[^/]+$/, '');
@@ -20,12 +21,3 @@ export const resolve: Hook = (name, context, next) => {
   const isLibrary = (asking.startsWith(ownFolder) || asking.includes(`/${keptFolder}/`)) && !name.startsWith('.');
   return isLibrary ? either(from(asking), from(jobs)) : next(name, context);
 };
-
-function either(first: () => unknown, second: () => unknown): unknown {
-  try {
-    const found = first();
-    return found instanceof Promise ? found.catch(second) : found;
-  } catch {
-    return second();
-  }
-}

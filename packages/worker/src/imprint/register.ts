@@ -20,6 +20,9 @@ export type Hook = (
 export interface HookContext {
   readonly conditions?: readonly string[];
   readonly parentURL?: string | undefined;
+  readonly format?: string | null | undefined;
+  /** Node's own `load` returns this in place of the file's content. */
+  readonly source?: Uint8Array;
 }
 
 type Register = (hooks: Pick<Hooks, 'resolve' | 'load'>) => void;
@@ -48,4 +51,14 @@ export function tellHooks(name: string, value: string): void {
 /** Goes on with the result, which may be a promise. */
 export function after(result: unknown, go: (result: object) => unknown): unknown {
   return result instanceof Promise ? result.then(go) : go(result as object);
+}
+
+/** The result of `first`, which may be a promise, or of `second` if that fails. */
+export function either(first: () => unknown, second: () => unknown): unknown {
+  try {
+    const found = first();
+    return found instanceof Promise ? found.catch(second) : found;
+  } catch {
+    return second();
+  }
 }

@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { compileFunction } from 'node:vm';
 import type { Imprint } from './imprint.ts';
-import { edge, imprintFile, stampOf } from './imprint.ts';
+import { edge, imprintFile, resolved, stampOf } from './imprint.ts';
 import { above } from './typescript.ts';
 
 /** Maximum size of all files in bytes. For a larger jobs module, no imprint is taken. */
@@ -15,7 +15,7 @@ const maxBytes = 64 * 2 ** 20;
 const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
 
 /** White space and comments. */
-const gap = String.raw`(?:\s|/\*[^*]*\*/|//.*\n)*`;
+const gap = String.raw`(?:\s|/\*(?:[^*]|\*(?!/))*\*/|//.*\n)*`;
 
 /**
  * The names that a source file may import. Names in dynamic imports count only if they are relative. A match consumes
@@ -132,7 +132,7 @@ function* resolvedImports(path: string, text: string, cache: object, isCommon: b
   const { resolve: required } = createRequire(path);
   for (const [, isUrl, isRequired, , written = ''] of text.matchAll(importPattern)) {
     const name = isUrl && !/^(?:[./]|\w+:)/.test(written) ? `./${written}` : written;
-    const url = isRequired ? undefined : attempt(() => import.meta.resolve(name, from));
+    const url = isRequired ? undefined : attempt(() => resolved(name, from));
     const file = url?.startsWith('file:') ? attempt(() => fileURLToPath(url)) : undefined;
     if (file !== undefined) yield { name, found: file, url };
     // In a CommonJS project, a compiler makes `require` of `import`.
