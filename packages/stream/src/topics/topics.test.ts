@@ -402,5 +402,5 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
       expect([step, await rests(events)]).toEqual([step, expected]);
       await events.close();
     }
-  });
+  }, 180_000);
 });

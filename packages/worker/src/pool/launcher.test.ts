@@ -43,7 +43,7 @@ it('The compile cache of executors does not grow with the life of their node', a
     throw noProcess;
   });
   for (let start = 0; start < 200; start++)
-    await expect(launcher.launch({} as never, {} as never)).rejects.toBe(noProcess);
+    await expect(launcher.launch({} as never, {})).rejects.toBe(noProcess);
   expect(Math.max(...sizes)).toBe(64);
 });
 
