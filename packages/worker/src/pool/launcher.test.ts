@@ -42,8 +42,7 @@ it('The compile cache of executors does not grow with the life of their node', a
     sizes.push(readdirSync(compiled).length);
     throw noProcess;
   });
-  for (let start = 0; start < 200; start++)
-    await expect(launcher.launch({} as never, {})).rejects.toBe(noProcess);
+  for (let start = 0; start < 200; start++) await expect(launcher.launch({} as never, {})).rejects.toBe(noProcess);
   expect(Math.max(...sizes)).toBe(64);
 });
 
