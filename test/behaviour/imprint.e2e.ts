@@ -112,7 +112,7 @@ describe('A jobs module that was loaded once is loaded the same', () => {
 
   it('when a preloaded module has hooks, which get the files under their own names', () => {
     const project = new Project('jobs.mjs', {
-      'jobs.mjs': `import { name } from /** same */ './same.mjs'; import { gone } from './gone.mjs';
+      'jobs.mjs': `import { name } from /** same */ './same.mjs'; import { gone } from // gone\r\n'./gone.mjs';
         export const run = async () => ['old NAME', name, gone];`,
       'same.mjs': `export const name = 'NAME' + new URL(import.meta.url).search;`,
       'gone.mjs': `export const gone = 'NAME';`,
@@ -135,6 +135,28 @@ describe('A jobs module that was loaded once is loaded the same', () => {
     expect(project.later(options)).toBe('["old jobs","same?traced","gone"]');
     project.write({ 'same.mjs': broken });
     expect(project.later(options)).toBe('["old jobs","same","gone"]');
+  });
+
+  it('when a preloaded hook in another thread takes the source for text, and it says so if the hook reads the file itself', () => {
+    const withHook = (source: string): string => {
+      const project = new Project('jobs.mjs', {
+        'jobs.mjs': `export { run } from './run.mjs';`,
+        'run.mjs': `export const run = async () => 'old';`,
+        'hooks.mjs': `import { readFileSync } from 'node:fs';
+          export async function load(url, context, next) {
+            const loaded = await next(url, context);
+            return url.endsWith('/jobs.mjs') ? { ...loaded, source: ${source} } : loaded;
+          }`,
+        'preload.mjs': `import { register } from 'node:module';
+          process.noDeprecation = true;
+          register('./hooks.mjs', import.meta.url);`,
+      });
+      project.first();
+      project.write({ 'run.mjs': `export const run = async () => 'new';` });
+      return project.later(['--import', pathToFileURL(project.at('preload.mjs')).href]);
+    };
+    expect(withHook('loaded.source.toString()')).toBe('"old"');
+    expect(withHook('readFileSync(new URL(url))')).toMatch(/A preloaded loader reads \S+jobs\.mjs itself/);
   });
 
   it('when it is CommonJS', () => {

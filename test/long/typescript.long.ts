@@ -43,12 +43,14 @@ it.each([
       'package.json': JSON.stringify({ type, devDependencies: { tsx: '4' } }),
       'tsconfig.json': '{ "compilerOptions": { "experimentalDecorators": true, "paths": { "~/*": ["./src/*"] } } }',
       'src/rates.ts': rates,
+      'src/mail.tsx': `export const mail = async (): Promise<string> => 'mail';`,
       'src/plain/package.json': '{ "type": "module" }',
       'src/plain/index.js': `export { one } from './one.js';`,
       'src/plain/one.js': 'export const one = 1;',
       'src/jobs.ts': `import { checkpoint } from '@muster/engine/jobs';
         import { Rate } from '~/rates';
         export { convert } from './rates.js';
+        export { mail } from './mail.js';
         export const step = checkpoint(async (): Promise<Rate> => Rate.Euro);
         const fields: unknown[] = [];
         const column = (_: object, name: string): void => void fields.push(name);
@@ -80,6 +82,7 @@ it.each([
     expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
     expect(await codeOfStep()).toBe(code);
     expect([await cluster.call('columns'), await cluster.call('plain')]).toEqual([['id'], 1]);
+    expect(await cluster.call('mail')).toBe('mail');
   },
 );
 

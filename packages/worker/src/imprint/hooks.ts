@@ -33,7 +33,7 @@ export const resolve: Hook = (name, context, next) => {
   // Node derives the module type from the name of the copy. For TypeScript, Node 20 leaves that to a compiler, which asks the disk.
   const format = copy.endsWith('.mts') ? 'module' : undefined;
   return after(next(copy, context), (found: Partial<Resolved>) => {
-    const kept = { ...found, url, format: found.format ?? format };
+    const kept = { ...found, url, format: formatOfJsx(copy) ?? found.format ?? format };
     if (!hasPreloads || !isAsBefore(url) || imprint?.names[pathOf(url)] !== undefined) return kept;
     // A tracer marks the URLs of the modules that it patches.
     const marked = (now: Partial<Resolved>): Resolved =>
@@ -52,18 +52,39 @@ export const load: Hook = (url, context, next) => {
   const copy = copyAt(url);
   if (copy === undefined) return next(url, context);
   if (hasPreloads && context.format?.startsWith('module') === true) {
-    const fromCopy = (): unknown => next(url, { ...context, source: readFileSync(new URL(copy)) });
-    // A tracer loads other files with the same context, so a source is given only where it is needed.
+    const fromCopy = (): unknown => loadWithSource(url, copy, (source) => next(url, { ...context, source }));
+    // For a URL that it has marked, a tracer loads other files with the same context, and would get this source for them.
     const fromFile = (): unknown => after(next(url, context), (loaded) => (isAsBefore(url) ? loaded : fromCopy()));
-    return isAsBefore(url) ? either(fromFile, fromCopy) : fromCopy();
+    return url.includes('?') && isAsBefore(url) ? either(fromFile, fromCopy) : fromCopy();
   }
   // Node 20 would otherwise name the module after the copy.
   return after(next(copy, context), (loaded) => Object.assign(loaded, { responseURL: url }));
 };
 
+/** Has no effect, and outlasts a compiler. */
+const sign = 'globalThis.musterLoadsCopy';
+
+/** @throws Error if a later hook has not used the source of the copy, as one that reads the file itself. */
+function loadWithSource(url: string, copy: string, next: (source: string) => unknown): unknown {
+  return after(next(`${readFileSync(new URL(copy), 'utf8')}\n;${sign};`), (loaded: { readonly source?: unknown }) => {
+    const { source } = loaded;
+    const text = typeof source === 'string' ? source : new TextDecoder().decode((source ?? undefined) as Uint8Array);
+    if (text.includes(sign)) return loaded;
+    throw new Error(
+      `A preloaded loader reads ${pathOf(url)} itself, so it cannot get the earlier version. Reload the node.`,
+    );
+  });
+}
+
 /** `replay` looks after what is required. */
 function isRequired({ conditions = [] }: Parameters<Hook>[1]): boolean {
   return conditions.includes('require');
+}
+
+/** A preloaded compiler would take the type of the package in which the copy lies. */
+function formatOfJsx(copy: string): string | undefined {
+  const kind = hasPreloads ? /\.([cm])\.[jt]sx$/.exec(copy)?.[1] : undefined;
+  return kind && (kind === 'm' ? 'module' : 'commonjs');
 }
 
 function isAsBefore(url: string): boolean {

@@ -22,7 +22,7 @@ export interface HookContext {
   readonly parentURL?: string | undefined;
   readonly format?: string | null | undefined;
   /** Node's own `load` returns this in place of the file's content. */
-  readonly source?: Uint8Array;
+  readonly source?: string;
 }
 
 type Register = (hooks: Pick<Hooks, 'resolve' | 'load'>) => void;

@@ -15,7 +15,7 @@ const maxBytes = 64 * 2 ** 20;
 const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
 
 /** White space and comments. */
-const gap = String.raw`(?:\s|/\*(?:[^*]|\*(?!/))*\*/|//.*\n)*`;
+const gap = String.raw`(?:\s|/\*(?:[^*]|\*(?!/))*\*/|//[^\n]*\n)*`;
 
 /**
  * The names that a source file may import. Names in dynamic imports count only if they are relative. A match consumes
@@ -68,7 +68,7 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
     const text = path.endsWith('.json') ? '' : bytes.toString();
     const exported: unknown = cache[path]?.exports;
     const kind = isCommonJs(path, text, exported, packageOf) ? 'c' : 'm';
-    copies[path] = `${(count += 1)}${extname(path).replace(/^\.(?=[jt]s$)/, `.${kind}`)}`;
+    copies[path] = `${(count += 1)}${endingOf(path, kind)}`;
     writeFileSync(join(dir, copies[path]), bytes);
     if (kind === 'c' && exported !== undefined && text !== '') names[path] = namesOf(exported, text);
     for (const { name, found, url } of resolvedImports(path, text, cache, kind === 'c')) {
@@ -91,12 +91,18 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
 }
 
+/** The name of a copy says which kind of module it is. JSX has no endings for that. */
+function endingOf(path: string, kind: 'c' | 'm'): string {
+  const ending = extname(path);
+  return ending.endsWith('x') ? `.${kind}${ending}` : ending.replace(/^\.(?=[jt]s$)/, `.${kind}`);
+}
+
 /** `exported`: the exports of a module that `require` has loaded. */
 function isCommonJs(path: string, text: string, exported: unknown, packageOf: (path: string) => Package): boolean {
   if (exported !== undefined) return !types.isModuleNamespaceObject(exported);
-  if (!/\.[jt]s$/.test(path)) return /\.c[jt]s$/.test(path);
+  if (!/\.[jt]sx?$/.test(path)) return /\.c[jt]s$/.test(path);
   if (packageOf(path).isModule) return false;
-  return path.endsWith('.ts') ? !esmPattern.test(text) : attempt(() => compileFunction(text)) !== undefined;
+  return path.endsWith('.js') ? attempt(() => compileFunction(text)) !== undefined : !esmPattern.test(text);
 }
 
 interface Package {
