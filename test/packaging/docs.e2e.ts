@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/commands/main.js';
@@ -87,6 +87,27 @@ describe('The code in the pages', () => {
   it("compiles, with the tsconfig.json that they tell to use, against the packages' types", () => {
     expect(said).toBe('');
   });
+});
+
+it('Each package imports only those that the table in ARCHITECTURE.md allows', () => {
+  const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| `packages\/(\w+)` \|.*\| (.*) \|$/gm)];
+  const names = rows.map(([, name = '']) => name);
+  expect(names.toSorted()).toEqual(readdirSync(join(root, 'packages')).toSorted());
+  const forbidden = rows.flatMap(([, name = '', cell = ''], at) => {
+    const named = Array.from(cell.matchAll(/`(.+?)`/g), ([, one]) => one);
+    const above = names.slice(0, at).filter((one) => !named.includes(one));
+    const allowed = ['base', name, ...(cell.startsWith('all of the above') ? above : named)];
+    const sources = readdirSync(join(root, 'packages', name, 'src'), { recursive: true, encoding: 'utf8' });
+    return sources
+      .filter((file) => file.endsWith('.ts') && !/\.(?:test|test-d|long)\.ts$|(?:^|\/)(?:testing|model)\//.test(file))
+      .flatMap((file) => {
+        const code = readPage(`packages/${name}/src/${file}`).replaceAll(/^\s*(?:\/?\*|\/\/).*$/gm, '');
+        return Array.from(code.matchAll(/(?:from |import ?\(?)'@muster\/(.+?)'/g), ([, path = '']) => path)
+          .filter((path) => !allowed.includes(path) && !allowed.includes(path.replace(/\/.*/, '')))
+          .map((path) => `${name}/src/${file}: ${path}`);
+      });
+  });
+  expect(forbidden).toEqual([]);
 });
 
 describe('A program prints what its page says', () => {
