@@ -86,6 +86,27 @@ it.each([
   },
 );
 
+it.each([
+  ['an ES module', 'jobs.mts', `import { columns as all } from './rows.js'; export const columns = async () => all;`],
+  ['JavaScript', 'jobs.cjs', `const { columns } = require('./rows.ts'); exports.columns = async () => columns;`],
+])('A preloaded tsx compiles the earlier version of a CommonJS file for %s', async (_, name, text) => {
+  const rows = `export const columns: unknown[] = [];
+    const column = (_: object, name: string): void => void columns.push(name);
+    class Row { @column id = 1 }`;
+  const dir = project(name, {
+    'package.json': '{}',
+    'tsconfig.json': '{ "compilerOptions": { "experimentalDecorators": true } }',
+    'rows.ts': rows,
+    [name]: `${text} ${name.endsWith('ts') ? 'export const ' : 'exports.'}exit = async () => process.exit(1);`,
+  });
+  vi.stubEnv('TSX_TSCONFIG_PATH', join(dir, 'tsconfig.json'));
+  const execArgv = ['--import', import.meta.resolve('tsx-for-tests')];
+  await using cluster = await Cluster.local({ jobs: join(dir, name), nodes: 1, spares: 0, executors: 1, execArgv });
+  writeFileSync(join(dir, 'rows.ts'), rows.replace('id = 1', 'other = 1'));
+  await failureOf(cluster.call('exit', undefined, { node: 'n1' }));
+  expect(await cluster.call('columns')).toEqual(['id']);
+});
+
 it('A compiled jobs module has the lines of its source in stacks', async () => {
   const dir = project('compiled', { 'jobs.mts': rates });
   const jobs = join(dir, 'dist/jobs.mjs');

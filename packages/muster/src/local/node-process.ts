@@ -226,6 +226,8 @@ export class NodeProcess {
     if (line === undefined) return;
     if (!('event' in line)) {
       if (typeof line.code === 'string' && line.code.startsWith(warningPrefix)) warnOnce(line.msg, line.msg, line.code);
+      // New executors run other code from now on.
+      if (line.msg.includes('their copies fail')) warnOnce(line.msg, line.msg, 'MUSTER_COPIES');
       return this.#note(`${line.msg}\n`);
     }
     if (line.event === 'ready') this.#address = line.address ?? '';

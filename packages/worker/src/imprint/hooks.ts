@@ -61,19 +61,22 @@ export const load: Hook = (url, context, next) => {
   return after(next(copy, context), (loaded) => Object.assign(loaded, { responseURL: url }));
 };
 
-/** Has no effect, and outlasts a compiler. */
-const sign = 'globalThis.musterLoadsCopy';
+/** A call with this text is added to a source. It has no effect, and outlasts a compiler and its check of types. */
+const sign = 'Muster loads a copy';
 
 /** @throws Error if a later hook has not used the source of the copy, as one that reads the file itself. */
 function loadWithSource(url: string, copy: string, next: (source: string) => unknown): unknown {
-  return after(next(`${readFileSync(new URL(copy), 'utf8')}\n;${sign};`), (loaded: { readonly source?: unknown }) => {
-    const { source } = loaded;
-    const text = typeof source === 'string' ? source : new TextDecoder().decode((source ?? undefined) as Uint8Array);
-    if (text.includes(sign)) return loaded;
-    throw new Error(
-      `A preloaded loader reads ${pathOf(url)} itself, so it cannot get the earlier version. Reload the node.`,
-    );
-  });
+  return after(
+    next(`${readFileSync(new URL(copy), 'utf8')}\n;globalThis.String('${sign}');`),
+    (loaded: { readonly source?: unknown }) => {
+      const { source } = loaded;
+      const text = typeof source === 'string' ? source : new TextDecoder().decode((source ?? undefined) as Uint8Array);
+      if (text.includes(sign)) return loaded;
+      throw new Error(
+        `A preloaded loader reads ${pathOf(url)} itself, so it cannot get the earlier version. Reload the node.`,
+      );
+    },
+  );
 }
 
 /** `replay` looks after what is required. */

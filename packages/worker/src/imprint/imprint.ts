@@ -42,10 +42,10 @@ export function readImprint(dir: string): Imprint | undefined {
   }
 }
 
-/** The URL that a name stands for, without the mark that the hooks of a tracer add. They add it again in each process. */
+/** The URL that a name stands for, without the mark that the hooks of a tracer or of tsx add. They add it again in each process. */
 export function resolved(name: string, from?: string): string {
   const url = import.meta.resolve(name, from);
-  return name.includes('?') ? url : url.replace(/\?[^#]*/, '');
+  return name.includes('?') ? url : url.replace(/(?:\?|%3Ftsx-)[^#]*/, '');
 }
 
 export function edge(from: string, name: string): string {

@@ -24,14 +24,14 @@ export async function importModule(url: string): Promise<object> {
   }
 }
 
-/** Lets the project's `tsx` compile what this process loads from now on, if the module needs that. Resolves with whether it does. */
+/** Lets the project's `tsx` compile what this process loads from now on, if the module needs that. Resolves with whether there is a compiler. */
 export async function prepareFor(url: string): Promise<boolean> {
+  if (ownCompiler.test([...process.execArgv, process.env['NODE_OPTIONS']].join(' '))) return true;
   if (!typeScript.test(url)) return false;
   return (hasTsx ??= useTsx(fileURLToPath(url)));
 }
 
 async function useTsx(module: string): Promise<boolean> {
-  if (ownCompiler.test([...process.execArgv, process.env['NODE_OPTIONS']].join(' '))) return true;
   const tsx = tsxFor(module, stripsTypes());
   if (tsx === undefined) return false;
   // It would look in the working directory, which is a temporary one.
