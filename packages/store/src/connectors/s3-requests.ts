@@ -93,11 +93,11 @@ export class S3Requests {
     for (let redirects = 0; ; redirects += 1) {
       const response = await fetch(await client.sign(url, init));
       const { status, headers } = response;
-      const bytes = new Uint8Array(await response.arrayBuffer());
+      const bytes = Buffer.from(await response.arrayBuffer());
       const next = redirects < maxRedirects ? redirectOf(url, response) : undefined;
       if (next === undefined) {
         // The end of an upload may fail behind a status of success.
-        const text = response.ok && method !== 'POST' ? '' : Buffer.from(bytes).toString();
+        const text = response.ok && method !== 'POST' ? '' : bytes.toString();
         if (response.ok && !text.includes('<Error>')) return { headers, bytes };
         throw new Refused(status, text);
       }
