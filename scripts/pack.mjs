@@ -17,4 +17,7 @@ mkdirSync(to);
 assemble(compatible);
 const names = readdirSync(compatible).map((name) => `${compatible}/${name}`);
 const main = copyPackage(`${compatible}/muster`);
-execFileSync(...npm('pack', '--ignore-scripts', '--pack-destination', to, main, ...names), { stdio: 'pipe' });
+// It would inherit a dry run from the npm that was called, and nx would cache the empty folder.
+execFileSync(...npm('pack', '--ignore-scripts', '--dry-run=false', '--pack-destination', to, main, ...names), {
+  stdio: 'pipe',
+});

@@ -64,8 +64,10 @@ function unlistedSkips(module: TestModule): string[] {
       (test.result() as { note?: string }).note !== wineCrashed &&
       whyNotHere(file, test.fullName) === undefined,
   );
-  // A group that is still to do has no test that could be skipped.
-  const groups = [...module.children.allSuites()].filter(({ options }) => options.mode === 'todo');
+  // A group that is still to do, or is empty, has no test that could be skipped.
+  const groups = [...module.children.allSuites()].filter(
+    ({ options, children }) => options.mode === 'todo' || (options.mode === 'skip' && children.size === 0),
+  );
   const [first, ...others] = [...tests, ...groups];
   if (first === undefined) return [];
   return [`${file}: ${first.fullName}${others.length === 0 ? '' : `, and ${others.length} more`}`];

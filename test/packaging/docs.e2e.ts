@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/commands/main.js';
@@ -92,7 +92,11 @@ describe('The code in the pages', () => {
 it('Each package imports only those that the table in ARCHITECTURE.md allows', () => {
   const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| `packages\/(\w+)` \|.*\| (.*) \|$/gm)];
   const names = rows.map(([, name = '']) => name);
-  expect(names.toSorted()).toEqual(readdirSync(join(root, 'packages')).toSorted());
+  // Another branch may have left an ignored folder.
+  const packages = readdirSync(join(root, 'packages')).filter((name) =>
+    existsSync(join(root, 'packages', name, 'package.json')),
+  );
+  expect(names.toSorted()).toEqual(packages.toSorted());
   const forbidden = rows.flatMap(([, name = '', cell = ''], at) => {
     const named = Array.from(cell.matchAll(/`(.+?)`/g), ([, one]) => one);
     const above = names.slice(0, at).filter((one) => !named.includes(one));
