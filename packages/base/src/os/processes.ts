@@ -37,6 +37,8 @@ export interface TreeUsage {
   readonly cpu: number;
   /** The part of `cpu` that the main thread of the first process has used. Absent: it is not known. */
   readonly mainCpu?: number | undefined;
+  /** Seconds that this thread has waited for a processor. Absent: it is not known. */
+  readonly waited?: number | undefined;
   /** Number of files that the first process has open. */
   readonly files: number;
   /** Number of other processes. */

@@ -58,6 +58,16 @@ export function mainCpuOf(pid: number): number | undefined {
   }
 }
 
+/** How long a process's main thread has waited for a processor, in seconds. Undefined: that cannot be read. */
+export function waitedOf(pid: number): number | undefined {
+  try {
+    const nanoseconds = read(`/proc/${pid}/schedstat`)?.split(' ')[1];
+    return nanoseconds === undefined ? undefined : Number(nanoseconds) / 1e9;
+  } catch {
+    return undefined; // There is no free descriptor.
+  }
+}
+
 /** The fields of /proc/PID/stat, or those of a thread, behind the name, which is in parentheses and may contain some. */
 function fieldsOf(pid: number, thread = ''): string[] | undefined {
   const text = read(`/proc/${pid}${thread}/stat`);

@@ -34,3 +34,13 @@ it('The processor time of the main thread is without that of other threads', asy
   await vi.waitUntil(() => ofOthers() > 0.2, { timeout: 15_000 });
   expect(meter.read()?.mainCpu).toBeGreaterThan(0);
 });
+
+it('A process that shares its processor is seen to wait for it', async () => {
+  const spin = `taskset -p -c "$(taskset -p -c $$ | sed 's/.*[ ,-]//')" $$ >/dev/null; spin() { while :; do :; done; }; spin & spin`;
+  const { pid = 0 } = spawn('/bin/sh', ['-c', spin], { stdio: 'inherit', detached: true });
+  onTestFinished(() => void process.kill(-pid, 'SIGKILL'));
+  const meter = new UsageMeter({ pid, start: startOf(pid), marker: '' });
+  const began = process.uptime();
+  await expect.poll(() => meter.read()?.waited).toBeGreaterThan(0.1);
+  expect(meter.read()?.waited).toBeLessThan(process.uptime() - began + 1);
+});

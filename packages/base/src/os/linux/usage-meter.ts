@@ -1,4 +1,4 @@
-import { childrenOf, isAlive, mainCpuOf, openFilesOf, ownMemoryOf, statOf } from './proc.ts';
+import { childrenOf, isAlive, mainCpuOf, openFilesOf, ownMemoryOf, statOf, waitedOf } from './proc.ts';
 import type { ProcessStat } from './proc.ts';
 import type { ProcessTree, TreeUsage } from '../processes.ts';
 
@@ -43,6 +43,9 @@ export class UsageMeter {
       },
       get mainCpu() {
         return mainCpuOf(pid);
+      },
+      get waited() {
+        return waitedOf(pid);
       },
       get files() {
         return openFilesOf(pid);

@@ -16,6 +16,7 @@ const scripts = {
   spins: { ...forever, stops: Infinity },
   neighbour: lasting(2_000),
   long: lasting(60_000),
+  longer: lasting(600_000),
 } satisfies Record<string, Script>;
 
 async function beside(job: keyof typeof scripts, neighbour: keyof typeof scripts): Promise<JobsBench> {
@@ -62,6 +63,43 @@ it.each([
   expect(exits(b)).toEqual([]);
   await b.clock.pass(500);
   expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
+});
+
+describe('An executor that gets a fiftieth of a processor', () => {
+  /** `waiting`: the part of the time in which it wants one. Every third look finds it asleep. */
+  async function starve(job: keyof typeof scripts, waiting = 0.98): Promise<JobsBench> {
+    const b = await beside(job, 'longer');
+    const start = b.clock.now();
+    const usage = (): object => {
+      const seconds = (b.clock.now() - start) / 1_000;
+      return { cpu: seconds / 50, waited: seconds * waiting, isRunnable: Math.round(seconds * 4) % 3 !== 0 };
+    };
+    Object.assign(b.executors.executors[0] ?? {}, { usage });
+    await leave(b);
+    return b;
+  }
+
+  it('is taken for blocked only after it has computed for 200 ms without a step', async () => {
+    const b = await starve('spins');
+    await b.clock.pass(9_900);
+    expect(exits(b)).toEqual([]);
+    await b.clock.pass(500);
+    expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
+  });
+
+  it('has 2 s of processor time to make progress beside a cancelled job', async () => {
+    const b = await starve('waits');
+    await b.clock.pass(99_000);
+    expect(exits(b)).toEqual([]);
+    await b.clock.pass(7_000);
+    expect(b.said(2)[0]).toMatch(/^exit executor_lost patience of /);
+  });
+
+  it('has 5 s for that if it does not want more', async () => {
+    const b = await starve('waits', 0);
+    await b.clock.pass(5_000);
+    expect(b.said(2)[0]).toMatch(/^exit executor_lost patience of /);
+  });
 });
 
 describe('Cancelling a job that is idle and shares its executor', () => {

@@ -1,3 +1,4 @@
+import type { Clock } from '@muster/rexi';
 import { ProcessTime } from '../../actor/process-time.ts';
 import type { Executor, Usage } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
@@ -17,6 +18,9 @@ const busyPart = 0.8;
 
 /** Number of grace periods for an executor that sleeps without an answer, as in a synchronous call. */
 const maxGraces = 4;
+
+/** On a busy machine `lingerTime` lasts until the executor has had so many ms in which it did not wait for a processor. */
+const minOwnTime = 2_000;
 
 /** How a job must end. */
 export interface StopOptions {
@@ -55,16 +59,20 @@ export class Stopping {
     const { killGrace } = constants;
     const asked = clock.now();
     const isBlocked = blockWatch(executor, (busyPart * killGrace) / 1_000);
+    let { steps } = executor;
     if (surely) this.#sure.add(job);
     const check = (): void => {
       if (!table.hasNeighbours(job)) return this.#kill(job, 'grace');
+      // Without a step it may yet turn out to be blocked, however long a busy machine takes to show that.
+      const mayLinger = clock.now() - asked >= lingerTime && executor.steps !== steps;
+      ({ steps } = executor);
       // A job that has not started cannot ignore an abort, so its busy executor is not killed for it.
       if (!hasBegun) job.wait = clock.after(killGrace, check);
       else if (this.#sure.has(job)) this.#kill(job, 'grace');
       else if (this.#heard.has(job)) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
       else if (isBlocked()) this.#kill(job, 'blocked event loop');
-      else if (clock.now() - asked < lingerTime) job.wait = clock.after(killGrace, check);
-      else this.#linger(job, executor, clock.now() + lingerTime);
+      else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
+      else job.wait = clock.after(killGrace, check);
     };
     job.wait = clock.after(grace === 0 ? killGrace : grace, check);
     executor.abort(job.task.id, reason);
@@ -130,13 +138,17 @@ export class Stopping {
     const { progress } = executor;
     const lingering = this.#lingering.get(executor) ?? new Set();
     this.#lingering.set(executor, lingering.add(job));
-    job.wait = clock.after(until - clock.now(), () => {
+    const isHeldUp = queueWatch(executor, clock);
+    const check = (): void => {
       // A message blocks its actor's mailbox, and an inline job has no process to end with.
-      const mayStay = job.entry.actor === undefined && executor.isolation !== 'inline';
-      if (!mayStay || executor.progress === progress) return this.#kill(job, 'patience');
-      executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
-      this.#linger(job, executor, clock.now() + lingerTime);
-    });
+      if (job.entry.actor !== undefined || executor.isolation === 'inline') return this.#kill(job, 'patience');
+      if (executor.progress !== progress) {
+        executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
+        this.#linger(job, executor, clock.now() + lingerTime);
+      } else if (isHeldUp()) job.wait = clock.after(lingerTime, check);
+      else this.#kill(job, 'patience');
+    };
+    job.wait = clock.after(until - clock.now(), check);
   }
 }
 
@@ -167,6 +179,15 @@ function blockWatch(executor: Executor, busySeconds: number): () => boolean {
     }
     if (Number.isNaN(last.cpu)) last.cpu = baseline(usage);
     if (usage === undefined || last.cpu === undefined || cpuOf(usage) - last.cpu >= busySeconds) return true;
-    return usage.isRunnable !== true && (last.graces += 1) >= maxGraces;
+    // In a row: one that computes also sleeps now and then, while its other threads collect garbage.
+    last.graces = usage.isRunnable === true ? 0 : last.graces + 1;
+    return last.graces >= maxGraces;
   };
+}
+
+/** Returns a function that says whether the executor has done little since this call but wait for a processor. */
+function queueWatch(executor: Executor, clock: Clock): () => boolean {
+  const ownMs = (): number => clock.now() - 1_000 * (executor.usage()?.waited ?? Number.NaN);
+  const start = ownMs();
+  return () => ownMs() - start < minOwnTime;
 }
