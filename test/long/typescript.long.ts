@@ -107,6 +107,31 @@ it.each([
   expect(await cluster.call('columns')).toEqual(['id']);
 });
 
+it.each([
+  ['that an ES module imports', 'jobs.ts', `import { v } from './lib/v.js'; export const read = async () => v;`],
+  [
+    'for a module that registers it',
+    'jobs.cjs',
+    `require('tsx/cjs'); const { v } = require('./lib/v.ts'); exports.read = async () => v;`,
+  ],
+])("The project's tsx runs, once in a process, the earlier version of a CommonJS file %s", async (_, name, text) => {
+  const counts = `export const v = ['old', typeof __dirname, (globalThis.runs = (globalThis.runs ?? 0) + 1)];`;
+  const more = `${name.endsWith('ts') ? 'export const ' : 'exports.'}NAME = async () =>`;
+  const dir = project(`own-${name}`, {
+    'package.json': '{ "type": "module", "devDependencies": { "tsx": "4" } }',
+    'lib/package.json': '{}',
+    'lib/v.ts': counts,
+    [name]: `${text} ${more.replace('NAME', 'exit')} process.exit(1); ${more.replace('NAME', 'runs')} globalThis.runs;`,
+  });
+  mkdirSync(join(dir, 'node_modules'));
+  symlinkSync(join(root, 'node_modules/tsx-for-tests'), join(dir, 'node_modules/tsx'));
+  await using cluster = await Cluster.local({ jobs: join(dir, name), nodes: 1, spares: 1, executors: 1 });
+  expect(await cluster.call('runs')).toBe(1);
+  writeFileSync(join(dir, 'lib/v.ts'), counts.replace('old', 'new'));
+  await failureOf(cluster.call('exit', undefined, { node: 'n1' }));
+  expect(await cluster.call('read')).toEqual(['old', 'string', 1]);
+});
+
 it('A compiled jobs module has the lines of its source in stacks', async () => {
   const dir = project('compiled', { 'jobs.mts': rates });
   const jobs = join(dir, 'dist/jobs.mjs');

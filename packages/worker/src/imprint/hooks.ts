@@ -27,11 +27,11 @@ export function initialize(from: string): void {
 
 export const resolve: Hook = (name, context, next) => {
   if (isKept(name) || isRequired(context)) return next(name, context);
-  const url = imprint?.imports[edge(pathOf(context.parentURL), name)] ?? name;
+  const url = imprint?.imports[edge(pathOf(context.parentURL), name)] ?? copiedUrl(name, context.parentURL) ?? name;
   const copy = copyAt(url);
   if (copy === undefined) return next(url, context);
   // Node derives the module type from the name of the copy. For TypeScript, Node 20 leaves that to a compiler, which asks the disk.
-  const format = copy.endsWith('.mts') ? 'module' : undefined;
+  const format = copy.endsWith('.mts') || imprint?.names[pathOf(url)] !== undefined ? 'module' : undefined;
   return after(next(copy, context), (found: Partial<Resolved>) => {
     const kept = { ...found, url, format: formatOfJsx(copy) ?? found.format ?? format };
     if (!hasPreloads || !isAsBefore(url) || imprint?.names[pathOf(url)] !== undefined) return kept;
@@ -97,6 +97,12 @@ function isAsBefore(url: string): boolean {
 function copyAt(url: string): string | undefined {
   const copy = imprint && copyOf(imprint, dir, pathOf(url));
   return copy && pathToFileURL(copy).href;
+}
+
+/** A compiler asks for other names than the written ones, such as `./a.ts` for `./a.js`. */
+function copiedUrl(name: string, from: string = ''): string | undefined {
+  const url = name.startsWith('.') && from.startsWith('file:') ? new URL(name, from).href : '';
+  return copyAt(url) && url;
 }
 
 function pathOf(url: string = ''): string {

@@ -16,6 +16,7 @@ interface CommonJs {
 }
 
 interface CompiledModule extends NodeJS.Module {
+  load(path: string): void;
   _compile(source: string, path: string, ...more: unknown[]): unknown;
 }
 
@@ -46,15 +47,22 @@ export async function replay(imprint: Imprint, dir: string): Promise<void> {
       return found;
     }
   };
+  // Around all loaders, also those that the jobs module registers itself.
+  const modules = Module.prototype as CompiledModule;
+  const loadFile = modules.load;
+  modules.load = function (path) {
+    const copy = copyOf(imprint, dir, path);
+    if (copy === undefined) loadFile.call(this, path);
+    else readingCopy(this, path, copy, () => loadFile.call(this, path));
+  };
   // oxlint-disable-next-line typescript/no-deprecated -- Node keeps it for all who do this
   const { extensions } = createRequire(import.meta.url);
   const loaders = Object.fromEntries(Object.getOwnPropertyNames(extensions).map((name) => [name, extensions[name]]));
   for (const [extension, load] of Object.entries(loaders)) {
     extensions[extension] = (module, path) => {
       const copy = copyOf(imprint, dir, path);
-      if (copy === undefined) return load?.(module, path);
+      if (copy === undefined || (isCompiled && !path.endsWith('.json'))) return load?.(module, path);
       const compiling = module as CompiledModule;
-      if (isCompiled && !path.endsWith('.json')) return readingCopy(compiling, path, copy, () => load?.(module, path));
       const compile = compiling._compile.bind(module);
       compiling._compile = (source, _copy, ...more) => compile(source, path, ...more);
       (loaders[extname(copy)] ?? loaders['.js'])?.(module, copy);
@@ -93,13 +101,14 @@ function namesPaths(options: unknown): boolean {
 function readingCopy(module: CompiledModule, path: string, copy: string, load: () => unknown): void {
   const { readFileSync } = fs;
   const compile = module._compile.bind(module);
-  const restore = (): void => void (fs.readFileSync = readFileSync);
-  fs.readFileSync = ((file, options) => readFileSync(file === path ? copy : file, options)) as typeof readFileSync;
+  const readCopy = ((file, options) => readFileSync(file === path ? copy : file, options)) as typeof readFileSync;
+  // The module may put a function of its own there.
+  const restore = (): void => void (fs.readFileSync === readCopy && (fs.readFileSync = readFileSync));
+  fs.readFileSync = readCopy;
   module._compile = (...given) => (restore(), compile(...given));
   try {
     load();
-  } catch (error) {
+  } finally {
     restore();
-    throw error;
   }
 }

@@ -44,7 +44,7 @@ export interface TakeOptions {
  * @throws Error if that is not possible.
  */
 export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<void> {
-  const { cache } = createRequire(import.meta.url);
+  const cache = requiredModules();
   const stamps: Record<string, string> = {};
   const copies: Record<string, string> = {};
   const names: Record<string, readonly string[]> = {};
@@ -83,12 +83,22 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
     }
   }
   for (const [path, url] of imported) {
-    if (!(path in names)) continue;
+    // One that ran under another name would run again.
+    if (!(path in names) || cache[path]?.filename !== path) continue;
     const namespace = (await import(url).catch(() => undefined)) as object | undefined;
     if (namespace !== undefined) names[path] = Object.keys(namespace).filter((name) => name !== 'default');
   }
   const imprint: Imprint = { entry, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
+}
+
+/** By path. On Node 20, tsx runs a CommonJS file that is imported under a `data:` URL, which ends with the path. */
+function requiredModules(): NodeJS.Dict<NodeJS.Module> {
+  const entries = Object.entries(createRequire(import.meta.url).cache).map(([key, module]) => {
+    const [, path] = /^data:.*\?filePath=([^&]+)/.exec(key) ?? [];
+    return [path === undefined ? key : decodeURIComponent(path), module] as const;
+  });
+  return Object.fromEntries(entries);
 }
 
 /** The name of a copy says which kind of module it is. JSX has no endings for that. */
