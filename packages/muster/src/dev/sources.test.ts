@@ -29,7 +29,7 @@ describe('The files of a jobs module', () => {
   });
 
   it('include those whose name follows a comment, or stands in backticks', () => {
-    const jobs = save('jobs.mjs', 'await import(/* @vite-ignore */ "./a.mjs"); await import(`./b.mjs`);');
+    const jobs = save('jobs.mjs', 'await import(/** @vite-ignore */ "./a.mjs"); await import(`./b.mjs`);');
     expect(found(jobs)).toEqual(expect.arrayContaining(['a.mjs', 'b.mjs']));
   });
 

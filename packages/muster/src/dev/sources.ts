@@ -4,7 +4,7 @@ import { dirname, extname, join, resolve, sep } from 'node:path';
 import type { Terminal } from '../commands/command.ts';
 
 /** A match in a comment costs no more than a look at one more file. */
-const importPattern = /\b(?=(?:from|import|require)\s*\(?\s*(?:\/\*[^*]*\*\/\s*)*(["'`])([^"'`\n]+)\1)/g;
+const importPattern = /\b(?=(?:from|import|require)\s*\(?\s*(?:\/\*(?:[^*]|\*(?!\/))*\*\/\s*)*(["'`])([^"'`\n]+)\1)/g;
 
 /** What `require` and `tsx` try for a name without an ending. */
 const endings = ['.js', '.cjs', '.json', '/index.js', '.ts', '.tsx', '/index.ts'];
