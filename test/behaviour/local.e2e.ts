@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Cluster, ClusterError } from 'muster';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';
@@ -41,6 +41,25 @@ async function inLab<T>(run: () => Promise<T>): Promise<T> {
 }
 
 describe('a cluster inside one command', () => {
+  it('warns if new executors get changed files, because the copies of the old ones fail', async () => {
+    const [jobs, data] = [join(lab.dir, 'reads.mjs'), join(lab.dir, 'data.txt')];
+    const both = 'export const exit = async () => process.exit(1); export const version = async () =>';
+    writeFileSync(data, 'old');
+    writeFileSync(
+      jobs,
+      `import fs from 'node:fs'; const text = fs.readFileSync(${JSON.stringify(data)}, 'utf8'); ${both} text;`,
+    );
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warn.mockRestore());
+    await using cluster = await Cluster.local({ jobs, nodes: 1, spares: 0, executors: 1 });
+    expect(await cluster.call('version')).toBe('old');
+    rmSync(data);
+    writeFileSync(jobs, `${both} 'new';`);
+    await failureOf(cluster.call('exit'));
+    await until('it runs the new files', async () => (await cluster.call('version').catch(() => '')) === 'new');
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining(data), { code: 'MUSTER_COPIES' });
+  });
+
   it('is like any other, and nothing of it is left when it is closed', async () => {
     await inLab(async () => {
       const jobs = pathToFileURL(jobsFile);

@@ -87,6 +87,13 @@ describe('On an S3 server that checks signatures and parts', () => {
     await expect(open(options)).rejects.toMatchObject({ code: 'bad_options', detail });
   });
 
+  it('returns a Buffer, whose text is the one that was stored', async () => {
+    const connector = await open();
+    const key = await connector.put(Buffer.from('hello'));
+    expect(String(await connector.get(key))).toBe('hello');
+    await connector.evict(key);
+  });
+
   it('is refused with a wrong secret', async () => {
     const wrong = await open({ secretAccessKey: 'another' });
     const failure = { code: 'lost', detail: expect.stringContaining('SignatureDoesNotMatch') as string };

@@ -1,16 +1,14 @@
-/** Gives Node the modules of an imprint that it imports. */
+/**
+ * Gives Node the modules of an imprint that it imports. A preloaded compiler or tracer may have hooks behind these. It knows a file by
+ * its own name, not by that of the copy.
+ */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Imprint } from './imprint.ts';
 import { copyOf, edge, hasChanged, readImprint } from './imprint.ts';
 import { isKept } from './own-build.ts';
 import type { Hook } from './register.ts';
-import { after, either } from './register.ts';
-
-/** A preloaded compiler or tracer may have hooks behind these. It knows a file by its own name, not by that of the copy. */
-// oxlint-disable-next-line no-restricted-globals -- the options of this process decide which hooks it has
-const options = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
-const hasPreloads = /(?:^|[\s"])(?:-r|--require|--import|--(?:experimental-)?loader)\b/.test(options);
+import { after, either, hasPreloads } from './register.ts';
 
 interface Resolved {
   readonly url: string;

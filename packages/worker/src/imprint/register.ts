@@ -32,6 +32,12 @@ const { registerHooks: register } = nodeModule as unknown as { readonly register
 /** Whether hooks run in the thread that loads. */
 export const hasHooksInThread: boolean = register !== undefined;
 
+/** Whether Node has loaded code of users before ours. */
+export const hasPreloads: boolean = /(?:^|[\s"])(?:-r|--require|--import|--(?:experimental-)?loader)(?=[\s="]|$)/.test(
+  // oxlint-disable-next-line no-restricted-globals -- the options of this process decide which hooks it has
+  [...process.execArgv, process.env['NODE_OPTIONS']].join(' '),
+);
+
 /**
  * Registers the hooks of a module, `url`. Node 20 can only run them in another thread, and later versions warn of that (DEP0205).
  */

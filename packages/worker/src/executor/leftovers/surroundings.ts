@@ -1,9 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';
+import { hasPreloads } from '../../imprint/register.ts';
 import { currentHolder } from '../job-contexts.ts';
-
-/** Options by which Node loads code of users before ours. */
-const preloads = /(?:^|\s)(?:-r|--require|--import|--loader|--experimental-loader)(?=[\s=]|$)/;
 
 /** Functions of `process` that change its user. Only root may call them. */
 const userSetters = ['setuid', 'seteuid', 'setgid', 'setegid', 'setgroups', 'initgroups'] as const;
@@ -25,7 +23,7 @@ export class Surroundings {
   #watched: NodeJS.ProcessEnv;
   #isLoaded = false;
   /** Somebody can write without the proxy, now or later: `process.env` may be kept in a variable. */
-  #isExposed: boolean = preloads.test([...process.execArgv, process.env['NODE_OPTIONS']].join(' '));
+  #isExposed: boolean = hasPreloads;
   #isWritten = false;
   #directory = '';
   #variables = '';
