@@ -9,7 +9,7 @@ import { Report } from './test/harness/report.ts';
 const source = ['@muster/source', 'module', 'node', 'default'];
 
 export const reporters = ['default', new Report()];
-const setupFiles = ['test/harness/processor-time.ts', 'test/harness/empty-tables.ts'];
+const setupFiles = ['processor-time', 'empty-tables', 'assertions'].map((name) => `test/harness/${name}.ts`);
 /** By default `expect.poll` gives up after a second, for which a busy machine may stand still. */
 const expect = { poll: { timeout: 20_000 } };
 

@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { setFlagsFromString } from 'node:v8';
 import fc from 'fast-check';
 import { afterAll, beforeEach } from 'vitest';
+import { countAssertion } from './assertion-count.ts';
 // oxlint-disable-next-line import/no-unassigned-import -- as a file of the set-up, it would add its tester again for each file
 import './equal-bytes.ts';
 import { whyNotHere } from './skips.ts';
@@ -18,7 +19,7 @@ if (process.platform !== 'linux')
 if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=600000');
 
 // Elsewhere properties get new cases each time. In CI, a rare old bug would fail a change that has nothing to do with it.
-if (process.env['CI']) fc.configureGlobal({ seed: 1 });
+fc.configureGlobal({ ...(process.env['CI'] && { seed: 1 }), afterEach: countAssertion });
 
 // Before Node 24, a storage that was used once slows every promise of the process, and files share their process.
 const used: Set<AsyncLocalStorage<unknown>> = new Set();

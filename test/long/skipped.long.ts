@@ -14,7 +14,7 @@ function runWith(line: string, env: NodeJS.ProcessEnv, ...options: string[]): Sp
   writeFileSync(
     join(dir, 'vitest.config.mjs'),
     `import { Report } from ${harness('report.ts')};
-    const setupFiles = [${harness('empty-tables.ts')}];
+    const setupFiles = [${harness('empty-tables.ts')}, ${harness('assertions.ts')}];
     export default { test: { globals: true, setupFiles, reporters: ['default', new Report('${dir}/times.txt')] } };`,
   );
   writeFileSync(
@@ -52,6 +52,14 @@ describe('In CI, a run', () => {
   ])('fails, and says why, if %s', (_, line, says) => {
     expect(runWith(line, { CI: 'true' })).toMatchObject({ status: 1, stderr: expect.stringContaining(says) });
   });
+});
+
+it.each([
+  ['in a catch', `it('is idle', () => { try {} catch { expect(1).toBe(2); } });`],
+  ['in an empty loop', `it('is idle', () => { for (const one of []) expect(one).toBe(2); });`],
+  ['that only waits for a callback to return', `it('is idle', () => vi.waitFor(() => false));`],
+])('A test fails if no assertion runs, as one %s', (_, line) => {
+  expect(runWith(line, {})).toMatchObject({ status: 1, stderr: expect.stringContaining('No assertion has run') });
 });
 
 it('A run with a filter fails only if no name fits', () => {
