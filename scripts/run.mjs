@@ -208,10 +208,12 @@ function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
   const which = hasBase && isTracked() ? 'affected' : 'run-many';
   const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
-  const targets = /(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/.exec(args.join(' '))?.[1].split(/[ ,]/);
+  const lists = args.join(' ').matchAll(/(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/g);
+  const targets = [...lists].flatMap(([, list]) => list.split(/[ ,]/));
   // nx would succeed without a task, also if it got two lists.
-  const unknown = targets?.find((name) => ![...all, 'pack', 'released', 'native'].includes(name));
-  if (unknown === undefined) return nx([which, ...(targets ? [] : ['-t', all.join()]), ...args], { quiet: false });
+  const unknown = targets.find((name) => ![...all, 'pack', 'released', 'native'].includes(name));
+  if (unknown === undefined)
+    return nx([which, ...(targets.length > 0 ? [] : ['-t', all.join()]), ...args], { quiet: false });
   console.error(`There is no step "${unknown}"; there are ${all.join(', ')}, pack, released and native.`);
   return process.exit(2);
 }
