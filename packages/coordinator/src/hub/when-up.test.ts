@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { InProcess } from '../../test/in-process.ts';
 
 const value = { job: { steps: [] } };
@@ -21,6 +21,19 @@ describe('Connecting to a distant node', () => {
 
   it('goes on for as long as there is progress, even if all of it takes longer than `connect`', async () => {
     expect(await roundTrips(3_000)).toBeLessThan(3.2);
+  });
+
+  it('gets that time once more if the service was blocked when it ran out', async () => {
+    const world = new InProcess();
+    const { address } = await world.node('a', value);
+    world.cutOff.add(address);
+    const cluster = world.handle();
+    const now = world.clock.now.bind(world.clock);
+    // The timers that follow are 2 s late.
+    world.clock.after(4_900, () => void vi.spyOn(world.clock, 'now').mockImplementation(() => now() + 2_000));
+    world.clock.after(4_900, () => void world.cutOff.delete(address));
+    await expect(world.run(cluster.whenUp(1))).resolves.toBeUndefined();
+    await world.run(cluster.close());
   });
 
   it('ends after `connect` ms without any', async () => {

@@ -10,6 +10,8 @@ import type { Incarnation } from './incarnation.ts';
 const untriedMs = 1_000;
 /** How long it waits in all while no node that is up has actors. */
 const withoutActorsMs = 250;
+/** A timer that is later than this, in ms, shows that the service was blocked. */
+const blockedMs = 1_000;
 
 /** Whether the first connection to a node has neither succeeded nor failed yet. */
 function isUntried({ state, upAt, trouble }: ClusterNode): boolean {
@@ -60,9 +62,12 @@ async function untilTried(incarnation: Incarnation): Promise<void> {
 async function untilStuck(incarnation: Incarnation, isDecided: () => boolean, ms: number): Promise<number> {
   const { members, clock } = incarnation;
   const began = clock.now();
+  let wokeAt = began;
   for (let from = began; ;) {
     await incarnation.until(isDecided, from + ms - clock.now());
-    const last = Math.max(from, members.progressAt);
+    // A service that was blocked could not make progress, so it gets its time once more.
+    if (wokeAt === began && clock.now() > from + ms + blockedMs) wokeAt = clock.now();
+    const last = Math.max(from, members.progressAt, wokeAt);
     if (isDecided() || last === from) return from === began ? ms : Math.round(clock.now() - began);
     from = last;
   }

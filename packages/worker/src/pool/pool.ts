@@ -566,8 +566,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (state.is === 'ending') return;
     slot.state = { is: 'ending' };
     const failed = state.is === 'starting' || (state.is === 'spare' && !killed);
+    const when = state.is === 'starting' ? 'before it had loaded the jobs module' : 'while it had no job';
     if (failed && this.#closing === undefined)
-      this.#failed(this.#unavailable(`An executor died while it had no job: ${cause}.`), slot);
+      this.#failed(this.#unavailable(`An executor died ${when}: ${cause}.`), slot);
     else this.#fill();
   }
 
