@@ -24,7 +24,8 @@ export interface Sockets {
 
 export function listenAt(server: Server, path: string): Promise<HeldName> {
   return new Promise((resolve, reject) => {
-    server.once('error', reject).listen({ path }, () => {
+    // Otherwise the workers of `node:cluster` would share the name, and each would take itself for its owner.
+    server.once('error', reject).listen({ path, exclusive: true }, () => {
       server.off('error', reject);
       resolve({ close: () => void server.close() });
     });

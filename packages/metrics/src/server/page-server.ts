@@ -125,7 +125,8 @@ function listen(
       reject(new ClusterError('bad_options', text, { detail: option, cause }));
     };
     server.once('error', failed);
-    server.listen(port, host, () => {
+    // Otherwise the workers of `node:cluster` would all get the same free port.
+    server.listen({ port, host, exclusive: port === 0 }, () => {
       server.off('error', failed);
       // If no file descriptor is left for a connection, the connection fails, not the process.
       server.on('error', () => undefined);

@@ -58,6 +58,9 @@ const leavingPatience = 3_000;
 /** What is added to `lastPatience` for the last snapshots of actors: the time of a drain. */
 const savingPatience = constants().drain;
 
+/** Time to read what waits in a pipe, in ms. */
+const readingMs = 100;
+
 /** Events after which an actor may lack its latest state. */
 const losses: ReadonlyMap<string, string> = new Map([
   ['actor-crashed', 'has crashed, and continues from its last snapshot or its log, if it has one'],
@@ -145,7 +148,8 @@ export class NodeProcess {
 
   /** Resolves with the first line, told or to come, that fits; undefined when there is none in time, or the node has ended. */
   async line(fits: (line: HistoryLine) => boolean, ms: number): Promise<HistoryLine | undefined> {
-    const late = sleep(ms, 'late' as const, { ref: false });
+    // In two steps: if this process was blocked, it reads between them what the node has told meanwhile.
+    const late = sleep(ms, undefined, { ref: false }).then(() => sleep(readingMs, 'late' as const, { ref: false }));
     for (;;) {
       const found = this.history.find(fits);
       if (found !== undefined || this.ended) return found;
@@ -168,7 +172,8 @@ export class NodeProcess {
   async leaveQueues(): Promise<void> {
     if (this.#address === '' || !this.#child.connected) return;
     for (const held of this.#holding) held.ref();
-    const left = new Promise((resolve) => this.#child.once('message', resolve));
+    // Under `node --watch`, Node sends messages of its own.
+    const left = new Promise<void>((done) => this.#child.on('message', (word) => word === 'left-queues' && done()));
     this.#child.send({ do: 'leave-queues' }, () => undefined);
     await Promise.race([left, this.#closed, sleep(leavingPatience, 'late', { ref: false })]);
   }

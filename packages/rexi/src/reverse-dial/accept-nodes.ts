@@ -87,7 +87,8 @@ function bound(
   return new Promise((resolve, reject) => {
     const failed = (error: Error): void => reject(listenFailed(address, error));
     server.once('error', failed);
-    server.listen({ ...at }, () => {
+    // Otherwise the workers of `node:cluster` would all get the same free port.
+    server.listen({ ...at, exclusive: at.port === 0 }, () => {
       server.off('error', failed);
       // If no file descriptor is left for a connection, the connection fails, not the process.
       server.on('error', () => undefined);

@@ -83,7 +83,8 @@ async function bind(server: Server, address: string, at: BindTarget): Promise<He
   server.on('error', () => undefined);
   try {
     if (typeof at === 'string') return await os.sockets.listen(server, at);
-    await once(server.listen({ ...at }), 'listening');
+    // Otherwise the workers of `node:cluster` would share one address, and a connection would reach any of them.
+    await once(server.listen({ ...at, exclusive: true }), 'listening');
     return server;
   } catch (error) {
     throw listenFailed(address, error as Error);

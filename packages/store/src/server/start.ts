@@ -117,7 +117,8 @@ async function launch(settings: ServerSettings): Promise<ChildProcess | undefine
 
 function firstWord(child: ChildProcess, settings: ServerSettings): Promise<FirstWord> {
   return new Promise((resolve, reject) => {
-    child.once('message', (word) => resolve(word as FirstWord));
+    // Under `node --watch`, Node sends messages of its own.
+    child.on('message', (word) => Object.hasOwn(Object(word) as object, 'is') && resolve(word as FirstWord));
     child.once('error', reject);
     child.once('exit', (code, signal) => {
       reject(new ClusterError('unreachable', `The object server has ended while it started (${signal ?? code}).`));

@@ -199,7 +199,8 @@ export class QueueRunner {
       child.on('message', (message: FromRunner) => {
         life.silence = 0;
         if (message.is === 'finished') done();
-        else this.#heard(message.troubles);
+        // Under `node --watch`, Node sends messages of its own.
+        else if (message.is === 'alive') this.#heard(message.troubles);
       });
     });
     const life: Life = { child, since: clock.now(), exited, finished: Promise.race([finished, exited]), silence: 0 };

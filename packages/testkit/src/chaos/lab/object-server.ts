@@ -20,7 +20,7 @@ export class ObjectServerProcess extends Child {
     const command = join(dirname(createRequire(import.meta.url).resolve('@muster/store')), 'bin/muster-objects.js');
     const child: ChildProcess = fork(command, ['--owned'], { execArgv: [], silent: true, env });
     super(child);
-    child.once('message', (word: { readonly is: string }) => (this.#isReady = word.is === 'ready'));
+    child.on('message', (word: { readonly is?: string }) => (this.#isReady ||= word.is === 'ready'));
     child.send({ server: name, secret });
   }
 
