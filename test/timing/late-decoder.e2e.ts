@@ -1,7 +1,10 @@
-import { Cluster } from 'muster';
-import { expect, it } from 'vitest';
+import { fileURLToPath } from 'node:url';
+import { afterAll, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
 
-// A node waits only a second for an executor whose job has ended.
+const lab = new Lab({ spares: 0 });
+afterAll(() => lab.close());
+
 it('No job is blamed for the decoder that its executor loads slowly after many bytes', async () => {
   const asModule = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
   const slow = asModule(`export async function resolve(name, context, next) {
@@ -9,10 +12,11 @@ it('No job is blamed for the decoder that its executor loads slowly after many b
     return next(name, context);
   }`);
   const preload = asModule(`import { register } from 'node:module'; register(${JSON.stringify(slow)});`);
-  const jobs = new URL('../fixtures/jobs/loading.mjs', import.meta.url);
-  const execArgv = ['--no-deprecation', '--import', preload];
-  await using cluster = await Cluster.local({ jobs, nodes: 1, executors: 1, spares: 0, execArgv });
-  const pids = new Set();
-  for (let call = 0; call < 12; call++) pids.add(await cluster.call('pid', 'x'.repeat(500_000)));
-  expect(pids.size).toBe(1);
+  const jobs = fileURLToPath(new URL('../fixtures/jobs/loading.mjs', import.meta.url));
+  const args = ['--executors', '1', `--node-options=--no-deprecation --import ${preload}`];
+  const node = await lab.node('a', { jobs, args });
+  const cluster = await lab.cluster([node.address]);
+  for (let call = 0; call < 12; call++) await cluster.call('pid', 'x'.repeat(500_000));
+  // On a slow machine the executor may be replaced for being late, which blames nobody.
+  expect(node.errors).not.toMatch(/replaced: .*job (?:has )?left/);
 });
