@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { countUses } from './assertion-count.ts';
 
 /** Debian's name; others call it so too. */
 const command = process.env['CHROMIUM'] ?? 'chromium';
@@ -42,6 +43,8 @@ export async function openPage(
 ): Promise<WatchedPage & { readonly context: BrowserContext }> {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, ...options });
   const page = await context.newPage();
+  // It fails if nothing appears.
+  countUses(Object.getPrototypeOf(page.locator('html')) as object, 'waitFor');
   const complaints: string[] = [];
   const origins = new Set<string>();
   page.on('console', (message) => {

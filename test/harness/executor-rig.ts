@@ -17,6 +17,7 @@ import type {
 } from '../../packages/worker/dist/executor/executor.js';
 import type { PoolOptions } from '../../packages/worker/dist/pool/pool-options.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
+import { countWait } from './assertion-count.ts';
 import { processesWith } from './machine.ts';
 
 /** References arrive as their keys. */
@@ -30,6 +31,7 @@ const patience = 20_000;
 
 /** Looks again and again until it is so; fails with `what` when patience is at its end. */
 export async function eventually(what: string, isSo: () => boolean): Promise<void> {
+  countWait();
   for (const until = performance.now() + patience; !isSo();) {
     if (performance.now() > until) throw new Error(`Still not so after ${patience / 1_000} s: ${what}`);
     await pause(5);

@@ -146,7 +146,13 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
     });
     check('finishes a removal before it closes', async (log, store) => {
       await write(log, 'a');
-      await Promise.all([store.remove(log.name), store.close()]);
+      let isRemoved = false;
+      const removal = store.remove(log.name).then(() => (isRemoved = true));
+      await store.close();
+      // Its promise may be a few steps behind.
+      await new Promise<void>((resolve) => systemClock.soon(resolve));
+      assert.ok(isRemoved);
+      await removal;
     });
     check('leaves a whole log or none when it is removed during an append', async (_, store) => {
       for (let turns = 0; turns < 6; turns += 1) {

@@ -109,7 +109,7 @@ describe('an object server', () => {
     await client.put(pattern(10_000));
     await poll(() => made.size || undefined);
     links[0]?.abort('killed');
-    await poll(() => made.size === 0 || undefined);
+    await expect.poll(() => made.size).toBe(0);
     await client.close();
   });
 

@@ -28,7 +28,7 @@ describe('a job that is run on a cluster and in its own process', () => {
     await expectSameResult({ cluster, jobs, job: 'squares', args: { below: 3 } });
     await expectSameResult({ cluster, jobs, job: 'kept' });
     await expectSameResult({ cluster, jobs, job: 'where', node: 'n1' });
-    await expectSameResult({ cluster, jobs, job: 'fails' });
+    await expect(expectSameResult({ cluster, jobs, job: 'fails' })).resolves.toBeUndefined();
   });
 
   it('reports the first different row with both values', async () => {

@@ -183,7 +183,7 @@ describe('A proxy', () => {
       far.end();
       wire.cut();
     }
-    await until('all sockets are closed', () => (descriptorsOf(process.pid) ?? 0) <= before);
+    await expect.poll(() => descriptorsOf(process.pid) ?? 0).toBeLessThanOrEqual(before);
   });
 
   it('does not report a fault without an effect as fired', async () => {
