@@ -48,6 +48,23 @@ describe('The files of a jobs module', () => {
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([]);
   });
 
+  it.each([
+    ['{ "exports": { "./*": "./lib/*.js" } }', 'linked/tax'],
+    ['{}', 'linked/lib/tax.js'],
+    ['{ "main": "lib/tax" }', 'linked'],
+  ])('include that of a linked package %s which is imported as %s', (settings, name) => {
+    save('shared/package.json', settings);
+    mkdirSync(join(dir, 'app/node_modules'), { recursive: true });
+    symlinkSync(join(dir, 'shared'), join(dir, 'app/node_modules/linked'), 'junction');
+    expect(found(save('app/jobs.mjs', `import 'linked/other'; import '${name}';`))).toContain('shared/lib/tax.js');
+  });
+
+  it('include those that a file imports from where a link leads', () => {
+    save('far/lib/rates.js', `import '../tax.js';`);
+    symlinkSync(join(dir, 'far/lib'), join(dir, 'near'), 'junction');
+    expect(found(save('jobs.mjs', `import './near/rates.js';`))).toContain('far/tax.js');
+  });
+
   it('include those behind the paths and the baseUrl of a tsconfig.json, also of one that it extends', () => {
     save('base.json', '{ /* Why. */ "compilerOptions": { "baseUrl": "libs", "paths": { "@lib/*": ["*/src"], }, } }');
     save('app/tsconfig.json', '// The app.\n{ "extends": "../base" }');

@@ -15,22 +15,25 @@ const endings = ['.js', '.cjs', '.json', '/index.js', '.ts', '.tsx', '/index.ts'
  */
 export function sourcesOf(module: string): ReadonlySet<string> {
   const found = new Set([module]);
-  const seen = new Set<string>();
+  const places: Places = new Map();
   const aliases = aliasesIn(nearest('tsconfig.json', module));
   // Grows during the loop.
-  for (const path of found)
-    for (const [, , name = ''] of textOf(path).matchAll(importPattern))
-      for (const candidate of candidates(name, path, aliases, seen)) found.add(candidate);
+  for (const path of found) {
+    // Node follows a link before it looks for what the file imports.
+    const from = realPathOf(path) ?? path;
+    for (const [, , name = ''] of textOf(from).matchAll(importPattern))
+      for (const candidate of candidates(name, from, aliases, places)) found.add(candidate);
+  }
   return found;
 }
 
-function candidates(name: string, from: string, aliases: Aliases, seen: Set<string>): string[] {
+function candidates(name: string, from: string, aliases: Aliases, places: Places): string[] {
   if (/^\.{0,2}\//.test(name)) return filesFor(resolve(dirname(from), name));
   if (name.startsWith('node:')) return [];
   const own = name.startsWith('#') ? importsIn(nearest('package.json', from)) : [];
   return [
     ...[...own, ...aliases].flatMap((alias) => pathFor(name, alias)).flatMap(filesFor),
-    ...entriesOf(name, dirname(from), seen),
+    ...entriesOf(name, dirname(from), places),
   ];
 }
 
@@ -76,7 +79,7 @@ function aliasesIn(config: string): Aliases {
 }
 
 function aliasesOf(table: unknown, dir: string): Aliases {
-  return Object.entries(table ?? {}).flatMap(([name, to]) =>
+  return Object.entries(typeof table === 'object' ? (table ?? {}) : {}).flatMap(([name, to]) =>
     Array.from(textsIn(to), (path): Alias => [name, resolve(dir, path)]),
   );
 }
@@ -100,27 +103,29 @@ function settingsIn(file: string): Record<string, unknown> {
   }
 }
 
-/** The files that a linked package exports. `seen`: the places where packages were looked for, from which nothing new can come. */
-function entriesOf(name: string, from: string, seen: Set<string>): string[] {
+/** Where packages were looked for, and the real folder of each that is there. */
+type Places = Map<string, string | undefined>;
+
+/** The files of a linked package that a name may stand for. */
+function entriesOf(name: string, from: string, places: Places): string[] {
   const [folder] = /^(?:@[^/]+\/)?[^/]+/.exec(name) ?? [];
   if (folder === undefined) return [];
   for (let dir = from; ; dir = dirname(dir)) {
     const place = join(dir, 'node_modules', folder);
-    if (seen.has(place)) return [];
-    seen.add(place);
-    const found = realPathOf(place);
-    if (found !== undefined) return found.split(sep).includes('node_modules') ? [] : exportsOf(found);
+    if (!places.has(place)) places.set(place, realPathOf(place));
+    const found = places.get(place);
+    if (found !== undefined)
+      return found.split(sep).includes('node_modules') ? [] : exportsOf(found, `.${name.slice(folder.length)}`);
     if (dir === dirname(dir)) return [];
   }
 }
 
-function exportsOf(folder: string): string[] {
-  try {
-    const { main = 'index.js', exports } = JSON.parse(textOf(join(folder, 'package.json'))) as Record<string, unknown>;
-    return [...textsIn([main, exports])].filter((path) => !path.includes('*')).map((path) => resolve(folder, path));
-  } catch {
-    return [];
-  }
+/** `inside`: the name without that of the package, such as `.` or `./tax.js`. */
+function exportsOf(folder: string, inside: string): string[] {
+  const { main = 'index.js', exports } = settingsIn(join(folder, 'package.json'));
+  const named = [...textsIn([main, exports, inside === '.' ? [] : inside])].filter((path) => !path.includes('*'));
+  const matched = aliasesOf(exports, folder).flatMap((alias) => pathFor(inside, alias));
+  return [...named.map((path) => resolve(folder, path)), ...matched].flatMap(filesFor);
 }
 
 function* textsIn(value: unknown): Generator<string> {
