@@ -79,7 +79,8 @@ function openToAll(publicUrl: string): string {
 }
 
 async function listening(server: Server, host: string, port: number): Promise<void> {
-  server.listen(port, host);
+  // Otherwise the workers of `node:cluster` would all get the same free port.
+  server.listen({ port, host, exclusive: port === 0 });
   try {
     await once(server, 'listening');
   } catch (error) {

@@ -125,8 +125,8 @@ function listen(
       reject(new ClusterError('bad_options', text, { detail: option, cause }));
     };
     server.once('error', failed);
-    // Otherwise the workers of `node:cluster` would all get the same free port.
-    server.listen({ port, host, exclusive: port === 0 }, () => {
+    // Otherwise the workers of `node:cluster` would share the port, and answer in turns.
+    server.listen({ port, host, exclusive: true }, () => {
       server.off('error', failed);
       // If no file descriptor is left for a connection, the connection fails, not the process.
       server.on('error', () => undefined);
