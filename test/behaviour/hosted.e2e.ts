@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { Cluster } from 'muster';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 
@@ -31,4 +32,13 @@ it('Nodes in the workers of node:cluster share neither an address nor a data dir
   expect([first, second]).toEqual([expect.stringMatching(/^ws:/), expect.stringMatching(/^ws:/)]);
   expect(first).not.toBe(second);
   expect(third).toBe('bad_options');
+});
+
+it('A node with relative paths keeps its data, and starts executors, after its service has changed directory', async () => {
+  expect(JSON.parse(await lineOf(script, 'moving'))).toEqual({ sums: [1, 2], strays: [] });
+});
+
+it('A jobs module that starts a cluster with itself is refused', async () => {
+  const jobs = new URL('../fixtures/jobs/starts-itself.mjs', import.meta.url);
+  await expect(Cluster.local({ jobs, nodes: 1 })).rejects.toThrow(/calls Cluster\.local while it loads/);
 });

@@ -6,7 +6,7 @@ import type { Constants } from '@muster/rexi';
 import { expectNode } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -104,6 +104,7 @@ const startTime = 35_000;
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
   expectNode();
   const { nodes: count = 2, shards, timeout, constants, output = true } = checked(options);
+  expectNotLoading(options.jobs);
   const nodes = new LocalNodes(await mkdtemp(join(tmpdir(), 'muster-local-')));
   try {
     await nodes.start(count, options);
@@ -251,6 +252,21 @@ function argsOf({
       `${name}=${concurrency}${queue === undefined ? '' : `,${queue}`}`,
     ]),
   ];
+}
+
+/** Otherwise each executor would start a cluster, and each of its executors another. */
+function expectNotLoading(jobs: LocalOptions['jobs']): void {
+  const loading = Reflect.get(globalThis, Symbol.for('muster.loading')) as string | undefined;
+  if (loading === undefined) return;
+  const [own, wanted] = [loading, String(jobs)].map((name) => {
+    const path = name.startsWith('file:') ? fileURLToPath(name) : name;
+    return existsSync(path) ? realpathSync(path) : undefined;
+  });
+  // A relative path is not found from the directory of an executor.
+  if (wanted === undefined || wanted === own)
+    throw bad(
+      `The jobs module ${loading} calls Cluster.local while it loads. Move that call to a file that the module does not import.`,
+    );
 }
 
 /** What a node says of the rest is said in its own words. */

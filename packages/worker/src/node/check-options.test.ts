@@ -40,6 +40,10 @@ describe('the labels of a node', () => {
   });
 });
 
+it.each([7180, '127.0.0.1:7180', {}])('A node refuses %j as the address for health, which names no port', (health) => {
+  expect(() => checkOptions({ ...options, health: health as never })).toThrow(/health must be like \{ port: 7180/);
+});
+
 describe('the peers of a node', () => {
   it('may have a space after a comma', () => {
     expect(() => checkOptions({ ...options, peers: 'ws://127.0.0.1:7101, ws://127.0.0.1:7102' })).not.toThrow();

@@ -1,5 +1,6 @@
 import { ClusterError, looksLikeRoleKey, makeDirectory } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { checkLimits } from '../job/limits.ts';
 import { flawOf } from './labels.ts';
@@ -41,6 +42,7 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
       );
   }
   checkPeers(options.peers, tls !== undefined);
+  for (const option of ['health', 'metrics'] as const) expectPort(option, options[option]);
   const flaw = flawOf(options.labels ?? {});
   if (flaw !== undefined) throw bad('labels', flaw);
   if (listen.startsWith('memory:')) return;
@@ -70,6 +72,39 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
 function expectString(option: keyof NodeOptions, value: unknown): void {
   const got = value instanceof URL ? 'a URL; use its href' : String(value);
   if (typeof value !== 'string') throw bad(option, `The option ${option} must be a string; got ${got}.`);
+}
+
+function expectPort(option: keyof NodeOptions, value: NodeOptions['health']): void {
+  if (value !== undefined && (Object(value) as typeof value).port === undefined)
+    throw bad(
+      option,
+      `The option ${option} must be like { port: 7180, host: '127.0.0.1' }; got ${JSON.stringify(value)}.`,
+    );
+}
+
+/** Most files are opened at their first use. By then the process may be in another directory, where they would be made anew. */
+export function withAbsoluteFiles(options: NodeOptions): NodeOptions {
+  const { jobs, dataDir, logs, snapshots, pool } = options;
+  return {
+    ...options,
+    jobs: absolute(jobs),
+    dataDir: absolute(dataDir),
+    ...(logs && { logs: withAbsoluteDirectory(logs) }),
+    ...(snapshots && {
+      snapshots: typeof snapshots === 'string' ? absolute(snapshots) : withAbsoluteDirectory(snapshots),
+    }),
+    ...(pool && { pool: withAbsoluteDirectory(pool) }),
+  };
+}
+
+/** What is no path stays as it is, for the error that names it. */
+function absolute(path: string): string {
+  return typeof path === 'string' && path !== '' && !path.startsWith('file:') ? resolve(path) : path;
+}
+
+function withAbsoluteDirectory<T extends object>(settings: T): T {
+  const { directory } = settings as { readonly directory?: string };
+  return directory === undefined ? settings : { ...settings, directory: absolute(directory) };
 }
 
 function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {

@@ -2,7 +2,7 @@ import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
 import { expectNode, shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
-import { checkOptions } from './check-options.ts';
+import { checkOptions, withAbsoluteFiles } from './check-options.ts';
 import type { NodeOptions } from './options.ts';
 import { NodeTree } from './tree.ts';
 
@@ -62,7 +62,7 @@ export interface WorkerNode {
 export async function startNode(options: NodeOptions): Promise<WorkerNode> {
   expectNode();
   checkOptions(options);
-  const tree = await NodeTree.start(options);
+  const tree = await NodeTree.start(withAbsoluteFiles(options));
   const { identity, executors, listener, constants } = tree;
   return {
     id: identity.id,

@@ -17,7 +17,7 @@ import { beginLife } from './life.ts';
 import type { ExecutorListener, ExecutorSource } from './pool-slot.ts';
 import { OwnModules } from './own-modules.ts';
 import { SocketPairs } from './socket-pairs.ts';
-import { executorModule, spawnExecutor } from './spawn.ts';
+import { currentDirectory, executorModule, spawnExecutor } from './spawn.ts';
 
 export interface LaunchOptions {
   /** The jobs module: a path or a `file:` URL. */
@@ -61,6 +61,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #groups: Groups;
   readonly #modules: OwnModules;
   readonly #addon: string | undefined;
+  readonly #from: string | undefined = currentDirectory();
   readonly #pairs: SocketPairs | undefined = processes.handsOnSockets ? new SocketPairs() : undefined;
   /** Directories of the imprints: that of each executor, and the one for new executors. */
   readonly #imprints: Map<number, string> = new Map();
@@ -111,6 +112,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       pair: await this.#pairs?.open(),
       main,
       mark,
+      from: this.#from,
       cwd,
       workIn: this.#options.directory,
       addon: this.#addon,

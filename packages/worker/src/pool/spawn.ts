@@ -15,6 +15,11 @@ import { processes } from '../reaper/processes.ts';
 export interface SpawnOptions {
   /** Undefined: it gets one of Node's pipes. */
   readonly pair: SocketPair | undefined;
+  /**
+   * The directory in which its node was started, where `--import` and `--require` look for modules and tracers for their settings. It
+   * enters its scratch directory before it loads anything else.
+   */
+  readonly from?: string | undefined;
   /** The path of the executor's own module, `executorModule`, or of a copy. */
   readonly main: string;
   /** `<node id>/<life>-<number>`, unique; see `Life`. */
@@ -65,8 +70,8 @@ export const executorModule: string = new URL('../executor/main.js', import.meta
  * @throws the system's error where no process can be had.
  */
 export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
-  const { pair, main, mark, cwd, addon = '', compiled = '', env, execArgv, make } = wanted;
-  const directory = startDirectory(cwd);
+  const { pair, main, mark, from, cwd, addon = '', compiled = '', env, execArgv, make } = wanted;
+  const directory = from !== undefined && existsSync(from) ? from : cwd;
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
   const [command, ...args] = commandOf([...options, main, wanted.workIn ?? cwd, addon, compiled, cwd], make);
   const child = spawn(command, args, {
@@ -124,19 +129,6 @@ function commandOf(args: readonly string[], { heap, files }: Make): [string, ...
   return [shell, '-c', 'ulimit -n "$0" 2>/dev/null; exec "$@"', String(files + beyond), ...node];
 }
 
-/**
- * An executor starts in the directory of its node, where `--import` and `--require` look for modules and tracers for their settings. It
- * enters its scratch directory before it loads anything else.
- */
-function startDirectory(scratch: string): string {
-  try {
-    const directory = process.cwd();
-    return existsSync(directory) ? directory : scratch;
-  } catch {
-    return scratch;
-  }
-}
-
 /** A process that nobody could name for good is of no use: it has run nothing yet, so there is nothing else to end. */
 function discard(child: ChildProcess): void {
   child.kill('SIGKILL');
@@ -149,4 +141,13 @@ function quiet(pipe: Socket): void {
     .on('error', () => undefined)
     .once('end', () => pipe.destroy())
     .resume();
+}
+
+/** Undefined: it has been removed. */
+export function currentDirectory(): string | undefined {
+  try {
+    return process.cwd();
+  } catch {
+    return undefined;
+  }
 }
