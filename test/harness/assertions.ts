@@ -6,6 +6,8 @@ beforeEach(({ task }) => {
   const before = assertionCount();
   return () => {
     if (task.result?.state === 'pass' && assertionCount() === before)
-      throw new Error('No assertion has run in this test. Call expect, a method of node:assert, or until.');
+      throw new Error(
+        'No assertion has run in this test. Call expect(…), assert.equal(…) or the like, or until(…). A plain assert(…) and named imports of node:assert are not seen.',
+      );
   };
 });
