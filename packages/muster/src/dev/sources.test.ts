@@ -59,6 +59,26 @@ describe('The files of a jobs module', () => {
     expect(found(save('app/jobs.mjs', `import 'linked/other'; import '${name}';`))).toContain('shared/lib/tax.js');
   });
 
+  it.each([
+    [`import 'own/rates';`, 'lib/rates.js'],
+    [`import './Card';`, 'Card/index.tsx'],
+    [`import './Mail';`, 'Mail.jsx'],
+    [`import '#db';`, 'db/main.js'],
+    [`import '@x/e';`, 'db/x/e.ts'],
+    [`import(new URL('url.js', import.meta.url));`, 'url.js'],
+    [`require('.');`, 'index.js'],
+    [`require('./db');`, 'db/main.js'],
+    [`require(path.join(__dirname, 'j.js'));`, 'j.js'],
+  ])('include that of %s', (text, file) => {
+    save('package.json', '{ "name": "own", "exports": { "./*": "./lib/*.js" }, "imports": { "#db": "db" } }');
+    save('tsconfig.json', '{ "extends": "db/base.json" }');
+    save('db/package.json', '{ "main": "main.js" }');
+    save('db/base.json', '{ "compilerOptions": { "paths": { "@x/*": ["./x/*"] } } }');
+    mkdirSync(join(dir, 'node_modules'));
+    symlinkSync(join(dir, 'db'), join(dir, 'node_modules/db'), 'junction');
+    expect(found(save('jobs.js', text))).toContain(file);
+  });
+
   it('include those that a file imports from where a link leads', () => {
     save('far/lib/rates.js', `import '../tax.js';`);
     symlinkSync(join(dir, 'far/lib'), join(dir, 'near'), 'junction');

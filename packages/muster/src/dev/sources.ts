@@ -3,11 +3,17 @@ import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join, resolve, sep } from 'node:path';
 import type { Terminal } from '../commands/command.ts';
 
+/** What may stand before a name that is relative to the file: `new URL(` and `join(__dirname,`. */
+const beside = String.raw`new URL\(\s*|[\w.]+\(\s*__dirname,\s*`;
+
 /** A match in a comment costs no more than a look at one more file. */
-const importPattern = /\b(?=(?:from|import|require)\s*\(?\s*(?:\/\*(?:[^*]|\*(?!\/))*\*\/\s*)*(["'`])([^"'`\n]+)\1)/g;
+const importPattern = new RegExp(
+  String.raw`\b(?=(?:from|import|require)\s*\(?\s*(?:/\*(?:[^*]|\*(?!/))*\*/\s*)*(${beside})?(["'\x60])([^"'\x60\n]+)\2)`,
+  'g',
+);
 
 /** What `require` and `tsx` try for a name without an ending. */
-const endings = ['.js', '.cjs', '.json', '/index.js', '.ts', '.tsx', '/index.ts'];
+const endings = ['.cjs', '.json', ...['.js', '.jsx', '.ts', '.tsx'].flatMap((ending) => [ending, `/index${ending}`])];
 
 /**
  * The module, the files that it imports, and theirs. Files of installed packages are left out, but not those of packages that are
@@ -21,19 +27,27 @@ export function sourcesOf(module: string): ReadonlySet<string> {
   for (const path of found) {
     // Node follows a link before it looks for what the file imports.
     const from = realPathOf(path) ?? path;
-    for (const [, , name = ''] of textOf(from).matchAll(importPattern))
-      for (const candidate of candidates(name, from, aliases, places)) found.add(candidate);
+    for (const [, isBeside, , name = ''] of textOf(from).matchAll(importPattern))
+      for (const candidate of candidates(isBeside ? `./${name}` : name, from, aliases, places)) found.add(candidate);
   }
   return found;
 }
 
 function candidates(name: string, from: string, aliases: Aliases, places: Places): string[] {
-  if (/^\.{0,2}\//.test(name)) return filesFor(resolve(dirname(from), name));
+  if (/^(?:\.{0,2}\/|\.{1,2}$)/.test(name)) {
+    const path = resolve(dirname(from), name);
+    return [...filesFor(path), ...(existsSync(join(path, 'package.json')) ? exportsOf(path, '.') : [])];
+  }
   if (name.startsWith('node:')) return [];
-  const own = name.startsWith('#') ? importsIn(nearest('package.json', from)) : [];
+  const file = nearest('package.json', from);
+  const { name: own, imports } = settingsIn(file);
+  const isOwn = typeof own === 'string' && `${name}/`.startsWith(`${own}/`);
+  const mapped = name.startsWith('#') ? imports : undefined;
   return [
-    ...[...own, ...aliases].flatMap((alias) => pathFor(name, alias)).flatMap(filesFor),
-    ...entriesOf(name, dirname(from), places),
+    ...[...aliasesOf(mapped, dirname(file)), ...aliases].flatMap((alias) => pathFor(name, alias)).flatMap(filesFor),
+    ...(isOwn ? exportsOf(dirname(file), `.${name.slice(own.length)}`) : []),
+    // `imports` may name packages too.
+    ...[name, ...textsIn(mapped)].flatMap((one) => (one.startsWith('.') ? [] : entriesOf(one, dirname(from), places))),
   ];
 }
 
@@ -55,11 +69,6 @@ function pathFor(name: string, [pattern, path]: Alias): string[] {
   return fits ? [path.replace('*', () => name.slice(head.length, name.length - tail.length))] : [];
 }
 
-/** The `imports` of a package.json. */
-function importsIn(file: string): Aliases {
-  return aliasesOf(settingsIn(file)['imports'], dirname(file));
-}
-
 /** The `paths` and the `baseUrl` of a tsconfig.json, and of those that it extends. */
 function aliasesIn(config: string): Aliases {
   const files = new Set([config]);
@@ -73,9 +82,16 @@ function aliasesIn(config: string): Aliases {
     if (typeof baseUrl === 'string') base ??= resolve(dir, baseUrl);
     if (paths !== undefined) named ??= { paths, dir };
     for (const parent of [...textsIn(parents)].toReversed())
-      files.add(resolve(dir, parent.replace(/(?:\.json)?$/, '.json')));
+      files.add(parentOf(file, parent.replace(/(?:\.json)?$/, '.json')));
   }
   return [...(named ? aliasesOf(named.paths, base ?? named.dir) : []), ...(base ? aliasesOf({ '*': '*' }, base) : [])];
+}
+
+/** A tsconfig.json may extend that of a package. */
+function parentOf(config: string, name: string): string {
+  if (/^[./]/.test(name)) return resolve(dirname(config), name);
+  const file = nearest(join('node_modules', name), config);
+  return realPathOf(file) ?? resolve(dirname(config), name);
 }
 
 function aliasesOf(table: unknown, dir: string): Aliases {
