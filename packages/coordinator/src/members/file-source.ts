@@ -1,6 +1,7 @@
 import type { Rules } from '@muster/base';
 import { checkOptions, ClusterError, systemClock } from '@muster/base';
 import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 import { anInterval, defaultInterval, pollingSource } from './node-source.ts';
 
@@ -24,7 +25,9 @@ export function nodesFromFile(path: string, options: FileSourceOptions = {}): No
   if (typeof path !== 'string' || path === '')
     throw new ClusterError('bad_options', 'nodesFromFile needs the path of a file with one node per line.');
   checkOptions(options, rules, { of: 'nodesFromFile' });
-  return pollingSource(() => read(path), options.every ?? defaultInterval, systemClock);
+  // The process may change its directory.
+  const file = resolve(path);
+  return pollingSource(() => read(file), options.every ?? defaultInterval, systemClock);
 }
 
 async function read(path: string): Promise<ListedNodes> {

@@ -16,7 +16,7 @@ const maxLooksAtEnding = 800;
  * @throws ClusterError `bad_options` if a node beyond `count` has logs there, because its actors would begin anew
  */
 export async function keptDirectory(dataDir: string | URL, count: number, option: string = 'nodes'): Promise<string> {
-  const path = resolve(dataDir instanceof URL ? fileURLToPath(dataDir) : dataDir);
+  const path = resolve(dataDir instanceof URL || dataDir.startsWith('file://') ? fileURLToPath(dataDir) : dataDir);
   await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name))));
   const needed = await neededNodes(path);
   if (needed <= count) return path;

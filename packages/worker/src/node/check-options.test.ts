@@ -1,5 +1,7 @@
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { checkOptions, listenWarning } from './check-options.ts';
+import { checkOptions, listenWarning, withAbsoluteFiles } from './check-options.ts';
 import type { NodeOptions } from './options.ts';
 
 const options: NodeOptions = {
@@ -42,6 +44,22 @@ describe('the labels of a node', () => {
 
 it.each([7180, '127.0.0.1:7180', {}])('A node refuses %j as the address for health, which names no port', (health) => {
   expect(() => checkOptions({ ...options, health: health as never })).toThrow(/health must be like \{ port: 7180/);
+});
+
+it('The files of a node get absolute paths, also from a file URL', () => {
+  const [url, pem] = [pathToFileURL('data').href, '-----BEGIN CERTIFICATE-----'];
+  const given = {
+    dataDir: url,
+    snapshots: url,
+    peers: 'file:nodes.txt',
+    tls: { ca: pem, cert: 'a.crt', key: 'a.key' },
+  };
+  expect(withAbsoluteFiles({ ...options, ...given })).toMatchObject({
+    dataDir: resolve('data'),
+    snapshots: resolve('data'),
+    peers: `file:${resolve('nodes.txt')}`,
+    tls: { ca: pem, cert: resolve('a.crt'), key: resolve('a.key') },
+  });
 });
 
 describe('the peers of a node', () => {

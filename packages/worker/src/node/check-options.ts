@@ -84,22 +84,31 @@ function expectPort(option: keyof NodeOptions, value: NodeOptions['health']): vo
 
 /** Most files are opened at their first use. By then the process may be in another directory, where they would be made anew. */
 export function withAbsoluteFiles(options: NodeOptions): NodeOptions {
-  const { jobs, dataDir, logs, snapshots, pool } = options;
+  const { jobs, dataDir, logs, snapshots, pool, tls, runnerTls, peers } = options;
   return {
     ...options,
-    jobs: absolute(jobs),
+    // A URL may have a query.
+    jobs: String(jobs).startsWith('file:') ? jobs : absolute(jobs),
     dataDir: absolute(dataDir),
     ...(logs && { logs: withAbsoluteDirectory(logs) }),
     ...(snapshots && {
       snapshots: typeof snapshots === 'string' ? absolute(snapshots) : withAbsoluteDirectory(snapshots),
     }),
     ...(pool && { pool: withAbsoluteDirectory(pool) }),
+    ...(tls && { tls: { ...tls, ca: pemOrFile(tls.ca), cert: pemOrFile(tls.cert), key: pemOrFile(tls.key) } }),
+    ...(runnerTls && { runnerTls: { cert: pemOrFile(runnerTls.cert), key: pemOrFile(runnerTls.key) } }),
+    ...(typeof peers === 'string' && peers.startsWith('file:') && { peers: `file:${resolve(peers.slice(5))}` }),
   };
 }
 
 /** What is no path stays as it is, for the error that names it. */
 function absolute(path: string): string {
-  return typeof path === 'string' && path !== '' && !path.startsWith('file:') ? resolve(path) : path;
+  if (typeof path !== 'string' || path === '') return path;
+  return path.startsWith('file://') ? fileURLToPath(path) : resolve(path);
+}
+
+function pemOrFile(given: string): string {
+  return String(given).includes('-----BEGIN') ? given : absolute(given);
 }
 
 function withAbsoluteDirectory<T extends object>(settings: T): T {
