@@ -320,6 +320,14 @@ describe('an actor that nobody asks', () => {
     await b.ask('quick', 2);
     expect(b.ends(2)).toEqual(['exit maintenance']);
   });
+
+  it('leaves no timer that would keep it in memory', async () => {
+    const b = new Bench();
+    await b.ask('quick', 1);
+    void b.jobs.actors.close();
+    await b.clock.pass(60_000);
+    expect(b.clock.waiting).toBe(0);
+  });
 });
 
 describe('who watches an actor', () => {

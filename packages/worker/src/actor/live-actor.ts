@@ -1,4 +1,5 @@
 import type { ActorFacts, Timer } from '@muster/rexi';
+import { Alarm } from './alarm.ts';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ExecutorEvents, Failure } from '../executor/executor.ts';
 import type { Job } from '../node/jobs/job.ts';
@@ -76,10 +77,11 @@ export class LiveActor {
   #fatal: Crash | undefined;
   /** Why the current run has lost its log. */
   #loss: JournalLoss | undefined;
-  #timer: { readonly at: number; readonly timer: Timer } | undefined;
+  readonly #alarm: Alarm;
 
   constructor(options: LiveActorOptions) {
     this.#options = options;
+    this.#alarm = new Alarm(options.clock, () => this.#perform(this.#core.tick(this.#now)));
     this.#remindJob = remindOf(options.kind);
     this.#since = options.clock.now();
     this.#rules = options.rules;
@@ -261,7 +263,7 @@ export class LiveActor {
     for (const effect of effects) this.#do(effect);
     if (this.#core.isAwaited) this.#overstay.awaited(this.keeps);
     this.#offer();
-    this.#scheduleTick();
+    this.#alarm.ringBy(this.#core.nextAt);
   }
 
   /** While it is idle and its state is stored, it offers its executor to others. */
@@ -291,8 +293,14 @@ export class LiveActor {
       case 'check':
         return this.#instance?.check();
       case 'forget':
-        return this.#snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#options.forget();
+        return this.#snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#forget();
     }
+  }
+
+  /** Its timer would keep it in memory, and with it a node that has closed. */
+  #forget(): void {
+    this.#alarm.cancel();
+    this.#options.forget();
   }
 
   /** It has ended, and its state is only here. A message or a link that comes meanwhile starts it from that. */
@@ -589,18 +597,6 @@ export class LiveActor {
     const loss = this.#loss;
     if (refusal.detail === 'moved' && loss !== undefined) return message.refuse(lossError(this.name, loss, true));
     message.refuse(errorFor(this.name, this.#rules, refusal, this.#fatal));
-  }
-
-  #scheduleTick(): void {
-    const at = this.#core.nextAt;
-    // A timer that fires too early checks again, because a new timer for each message would be expensive.
-    if (at === Infinity || (this.#timer !== undefined && this.#timer.at <= at)) return;
-    this.#timer?.timer.cancel();
-    const timer = this.#options.clock.after(Math.max(0, at - this.#now), () => {
-      this.#timer = undefined;
-      this.#perform(this.#core.tick(this.#now));
-    });
-    this.#timer = { at, timer };
   }
 }
 
