@@ -107,6 +107,15 @@ describe('A save', () => {
     expect((await saves.next()).value).toContain(jobs);
   });
 
+  it('is also the end of an installation of packages, in any folder above the module', async () => {
+    const jobs = save('apps/shop/jobs.mjs', `import 'missing';`);
+    const saves = savesOf(jobs, { pause: async () => undefined, end: new AbortController().signal });
+    const isTold = async (): Promise<boolean> => (await saves.next()).value !== undefined;
+    expect([await isTold(), await isTold()]).toEqual([true, false]);
+    save('node_modules/.package-lock.json', '{}');
+    expect([await isTold(), await isTold(), await isTold()]).toEqual([false, true, false]);
+  });
+
   it('is told when the files have come to rest, and once for several that belong together', async () => {
     const jobs = save('jobs.mjs', `import './a.mjs';`);
     const end = new AbortController();

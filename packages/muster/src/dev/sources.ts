@@ -166,6 +166,15 @@ function realPathOf(path: string): string | undefined {
   }
 }
 
+/** What npm, pnpm and Yarn write last when they install packages. */
+const receipts = ['.package-lock.json', '.modules.yaml', '.yarn-integrity', '.yarn-state.yml'];
+
+/** The files that change when packages are installed for a module. */
+function receiptsFor(path: string): string[] {
+  const dir = dirname(path);
+  return dir === path ? [] : [...receipts.map((name) => join(dir, 'node_modules', name)), ...receiptsFor(dir)];
+}
+
 /** Changes when one of the files is written, replaced, removed or restored. */
 function stateOf(files: Iterable<string>): string {
   return Array.from(files, (path) => {
@@ -179,7 +188,7 @@ function stateOf(files: Iterable<string>): string {
 const interval = 100;
 
 /**
- * Looks at the files of a module until the command is to end. Yields them at first and whenever one was saved, and undefined for each look
+ * Looks at the files of a module until the command is to end. Yields them at first, and whenever one was saved or packages were installed, and undefined for each look
  * that finds nothing new. Files that are saved together count as one change, because it waits for a look without another one.
  */
 export async function* savesOf(
@@ -188,11 +197,13 @@ export async function* savesOf(
 ): AsyncGenerator<ReadonlySet<string> | undefined> {
   let [loaded, last] = ['', ''];
   let files = new Set<string>() as ReadonlySet<string>;
+  const installed = receiptsFor(realPathOf(module) ?? module);
+  const look = (): string => stateOf([...files, ...installed]);
   for (let isFirst = true; !end.aborted; isFirst = false) {
-    const now = stateOf(files);
+    const now = look();
     if (isFirst || (now !== loaded && now === last)) {
       files = sourcesOf(module);
-      loaded = last = stateOf(files);
+      loaded = last = look();
       yield files;
     } else {
       last = now;
