@@ -14,7 +14,8 @@ import {
 import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import { observeProcess, serveMetrics } from '@muster/metrics/server';
 import type { Executors } from '../executor/executor.ts';
-import { startPool, toErrorStream } from '../pool/pool.ts';
+import { toErrorStream } from '../pool/error-stream.ts';
+import { startPool } from '../pool/pool.ts';
 import { capacity } from '../pool/capacity.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import type { OpenInlineOptions } from '../inline/open-inline.ts';

@@ -9,7 +9,8 @@ import { Launcher, nicenessBehind } from './launcher.ts';
 import * as spawning from './spawn.ts';
 
 async function openLauncher() {
-  const reaper = { pid: undefined, watch: vi.fn(async () => undefined), forget: vi.fn(), close: async () => undefined };
+  const [watch, close] = [vi.fn(async () => undefined), async () => undefined];
+  const reaper = { pid: undefined, watch, forget: vi.fn(), hasLapsed: () => false, close };
   vi.spyOn(reapers, 'startReaper').mockReturnValue(reaper);
   onTestFinished(() => void vi.restoreAllMocks());
   const dataDir = mkdtempSync(join(tmpdir(), 'muster-launcher-'));

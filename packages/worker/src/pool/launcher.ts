@@ -133,6 +133,10 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     return this.#modules.wasReplaced();
   }
 
+  hasLapsed(since: number): boolean {
+    return this.#reaper.hasLapsed(since);
+  }
+
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
     const { node, dataDir, jobs } = this.#options;
     // Nothing was started before.

@@ -45,6 +45,8 @@ export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
   follow(executor: E): void;
   /** True once, after another build of Muster was installed over the one that executors have started from. */
   wasReplaced?(): boolean;
+  /** Whether the agent has stood still for a lease since that time, which ends its executors. */
+  hasLapsed?(since: number): boolean;
   /** Whether processes started by its jobs may still run. */
   hasDescendants(executor: E): boolean;
   /** Removes the files of an ended executor. */

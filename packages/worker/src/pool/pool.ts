@@ -7,6 +7,7 @@ import { Launcher } from './launcher.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf, isUp } from './pool-slot.ts';
 import { keyOf, Starts, Trial } from './starts.ts';
+import { toErrorStream } from './error-stream.ts';
 import { oneLine } from '../log/log.ts';
 import type { PoolOptions, PoolSettings } from './pool-options.ts';
 import { poolSettings } from './pool-options.ts';
@@ -46,14 +47,6 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
     throw error;
   }
 }
-
-/** If the reader of standard error goes away, lines are lost, but the node continues. */
-export function toErrorStream(): (line: string) => void {
-  if (!process.stderr.listeners('error').includes(ignoreError)) process.stderr.on('error', ignoreError);
-  return (line) => void process.stderr.write(`${line}\n`);
-}
-
-const ignoreError = (): void => undefined;
 
 /** Assigns executors to jobs, and starts, reuses and ends them. */
 export class Pool<E extends PooledExecutor = PooledExecutor> implements Executors {
@@ -567,9 +560,18 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     slot.state = { is: 'ending' };
     const failed = state.is === 'starting' || (state.is === 'spare' && !killed);
     const when = state.is === 'starting' ? 'before it had loaded the jobs module' : 'while it had no job';
-    if (failed && this.#closing === undefined)
-      this.#failed(this.#unavailable(`An executor died ${when}: ${cause}.`), slot);
-    else this.#fill();
+    if (!failed || this.#closing !== undefined) return this.#fill();
+    const error = this.#unavailable(`An executor died ${when}: ${cause}.`);
+    const isAwaited = state.is === 'starting' && slot.anew;
+    if (isAwaited && !this.#starts.failing && this.#launcher.hasLapsed?.(slot.since)) this.#loadAgain(error);
+    else this.#failed(error, slot);
+  }
+
+  /** The module is not to blame: a node in a service stands still while that is blocked. */
+  #loadAgain(error: Error): void {
+    this.#starts.failed(error);
+    const slot = this.#starts.start(this.#defaultMake, true);
+    if (this.#reload !== undefined) this.#reload.slot = slot;
   }
 
   #gone(slot: PoolSlot): void {

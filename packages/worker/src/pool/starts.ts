@@ -7,7 +7,7 @@ import type { Make } from '../executor/executor.ts';
 
 /** The first executor that loads a new version of the jobs module. */
 export class Trial {
-  readonly slot: PoolSlot;
+  slot: PoolSlot;
   /** Resolves when it has loaded the module, and rejects if that fails. */
   readonly over: Promise<void>;
   passed: () => void = () => undefined;

@@ -38,6 +38,8 @@ export interface Reaper {
   watch(prey: ProcessTree, dir: string): Promise<void>;
   /** The process and its descendants have ended. */
   forget(pid: number): void;
+  /** Whether this process has stood still for a lease since that time, so that the reaper may have killed what it watched. */
+  hasLapsed(since: number): boolean;
   /** Ends the reaper and everything it still watches. If it hangs, it is killed after a lease. May be called twice. */
   close(): Promise<void>;
 }
@@ -76,6 +78,7 @@ class ReaperClient implements Reaper {
   #watch: Watch;
   /** Maximum silence of the current reaper in ms. */
   #maxSilenceMs: number = startTimeoutMs;
+  #lapsedAt = -Infinity;
 
   constructor(options: ReaperOptions) {
     this.#options = options;
@@ -99,6 +102,16 @@ class ReaperClient implements Reaper {
   forget(pid: number): void {
     this.#watched.get(pid)?.acknowledge?.();
     if (this.#watched.delete(pid)) this.#send({ type: 'forget', pid });
+  }
+
+  hasLapsed(since: number): boolean {
+    this.#noteLapse();
+    return this.#lapsedAt >= since;
+  }
+
+  #noteLapse(): void {
+    const now = this.#options.clock.now();
+    if (now - this.#watch.checkedAt > this.#options.lease) this.#lapsedAt = now;
   }
 
   close(): Promise<void> {
@@ -191,6 +204,7 @@ class ReaperClient implements Reaper {
     const every = lease / beatsPerLease;
     const now = clock.now();
     const silent = silence(this.#watch, { max: this.#maxSilenceMs, every }, now);
+    this.#noteLapse();
     this.#watch = { ...this.#watch, checkedAt: now };
     if (silent > 0) this.#giveUp(silent);
     this.#send({ type: 'beat' });
