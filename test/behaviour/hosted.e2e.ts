@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 
 const lab = new Lab();
@@ -38,7 +38,23 @@ it('A node with relative paths keeps its data, and starts executors, after its s
   expect(JSON.parse(await lineOf(script, 'moving'))).toEqual({ sums: [1, 2], strays: [] });
 });
 
-it('A jobs module that starts a cluster with itself is refused', async () => {
+it('A node starts and reloads although its service is blocked for longer than the lease meanwhile', async () => {
+  expect(JSON.parse(await lineOf(script, 'blocked'))).toEqual({ loads: 4, jobs: ['echo'] });
+});
+
+it('A jobs module cannot start nodes for itself, while it loads or later, but a job can', async () => {
   const jobs = new URL('../fixtures/jobs/starts-itself.mjs', import.meta.url);
-  await expect(Cluster.local({ jobs, nodes: 1 })).rejects.toThrow(/calls Cluster\.local while it loads/);
+  await using cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
+  const refused = ['Cluster.local', 'startNode'].map((name) => expect.stringContaining(`calls ${name} outside a job`));
+  expect(await cluster.call('attempts')).toEqual({ loading: refused, later: refused, job: 'started' });
+});
+
+it('A missing folder for temporary files is named', async () => {
+  vi.stubEnv('TMPDIR', '/no/such/folder');
+  const starting = Cluster.local({ jobs: script });
+  vi.unstubAllEnvs();
+  await expect(starting).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringMatching(/in \/no\/such\/folder \(ENOENT\)\. Set TMPDIR/),
+  });
 });

@@ -1,4 +1,5 @@
 import type { NodeOptions, WorkerNode } from '@muster/worker';
+import { expectNoSelfStart } from './self-start.ts';
 
 /**
  * Starts a worker node. Resolves when it accepts jobs.
@@ -6,6 +7,7 @@ import type { NodeOptions, WorkerNode } from '@muster/worker';
  * cannot be loaded.
  */
 export async function startNode(options: NodeOptions): Promise<WorkerNode> {
+  expectNoSelfStart('startNode', options?.jobs);
   // Few services have a node in their own process, and all would wait for its code.
   return (await import('@muster/worker')).startNode(options);
 }

@@ -6,11 +6,12 @@ import type { Constants } from '@muster/rexi';
 import { expectNode } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { expectNoSelfStart } from '../self-start.ts';
 import { keptDirectory, sharedSnapshots } from './kept-directory.ts';
 import { NodeProcess } from './node-process.ts';
 
@@ -104,8 +105,8 @@ const startTime = 35_000;
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
   expectNode();
   const { nodes: count = 2, shards, timeout, constants, output = true } = checked(options);
-  expectNotLoading(options.jobs);
-  const nodes = new LocalNodes(await mkdtemp(join(tmpdir(), 'muster-local-')));
+  expectNoSelfStart('Cluster.local', options.jobs);
+  const nodes = new LocalNodes(await temporaryDirectory());
   try {
     await nodes.start(count, options);
     const keeps = (options.dataDir ?? options.snapshots) !== undefined;
@@ -126,6 +127,15 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
     await nodes.stop();
     throw error;
   }
+}
+
+/** @throws ClusterError `unavailable` */
+function temporaryDirectory(): Promise<string> {
+  const parent = resolve(tmpdir());
+  return mkdtemp(join(parent, 'muster-local-')).catch((cause: NodeJS.ErrnoException) => {
+    const text = `No directory can be made in ${parent} (${cause.code}). Set TMPDIR to one that exists and can be written.`;
+    throw new ClusterError('unavailable', text, { cause });
+  });
 }
 
 /** Nodes that were started together, and their temporary directory. */
@@ -252,21 +262,6 @@ function argsOf({
       `${name}=${concurrency}${queue === undefined ? '' : `,${queue}`}`,
     ]),
   ];
-}
-
-/** Otherwise each executor would start a cluster, and each of its executors another. */
-function expectNotLoading(jobs: LocalOptions['jobs']): void {
-  const loading = Reflect.get(globalThis, Symbol.for('muster.loading')) as string | undefined;
-  if (loading === undefined) return;
-  const [own, wanted] = [loading, String(jobs)].map((name) => {
-    const path = name.startsWith('file:') ? fileURLToPath(name) : name;
-    return existsSync(path) ? realpathSync(path) : undefined;
-  });
-  // A relative path is not found from the directory of an executor.
-  if (wanted === undefined || wanted === own)
-    throw bad(
-      `The jobs module ${loading} calls Cluster.local while it loads. Move that call to a file that the module does not import.`,
-    );
 }
 
 /** What a node says of the rest is said in its own words. */

@@ -7,7 +7,7 @@ import { importJobs, loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
 import { outsideWaits } from '../nested/outside-waits.ts';
-import { trackMicrotasks, asNoJob, stopTracking } from './job-contexts.ts';
+import { trackMicrotasks, asNoJob, currentHolder, stopTracking } from './job-contexts.ts';
 import { DirectSink } from './direct-sink.ts';
 import { described } from './failure.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
@@ -125,6 +125,10 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     leftovers.follow([socket, process.stdout, process.stderr]);
     // Without symbolic links, so that the loaded module stays the same when a link changes.
     const entry = anew ? resolved(jobs) : jobs;
+    // For `Cluster.local` and `startNode`, which refuse a module that starts itself.
+    Object.defineProperty(globalThis, Symbol.for('muster.moduleOutsideJobs'), {
+      get: () => ((currentHolder() ?? runtime?.running) === undefined ? entry : undefined),
+    });
     const loaded = asNoJob(() => (anew ? importJobs(entry) : loadAsBefore(jobs, imprint)));
     const table = loadJobs(await loaded, async () => {
       // Loaded only when needed.

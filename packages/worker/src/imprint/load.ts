@@ -42,10 +42,7 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
 export async function importJobs(url: string): Promise<object> {
   // Loaded only when needed, and behind all modules of ours: each that is loaded later costs two threads some time.
   if (findsOtherCopy(url)) (await import('./follow-build.ts')).followBuild(url);
-  // `Cluster.local` looks for this, also that of another copy of Muster.
-  const loading = Symbol.for('muster.loading');
-  Reflect.set(globalThis, loading, url);
-  return importModule(url).finally(() => Reflect.deleteProperty(globalThis, loading));
+  return importModule(url);
 }
 
 let replaying: Promise<void> | undefined;
