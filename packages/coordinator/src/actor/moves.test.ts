@@ -8,11 +8,11 @@ import { formerHomes, homeOf, settling } from './actor-place.ts';
 
 const keys = Array.from('abcdefghijkl');
 
-function accounts(scene: DurableScene) {
+function accounts(scene: DurableScene, snapshotTakes = 500) {
   const account = actor({
     isolation: 'shared',
     init: () => ({ balance: 0 }),
-    snapshot: (state) => scene.sleep(500).then(() => state),
+    snapshot: (state) => scene.sleep(snapshotTakes).then(() => state),
     snapshotMs: 3_600_000,
     restore: (_key: string, state: { balance: number }) => state,
     handlers: { deposit: async (state) => (state.balance += 1) },
@@ -44,6 +44,19 @@ describe('A service that has never called an actor finds its latest state', () =
     await scene.world.clock.pass(2 * settling);
     expect(await deposit(await scene.connect(a, b))).toEqual(new Set([2]));
   });
+});
+
+it('A node that closes without a drain stores its last snapshots before a service starts the actors elsewhere', async () => {
+  const scene = new DurableScene();
+  const { start, deposit } = accounts(scene, 300);
+  const [a, b] = [await start(), await start()];
+  const cluster = await scene.connect(a, b);
+  await deposit(cluster);
+  void a.agent.close('the test closes it');
+  await scene.world.clock.pass(20);
+  const ask = (key: string) => () => cluster.actor('account', key).call('deposit');
+  const balances = await scene.world.run(Promise.all(keys.map((key) => ask(key)().catch(ask(key)))));
+  expect(new Set(balances)).toEqual(new Set([2]));
 });
 
 it('A service that calls right after it has connected finds actors on the nodes that answer later', async () => {

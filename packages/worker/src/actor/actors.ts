@@ -141,6 +141,11 @@ export class Actors implements HandOver {
     });
   }
 
+  /** Whether another node would start one of them with an outdated state. */
+  get oweSnapshots(): boolean {
+    return [...this.#live.values()].some((actor) => actor.owesSnapshot);
+  }
+
   /** The same as `close` when the node ends, so that no log will move any more. */
   async shutDown(): Promise<void> {
     await this.close();

@@ -13,12 +13,12 @@ import type {
   Timer,
 } from '@muster/rexi';
 import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError, tooOld } from '@muster/rexi';
-import { pause } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import type { Executors } from '../executor/executor.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
 import { Asks, isAsk } from './jobs/asks.ts';
+import { Closing } from './closing.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from './hand-over.ts';
 import { checkKeys } from './jobs/check-keys.ts';
@@ -127,6 +127,7 @@ export class Agent {
   readonly #requests: RequestedNode;
   readonly #links: Map<LinkId, Conversation> = new Map();
   readonly #drain: Drain;
+  readonly #closing: Closing;
   #nextLink = 1;
   readonly #fences: Set<string> = new Set();
   #expiry: { readonly at: number; readonly timer: Timer } | undefined;
@@ -181,6 +182,7 @@ export class Agent {
       handOvers: [objects, this.jobs.actors, ...(options.handOvers ?? [])],
       log,
     });
+    this.#closing = new Closing(this.jobs, () => Array.from(this.#links.values(), ({ channel }) => channel));
     const { shell = this.#defaultShell() } = options;
     const sessions = this.#sessions;
     const about = { agent: this, sessions, lanes, executors, objects, shell };
@@ -236,26 +238,9 @@ export class Agent {
       if (session.state === 'open') this.#send(session, { type: 'jobs-changed', jobs });
   }
 
-  /**
-   * Ends all links, jobs and actors. Guardians come last, because go-away tells them that nothing runs here any more. This
-   * takes at most K, or `actorsMs` if actors need that.
-   */
+  /** Ends all links, jobs and actors. This takes at most K, or `actorsMs` if actors need that. */
   async close(reason: string, actorsMs: number = 0): Promise<void> {
-    const links = [...this.#links.values()];
-    for (const { channel } of links) if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
-    for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
-    if (!this.jobs.finishing.isLenient) this.jobs.finishing.hurry();
-    const [clock, { kill }] = [this.#clock, this.#constants];
-    await Promise.all([
-      Promise.race([this.jobs.table.idle(), pause(kill, { clock })]),
-      Promise.race([this.jobs.actors.shutDown(), pause(Math.max(kill, actorsMs), { clock })]),
-    ]);
-    this.jobs.actors.abandon();
-    const isOver = this.jobs.all.length === 0;
-    for (const { channel } of this.#links.values()) {
-      if (isOver) channel.close(CloseCode.goAway, reason);
-      else channel.abort(reason);
-    }
+    await this.#closing.run(reason, actorsMs);
     this.#objects.close();
     this.jobs.history.close();
     this.#expiry?.timer.cancel();
@@ -276,6 +261,7 @@ export class Agent {
   }
 
   #message(from: Conversation, message: Message): void {
+    if (this.#closing.isDeaf && from.channel.peer.role === 'coordinator') return;
     const now = this.#clock.now();
     this.#checkReads(from, message);
     // Leases come first. After a stop of the node, they may have expired while messages waited in the socket.

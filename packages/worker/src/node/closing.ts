@@ -1,0 +1,46 @@
+import { pause } from '@muster/base';
+import type { Channel } from '@muster/rexi';
+import { CloseCode } from '@muster/rexi';
+import type { Jobs } from './jobs/jobs.ts';
+
+/** Ends the links, jobs and actors of an agent, in order. */
+export class Closing {
+  /** Coordinators keep their links until the last snapshots are stored, but what they send is ignored. */
+  isDeaf = false;
+  readonly #jobs: Jobs;
+  readonly #channels: () => readonly Channel[];
+
+  constructor(jobs: Jobs, channels: () => readonly Channel[]) {
+    this.#jobs = jobs;
+    this.#channels = channels;
+  }
+
+  /** Guardians come last, because go-away tells them that nothing runs here any more. */
+  async run(reason: string, actorsMs: number): Promise<void> {
+    const jobs = this.#jobs;
+    const { clock, constants } = jobs;
+    const atMost = (ms: number, work: Promise<unknown>): Promise<unknown> => Promise.race([work, pause(ms, { clock })]);
+    // A service that loses its link starts an actor on another node, from the snapshot that is stored by then.
+    this.isDeaf = jobs.actors.oweSnapshots;
+    if (!this.isDeaf) this.#leave(reason);
+    for (const job of jobs.all) jobs.kills.end(job, undefined, 0);
+    if (!jobs.finishing.isLenient) jobs.finishing.hurry();
+    const [idle, ended] = [jobs.table.idle(), jobs.actors.shutDown()];
+    await Promise.all([
+      atMost(constants.kill, idle),
+      this.isDeaf && atMost(constants.kill, ended).then(() => this.#leave(reason)),
+      atMost(Math.max(constants.kill, actorsMs), ended),
+    ]);
+    jobs.actors.abandon();
+    const isOver = jobs.all.length === 0;
+    for (const channel of this.#channels()) {
+      if (isOver) channel.close(CloseCode.goAway, reason);
+      else channel.abort(reason);
+    }
+  }
+
+  #leave(reason: string): void {
+    for (const channel of this.#channels())
+      if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
+  }
+}
