@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../packages/store/src/testing/servers.ts';
@@ -219,6 +220,40 @@ describe('muster dev', () => {
     const refused = project.start([...usual, '--count', '1']);
     expect((await refused.gone('muster dev', 30_000)).code).toBe(2);
     expect(refused.errors).toContain('n2 has logs of durable actors, so --count must be at least 2; got 1.');
+  });
+
+  it('keeps the state of actors in --data if Ctrl-C comes while its second node starts', async () => {
+    const project = new Project('interrupted', {
+      'jobs.mjs': `import { existsSync } from 'node:fs';
+        import { setTimeout as sleep } from 'node:timers/promises';
+        import { actor } from '${pathToFileURL(join(root, 'packages/muster/dist/jobs.js')).href}';
+        while (process.cwd().includes('/n2/') && !existsSync(new URL('go', import.meta.url))) await sleep(20);
+        export const plain = actor({ init: () => ({ count: 0 }), restore: (_, state) => state, snapshotMs: 3_600_000, stopMs: 30_000,
+          snapshot: (state) => sleep(2_000, state), handlers: { add: async (state) => (state.count += 1) } });`,
+    });
+    const port = await twoFreePorts();
+    const args = ['jobs.mjs', '--data', 'data', '--port', String(port), '--secret', lab.secretFile];
+    const dev = project.start(args);
+    await until('the second node starts', () => existsSync(join(project.dir, 'data/n2')), 60_000);
+    const nodes = [port, port + 1].map((each) => `ws://127.0.0.1:${each}`);
+    const cluster = await lab.cluster(nodes, { minNodes: 1 });
+    const add = (): Promise<number> =>
+      cluster.actor('plain', 'a').call('add', 1, { timeout: 10_000 }) as Promise<number>;
+    const counts = [await add(), await add()];
+    dev.signal('SIGINT');
+    await project.says('Waiting for actors');
+    project.save('go', '');
+    while (dev.ending === undefined)
+      await add().then(
+        (count) => counts.push(count),
+        () => sleep(20),
+      );
+    expect(counts).toEqual(counts.map((_, at) => at + 1));
+    const again = project.start(args);
+    await project.says('Dashboard');
+    expect(await (await lab.cluster(nodes)).actor('plain', 'a').call('add')).toBeGreaterThan(counts.length);
+    again.signal('SIGINT');
+    await again.gone('muster dev', 60_000);
   });
 
   it('says why it ends when one of its nodes is drained', async () => {

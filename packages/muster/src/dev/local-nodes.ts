@@ -36,6 +36,8 @@ export class LocalNodes {
   #nodes: readonly WorkerNode[] = [];
   #temporary: string | undefined;
   #loading: Promise<void> | undefined;
+  /** The start of the nodes after the first. */
+  #joining: Promise<void> | undefined;
   #ended = false;
   #isClosing = false;
 
@@ -72,11 +74,10 @@ export class LocalNodes {
     await Promise.all(others.map((node) => node.reload()));
   }
 
-  /** Does not wait for a module that is being loaded. A node that still starts then must end with this process. */
+  /** Does not wait for a module that is being tried. A node that still starts then must end with this process. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
-    const closing = this.#closeNodes();
+    const closing = this.#closeTogether();
     const isSlow = await Promise.race([closing, sleep(300, true, { ref: false })]);
     if (isSlow === true && this.#options.data !== undefined)
       this.#options.tell('Waiting for actors to end. Another Ctrl-C would lose what they have not saved.');
@@ -84,6 +85,13 @@ export class LocalNodes {
     await Promise.race([this.#loading?.catch(() => undefined), sleep(lastStartMs, undefined, { ref: false })]);
     await this.#closeNodes();
     if (this.#temporary !== undefined) await rm(this.#temporary, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  /** A node that came up later would start actors from their old snapshots, and overwrite the last ones. */
+  async #closeTogether(): Promise<void> {
+    if (this.#options.data !== undefined) await this.#joining;
+    await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
+    await this.#closeNodes();
   }
 
   async #closeNodes(): Promise<void> {
@@ -99,14 +107,18 @@ export class LocalNodes {
     this.#nodes = [first];
     if (this.#isClosing) return;
     const others = Array.from({ length: count - 1 }, (_, at) => this.#startOne(at + 1, dir, snapshots));
-    const settled = await Promise.allSettled(others);
-    this.#nodes = [first, ...settled.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))];
+    await (this.#joining = this.#join(others));
     if (this.#nodes.length < count) {
       await this.#closeNodes();
       this.#nodes = [];
     }
     await Promise.all(others);
     for (const node of this.#nodes) void this.#watch(node);
+  }
+
+  async #join(others: readonly Promise<WorkerNode>[]): Promise<void> {
+    const settled = await Promise.allSettled(others);
+    this.#nodes = [...this.#nodes, ...settled.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))];
   }
 
   async #watch({ id, closed }: WorkerNode): Promise<void> {
