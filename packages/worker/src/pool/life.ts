@@ -66,7 +66,7 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
     await mkdir(scratch, { recursive: true, mode: 0o700 });
     const others = (await readdir(home)).flatMap(parseScratchName).filter((trace) => trace.name !== name);
     const owner = await findRunning(others);
-    if (owner !== undefined) throw inUse(dataDir, owner.pid);
+    if (owner !== undefined) throw inUse(dataDir, owner);
     await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, around)));
     if (preloadsPackage([...execArgv, process.env['NODE_OPTIONS'] ?? ''])) await linkPackages(scratch);
   } catch (error) {
@@ -107,10 +107,10 @@ export async function residentOf(dataDir: string): Promise<Resident | undefined>
   return findRunning(names.flatMap(parseScratchName));
 }
 
-function inUse(dataDir: string, pid: number): ClusterError {
+function inUse(dataDir: string, { pid, dir }: ScratchName): ClusterError {
   return new ClusterError(
     'bad_options',
-    `The data directory ${dataDir} is used by the running node with PID ${pid}; give each node its own directory.`,
+    `The data directory ${dataDir} is used by the running node with PID ${pid}; give each node its own directory. In a copy of that node's directory, remove ${dir}.`,
     { detail: 'dataDir' },
   );
 }
