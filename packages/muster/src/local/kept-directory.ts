@@ -1,8 +1,8 @@
 import { ClusterError } from '@muster/base';
 import { makeDirectory } from '@muster/rexi';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { readdir, rename, rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { readdir, readFile, rename, rm } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
@@ -17,7 +17,7 @@ const maxLooksAtEnding = 800;
  */
 export async function keptDirectory(dataDir: string | URL, count: number, option: string = 'nodes'): Promise<string> {
   const path = resolve(dataDir instanceof URL || dataDir.startsWith('file://') ? fileURLToPath(dataDir) : dataDir);
-  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name))));
+  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name), maxLooks)));
   const needed = await neededNodes(path);
   if (needed <= count) return path;
   const last = join(path, `n${needed}`);
@@ -28,13 +28,24 @@ export async function keptDirectory(dataDir: string | URL, count: number, option
   );
 }
 
-/** Gives up silently, since the next node says who uses its directory. */
-async function whenLeft(dir: string): Promise<void> {
+/** Waits for the ending nodes of other clusters that have the same store of snapshots as the one with this temporary directory. */
+export async function whenSnapshotsAreStored(temporary: string): Promise<void> {
+  const storeOf = (dir: string): Promise<string> => readFile(join(dir, 'snapshots.json'), 'utf8').catch(() => '');
+  const [parent, store] = [dirname(temporary), await storeOf(temporary)];
+  for (const name of await namesIn(parent, /^muster-local-/)) {
+    const dir = join(parent, name);
+    if (dir === temporary || (await storeOf(dir)) !== store) continue;
+    await Promise.all((await nodesIn(dir)).map((node) => whenLeft(join(dir, node), 0)));
+  }
+}
+
+/** `looks`: for a node that has not said that it ends. Gives up silently, since the next node says who uses its directory. */
+async function whenLeft(dir: string, looks: number): Promise<void> {
   // That module loads a whole node.
   const { ownerOf } = await import('@muster/worker');
   for (let look = 0; look < maxLooksAtEnding; look += 1) {
     const pid = await ownerOf(dir);
-    if (pid === undefined || (look >= maxLooks && !isEnding(dir, pid))) return;
+    if (pid === undefined || (look >= looks && !isEnding(dir, pid))) return;
     await sleep(50);
   }
 }

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expectNoSelfStart } from '../self-start.ts';
-import { keptDirectory, sharedSnapshots } from './kept-directory.ts';
+import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from './kept-directory.ts';
 import { NodeProcess } from './node-process.ts';
 
 /** Options of `Cluster.local`. */
@@ -104,7 +104,7 @@ const startTime = 35_000;
  */
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
   expectNode();
-  const { nodes: count = 2, shards, timeout, constants, output = true } = checked(options);
+  const { nodes: count = 2, shards, timeout, constants } = checked(options);
   expectNoSelfStart('Cluster.local', options.jobs);
   const nodes = new LocalNodes(await temporaryDirectory());
   try {
@@ -119,7 +119,9 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: { ...(keeps && { closing: () => nodes.leaveQueues() }), closed: () => nodes.stop() },
     };
-    const cluster = await connectWhen<Jobs>(nodes.ready(output).then((addresses) => ({ ...others, nodes: addresses })));
+    const cluster = await connectWhen<Jobs>(
+      nodes.ready(options).then((addresses) => ({ ...others, nodes: addresses })),
+    );
     // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
     new LogKeepers(cluster).expectNoOthers();
     return cluster;
@@ -172,9 +174,11 @@ class LocalNodes {
     }
   }
 
-  /** Resolves with their addresses when all are ready. `output`: whether to show what jobs print. */
-  async ready(output: boolean): Promise<string[]> {
+  /** Resolves with their addresses when all are ready. */
+  async ready({ output = true, snapshots }: LocalOptions): Promise<string[]> {
     const addresses = await Promise.all(this.#nodes.map(ready));
+    // By now, the nodes of the program's last run have noticed its end. No actor starts before ours know each other.
+    if (snapshots !== undefined) await whenSnapshotsAreStored(this.#dir);
     for (const node of this.#nodes) node.meet(addresses);
     // What a node prints before it fails to start is part of the error.
     if (output) for (const node of this.#nodes) node.show(print);

@@ -7,8 +7,14 @@
 import { ignoreSignals } from '@muster/worker';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Mark } from './marks.ts';
 
 const [temporary = ''] = process.argv.splice(2, 1);
+const [running, serving] = [new Mark(temporary, 'running'), new Mark(temporary, 'serving')];
+
+/** For the other nodes to leave the queues, 20 ms apart. */
+const maxLooks = 150;
 
 /** As SIGTERM does; before the node listens for that, nothing runs that could finish. */
 function drain(): void {
@@ -27,12 +33,21 @@ function announceEnd(): void {
   }
 }
 
-function end(): void {
+/** As the parent would have done: all nodes give their queued jobs back before one closes, since any may have the queue. */
+async function leaveQueues(): Promise<void> {
+  // Nobody listens until the node runs.
+  await new Promise((left) => (process as NodeJS.EventEmitter).emit('muster:leave-queues', left) || left(undefined));
+  serving.remove();
+  for (let look = 0; look < maxLooks && serving.isShown; look += 1) await sleep(20);
+}
+
+async function end(): Promise<void> {
   announceEnd();
-  // The last node to go finds nobody in the directory who would still write there.
-  process.on('exit', () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 }));
-  // As its parent would have said. A node with kept data then lets the messages of actors finish.
-  process.emit('message', { do: 'leave-queues' }, undefined);
+  process.on('exit', () => {
+    running.remove();
+    if (!running.isShown) rmSync(temporary, { recursive: true, force: true, maxRetries: 3 });
+  });
+  await leaveQueues();
   drain();
   drain(); // ends at once
 }
@@ -41,6 +56,6 @@ function end(): void {
 ignoreSignals();
 process.on('message', (order) => order === 'end' && drain());
 if (process.connected) {
-  process.on('disconnect', end);
+  process.on('disconnect', () => void end());
   await import('../bin/muster-worker.ts');
-} else end();
+} else await end();

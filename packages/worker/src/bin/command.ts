@@ -116,7 +116,11 @@ function fromParent(order: 'peers' | 'leave-queues', obey: (peers: readonly stri
 
 function obeyParent(node: WorkerNode, options: WorkerOptions): void {
   const answer = (): void => void process.send?.('left-queues', () => undefined);
-  if (hasParent(options)) fromParent('leave-queues', () => void node.leaveQueues().then(answer));
+  const leave = (then: () => void): void => void node.leaveQueues().then(then);
+  if (!hasParent(options)) return;
+  fromParent('leave-queues', () => leave(answer));
+  // The parent has died.
+  process.on('muster:leave-queues', leave);
 }
 
 /** Logs warnings of the process. Otherwise Node would print them between the lines of the log. */
