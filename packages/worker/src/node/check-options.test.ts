@@ -16,6 +16,8 @@ const open = { ...options, listen: 'ws://0.0.0.0:7101', plaintext: true };
 it.each([
   ['listen', undefined, 'got undefined'],
   ['jobs', new URL('file:///c:/jobs.mjs'), 'use its href'],
+  ['dataDir', new URL('file:///c:/data'), 'use its href'],
+  ['snapshots', new URL('file:///c:/data'), 'use its href'],
 ])('The option %s is refused by name if it is no string', (name, value, text) => {
   expect(() => checkOptions({ ...options, [name]: value })).toThrow(
     expect.objectContaining({ detail: name, message: expect.stringContaining(text) as unknown }) as Error,
@@ -62,7 +64,16 @@ it('The files of a node get absolute paths, also from a file URL', () => {
   });
 });
 
+it('A node refuses a path as its log store, and shows the form', () => {
+  expect(() => checkOptions({ ...options, logs: 'logs' as never })).toThrow(/logs must be like \{ kind: 'lmdb'/);
+});
+
 describe('the peers of a node', () => {
+  it('may be in a file that a URL names', () => {
+    const { peers } = withAbsoluteFiles({ ...options, peers: pathToFileURL('my nodes').href });
+    expect(peers).toBe(`file:${resolve('my nodes')}`);
+  });
+
   it('may have a space after a comma', () => {
     expect(() => checkOptions({ ...options, peers: 'ws://127.0.0.1:7101, ws://127.0.0.1:7102' })).not.toThrow();
   });

@@ -20,6 +20,13 @@ function bad(option: keyof NodeOptions, message: string, cause?: unknown): Clust
 export function checkOptions({ id, listen, advertise = [], dial = [], plaintext, tls, ...options }: NodeOptions): void {
   expectString('listen', listen);
   if (options.seams?.executors === undefined) expectString('jobs', options.jobs);
+  for (const option of ['dataDir', 'snapshots'] as const)
+    if ((options[option] as unknown) instanceof URL) expectString(option, options[option]);
+  if (typeof options.logs === 'string')
+    throw bad(
+      'logs',
+      `The option logs must be like { kind: 'lmdb', directory: 'logs' }; got ${JSON.stringify(options.logs)}.`,
+    );
   if (!/^[A-Za-z0-9._-]{1,64}$/.test(id))
     throw bad('id', `Invalid node id "${id}"; use 1 to 64 characters of A-Z a-z 0-9 . _ -`);
   const secret = secretBytes(options.secret);
@@ -97,7 +104,10 @@ export function withAbsoluteFiles(options: NodeOptions): NodeOptions {
     ...(pool && { pool: withAbsoluteDirectory(pool) }),
     ...(tls && { tls: { ...tls, ca: pemOrFile(tls.ca), cert: pemOrFile(tls.cert), key: pemOrFile(tls.key) } }),
     ...(runnerTls && { runnerTls: { cert: pemOrFile(runnerTls.cert), key: pemOrFile(runnerTls.key) } }),
-    ...(typeof peers === 'string' && peers.startsWith('file:') && { peers: `file:${resolve(peers.slice(5))}` }),
+    ...(typeof peers === 'string' &&
+      peers.startsWith('file:') && {
+        peers: `file:${absolute(peers.startsWith('file:///') ? peers : peers.slice(5))}`,
+      }),
   };
 }
 
