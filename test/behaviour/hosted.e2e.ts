@@ -1,10 +1,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync, writeFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { Cluster } from 'muster';
+import { Cluster, connect, startNode } from 'muster';
 import { afterAll, expect, it, vi } from 'vitest';
 import { Lab } from '../harness/lab.ts';
+import { until } from '../harness/wait.ts';
 
 const lab = new Lab();
 afterAll(() => lab.close());
@@ -47,6 +51,28 @@ it('A jobs module cannot start nodes for itself, while it loads or later, but a 
   await using cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
   const refused = ['Cluster.local', 'startNode'].map((name) => expect.stringContaining(`calls ${name} outside a job`));
   expect(await cluster.call('attempts')).toEqual({ loading: refused, later: refused, job: 'started' });
+});
+
+it('A closing node listens until its last snapshots are stored, so that a new service does not start its actors elsewhere', async () => {
+  const [jobs, secret] = [new URL('../fixtures/jobs/saves-slowly.mjs', import.meta.url).href, 'x'.repeat(32)];
+  const [dataDir, key] = [join(lab.dir, 'closing'), join(lab.dir, 'snapshot')];
+  const options = { id: 'a', jobs, secret, dataDir, listen: 'ws://127.0.0.1:0', pool: { spares: 0 } };
+  const node = await startNode({ ...options, constants: { kill: 60_000 } });
+  await using service = await connect({ nodes: [node.address], secret, constants: { connect: 30_000 } });
+  await service.actor('gated', key).call('look');
+  const closed = node.close();
+  const listens = async (): Promise<boolean> => {
+    const socket = createConnection(Number(new URL(node.address).port), '127.0.0.1');
+    return once(socket, 'connect').then(
+      () => (socket.destroy(), true),
+      () => false,
+    );
+  };
+  await until('the snapshot has begun', () => existsSync(`${key}.begun`), 30_000);
+  const before = await listens();
+  writeFileSync(`${key}.go`, '');
+  await closed;
+  expect([before, await listens()]).toEqual([true, false]);
 });
 
 it('A missing folder for temporary files is named', async () => {

@@ -221,6 +221,7 @@ export class Agent {
     };
     this.#links.set(id, conversation);
     this.#objects.linked(id, (message) => channel.send(message));
+    this.#closing.accepted();
   }
 
   /**

@@ -9,14 +9,26 @@ export class Closing {
   isDeaf = false;
   readonly #jobs: Jobs;
   readonly #channels: () => readonly Channel[];
+  #over: Promise<void> | undefined;
+  #leftFor: string | undefined;
 
   constructor(jobs: Jobs, channels: () => readonly Channel[]) {
     this.#jobs = jobs;
     this.#channels = channels;
   }
 
+  /** May be called twice. */
+  run(reason: string, actorsMs: number): Promise<void> {
+    return (this.#over ??= this.#run(reason, actorsMs));
+  }
+
+  /** The node may still listen. */
+  accepted(): void {
+    if (this.#leftFor !== undefined) this.#leave(this.#leftFor);
+  }
+
   /** Guardians come last, because go-away tells them that nothing runs here any more. */
-  async run(reason: string, actorsMs: number): Promise<void> {
+  async #run(reason: string, actorsMs: number): Promise<void> {
     const jobs = this.#jobs;
     const { clock, constants } = jobs;
     const atMost = (ms: number, work: Promise<unknown>): Promise<unknown> => Promise.race([work, pause(ms, { clock })]);
@@ -40,6 +52,7 @@ export class Closing {
   }
 
   #leave(reason: string): void {
+    this.#leftFor = reason;
     for (const channel of this.#channels())
       if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
   }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { pause } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Refusal, Transport } from '@muster/rexi';
 import {
   checkTls,
@@ -180,6 +181,9 @@ export class NodeTree {
     this.#isClosing = true;
     const leaving = this.#runner.close();
     if (leaving !== undefined) await leaving;
+    // It listens meanwhile: a service that finds the port closed starts the actors elsewhere.
+    if (this.agent.jobs.actors.oweSnapshots)
+      await Promise.race([this.#closeAgent(), pause(this.constants.kill, { clock: this.#clock })]);
     await this.#supervisor.close();
   }
 
@@ -369,10 +373,14 @@ export class NodeTree {
     this.agent = agent;
     return {
       stop: async () => {
-        await agent.close('the node closes', this.#actorsCloseMs);
+        await this.#closeAgent(agent);
         await Promise.all([snapshots.close(), logs.close()]);
       },
     };
+  }
+
+  #closeAgent(agent: Agent = this.agent): Promise<void> {
+    return agent.close('the node closes', this.#actorsCloseMs);
   }
 
   #actorLogs(): ActorLogs {
