@@ -19,7 +19,7 @@ async function run(how: string): Promise<unknown> {
 }
 
 describe('If a service ends without closing its local cluster', () => {
-  it('its next run waits for the last snapshots, also without a data directory', async () => {
+  it('its next run waits for the last snapshots, also with another data directory', async () => {
     expect([await run('count'), await run('count')]).toEqual([1, 2]);
   });
 

@@ -5,11 +5,14 @@ import { readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { markedIn } from './marks.ts';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
 const maxLooks = 100;
 /** The same for those that have said that they end: they may still take last snapshots. */
 const maxLooksAtEnding = 800;
+/** What the end of a node may take beside its last snapshots, in ms. */
+const beyondDrainMs = 10_000;
 
 /**
  * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.
@@ -17,7 +20,7 @@ const maxLooksAtEnding = 800;
  */
 export async function keptDirectory(dataDir: string | URL, count: number, option: string = 'nodes'): Promise<string> {
   const path = resolve(dataDir instanceof URL || dataDir.startsWith('file://') ? fileURLToPath(dataDir) : dataDir);
-  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name), maxLooks)));
+  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name))));
   const needed = await neededNodes(path);
   if (needed <= count) return path;
   const last = join(path, `n${needed}`);
@@ -28,24 +31,30 @@ export async function keptDirectory(dataDir: string | URL, count: number, option
   );
 }
 
-/** Waits for the ending nodes of other clusters that have the same store of snapshots as the one with this temporary directory. */
-export async function whenSnapshotsAreStored(temporary: string): Promise<void> {
+/**
+ * Waits for the ending nodes of other clusters that have the same store of snapshots as the one with this temporary directory.
+ * @throws ClusterError `unavailable` if one outlasts a drain, since actors would begin with an outdated state
+ */
+export async function whenSnapshotsAreStored(temporary: string, drainMs: number): Promise<void> {
   const storeOf = (dir: string): Promise<string> => readFile(join(dir, 'snapshots.json'), 'utf8').catch(() => '');
   const [parent, store] = [dirname(temporary), await storeOf(temporary)];
-  for (const name of await namesIn(parent, /^muster-local-/)) {
-    const dir = join(parent, name);
+  for (const dir of (await namesIn(parent, /^muster-local-/)).map((name) => join(parent, name))) {
     if (dir === temporary || (await storeOf(dir)) !== store) continue;
-    await Promise.all((await nodesIn(dir)).map((node) => whenLeft(join(dir, node), 0)));
+    for (let ms = 0, pid; (pid = markedIn(dir, 'ending')) !== undefined; ms += await sleep(50, 50)) {
+      if (ms < drainMs + beyondDrainMs) continue;
+      const text = `A node of an earlier run, with PID ${pid}, still stores its last snapshots after ${ms / 1_000} s. Try again when it has ended. If that is another program, remove ${dir}.`;
+      throw new ClusterError('unavailable', text);
+    }
   }
 }
 
-/** `looks`: for a node that has not said that it ends. Gives up silently, since the next node says who uses its directory. */
-async function whenLeft(dir: string, looks: number): Promise<void> {
+/** Gives up silently, since the next node says who uses its directory. */
+async function whenLeft(dir: string): Promise<void> {
   // That module loads a whole node.
   const { ownerOf } = await import('@muster/worker');
   for (let look = 0; look < maxLooksAtEnding; look += 1) {
     const pid = await ownerOf(dir);
-    if (pid === undefined || (look >= looks && !isEnding(dir, pid))) return;
+    if (pid === undefined || (look >= maxLooks && !isEnding(dir, pid))) return;
     await sleep(50);
   }
 }

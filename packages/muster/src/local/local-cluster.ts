@@ -3,7 +3,7 @@ import { ClusterError, isInteger, isObject, shown } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen, LogKeepers } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import { expectNode } from '@muster/rexi';
+import { constants as tableOf, expectNode } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -154,7 +154,7 @@ class LocalNodes {
   async start(count: number, { jobs, ...options }: LocalOptions): Promise<void> {
     const secretFile = join(this.#dir, 'secret');
     await writeFile(secretFile, this.secret, { mode: 0o600 });
-    const module = sourceOf(jobs instanceof URL ? fileURLToPath(jobs) : jobs);
+    const module = sourceOf(jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs);
     const args = [...sourceMapsOf(module), ...argsOf(options)];
     // In files, because all users see a command line.
     for (const name of stores.filter((each) => options[each] !== undefined)) {
@@ -167,18 +167,19 @@ class LocalNodes {
       kept = await keptDirectory(options.dataDir, count);
       if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
     }
+    const drainMs = options.constants?.drain;
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);
-      this.#nodes.push(new NodeProcess({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args }));
+      this.#nodes.push(new NodeProcess({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args, drainMs }));
     }
   }
 
   /** Resolves with their addresses when all are ready. */
-  async ready({ output = true, snapshots }: LocalOptions): Promise<string[]> {
+  async ready({ output = true, snapshots, constants }: LocalOptions): Promise<string[]> {
     const addresses = await Promise.all(this.#nodes.map(ready));
     // By now, the nodes of the program's last run have noticed its end. No actor starts before ours know each other.
-    if (snapshots !== undefined) await whenSnapshotsAreStored(this.#dir);
+    if (snapshots !== undefined) await whenSnapshotsAreStored(this.#dir, tableOf(constants).drain);
     for (const node of this.#nodes) node.meet(addresses);
     // What a node prints before it fails to start is part of the error.
     if (output) for (const node of this.#nodes) node.show(print);

@@ -2,36 +2,28 @@ import { processes } from '@muster/base/processes';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** A file by which a node shows a state to the others in its directory. They have no parent to tell them when that has died. */
-export class Mark {
-  readonly #dir: string;
-  readonly #prefix: string;
+/** What a local node shows by a file in the temporary directory of its cluster. Its parent may have died, and can tell nobody. */
+export type State = 'running' | 'serving' | 'ending';
 
-  constructor(dir: string, state: string) {
-    this.#dir = dir;
-    this.#prefix = `${state}-`;
-    try {
-      writeFileSync(this.#path, '');
-    } catch {
-      // The others have ended, and removed the directory.
-    }
-  }
+/** Shows a state of this process. Returns a function that takes it back. */
+export function mark(dir: string, state: State): () => void {
+  const path = join(dir, `${state}-${process.pid}`);
+  attempt(() => writeFileSync(path, ''));
+  return () => rmSync(path, { force: true });
+}
 
-  get #path(): string {
-    return join(this.#dir, `${this.#prefix}${process.pid}`);
-  }
+/** The PID of a living node that shows this state. Undefined: there is none. */
+export function markedIn(dir: string, state: State): number | undefined {
+  const names = attempt(() => readdirSync(dir))?.filter((name) => name.startsWith(`${state}-`)) ?? [];
+  const pids = names.map((name) => Number(name.slice(state.length + 1)));
+  return pids.find((pid) => attempt(() => processes.view().hasEnded(pid)) === false);
+}
 
-  remove(): void {
-    rmSync(this.#path, { force: true });
-  }
-
-  /** Whether a living node has such a mark. */
-  get isShown(): boolean {
-    try {
-      const names = readdirSync(this.#dir).filter((name) => name.startsWith(this.#prefix));
-      return names.some((name) => !processes.view().hasEnded(Number(name.slice(this.#prefix.length))));
-    } catch {
-      return false;
-    }
+/** Other nodes end meanwhile, and the last one removes the directory. */
+function attempt<T>(use: () => T): T | undefined {
+  try {
+    return use();
+  } catch {
+    return undefined;
   }
 }

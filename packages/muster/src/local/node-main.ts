@@ -8,10 +8,10 @@ import { ignoreSignals } from '@muster/worker';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Mark } from './marks.ts';
+import { mark, markedIn } from './marks.ts';
 
 const [temporary = ''] = process.argv.splice(2, 1);
-const [running, serving] = [new Mark(temporary, 'running'), new Mark(temporary, 'serving')];
+const [hasEnded, hasLeftQueues] = [mark(temporary, 'running'), mark(temporary, 'serving')];
 
 /** For the other nodes to leave the queues, 20 ms apart. */
 const maxLooks = 150;
@@ -24,6 +24,7 @@ function drain(): void {
 
 /** The next run of the program may come while this node takes last snapshots, and then waits for it. */
 function announceEnd(): void {
+  mark(temporary, 'ending');
   const file = join(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary, 'ending');
   try {
     writeFileSync(file, String(process.pid), { mode: 0o600 });
@@ -37,15 +38,16 @@ function announceEnd(): void {
 async function leaveQueues(): Promise<void> {
   // Nobody listens until the node runs.
   await new Promise((left) => (process as NodeJS.EventEmitter).emit('muster:leave-queues', left) || left(undefined));
-  serving.remove();
-  for (let look = 0; look < maxLooks && serving.isShown; look += 1) await sleep(20);
+  hasLeftQueues();
+  for (let look = 0; look < maxLooks && markedIn(temporary, 'serving') !== undefined; look += 1) await sleep(20);
 }
 
 async function end(): Promise<void> {
   announceEnd();
   process.on('exit', () => {
-    running.remove();
-    if (!running.isShown) rmSync(temporary, { recursive: true, force: true, maxRetries: 3 });
+    hasEnded();
+    if (markedIn(temporary, 'running') === undefined)
+      rmSync(temporary, { recursive: true, force: true, maxRetries: 3 });
   });
   await leaveQueues();
   drain();

@@ -32,6 +32,8 @@ export interface NodeProcessOptions {
   readonly jobs: string;
   /** More options of `muster-worker`. */
   readonly args?: readonly string[];
+  /** The constant `drain`, if they change it. */
+  readonly drainMs?: number | undefined;
 }
 
 const command = new URL('./node-main.js', import.meta.url);
@@ -55,8 +57,6 @@ const mostText = 4_000;
 const patience = 1_000;
 const lastPatience = 5_000;
 const leavingPatience = 3_000;
-/** What is added to `lastPatience` for the last snapshots of actors: the time of a drain. */
-const savingPatience = constants().drain;
 
 /** Time to read what waits in a pipe, in ms. */
 const readingMs = 100;
@@ -76,8 +76,8 @@ export class NodeProcess {
   #address = '';
   readonly #child: ChildProcess;
   readonly #closed: Promise<unknown>;
-  /** Whether the snapshots of its actors outlive it. */
-  readonly #keeps: boolean;
+  /** What is added to `lastPatience` if the snapshots of its actors outlive it: the time of a drain. */
+  readonly #savingMs: number;
   #errors = '';
   #printed = '';
   /** There is no process: it could not be had. */
@@ -85,10 +85,10 @@ export class NodeProcess {
   #told: (() => void)[] = [];
   #show: ((text: string) => void) | undefined;
 
-  constructor({ id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [] }: NodeProcessOptions) {
+  constructor({ id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [], drainMs }: NodeProcessOptions) {
     this.id = id;
     this.dataDir = dataDir;
-    this.#keeps = args.includes('--snapshots');
+    this.#savingMs = args.includes('--snapshots') ? (drainMs ?? constants().drain) : 0;
     const own = ['--id', id, '--data-dir', dataDir, '--jobs', jobs, '--secret', secretFile, '--json-fd', `${jsonFd}`];
     // In a process group of its own: Ctrl-C is for us, who end our nodes in order. Nor is a debugger of ours for them.
     const init = initOfChildren();
@@ -183,7 +183,7 @@ export class NodeProcess {
     for (const held of this.#holding) held.ref();
     for (const [order, ms] of [
       ['end', patience],
-      ['end', lastPatience + (this.#keeps ? savingPatience : 0)],
+      ['end', Math.min(lastPatience + this.#savingMs, 2 ** 31 - 1)],
       ['SIGKILL', lastPatience],
     ] as const) {
       if (order === 'SIGKILL') this.#child.kill(order);
@@ -236,7 +236,7 @@ export class NodeProcess {
       return this.#note(`${line.msg}\n`);
     }
     if (line.event === 'ready') this.#address = line.address ?? '';
-    if (this.#keeps) warnOfLoss(line);
+    if (this.#savingMs > 0) warnOfLoss(line);
     this.#history.add(line);
     this.#wake();
   }
