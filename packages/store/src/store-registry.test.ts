@@ -1,11 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { resolve } from 'node:path';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryConnector } from './connectors/memory.ts';
 import { ObjectRef } from './object-ref.ts';
 import { registerConnector } from './backend/open-connector.ts';
 import { routed } from './store-names.ts';
-import { findStore, openStore, registerStore, storeFor, unregisterStore } from './store-registry.ts';
+import { configFor, findStore, openStore, registerStore, storeFor, unregisterStore } from './store-registry.ts';
 
 const clock = virtualClock();
 const shared = new MemoryConnector({ clock, entropy: seededEntropy(3), name: 'shared' });
@@ -60,6 +61,13 @@ describe('a store with a name', () => {
     expect(await Promise.all(far)).toEqual(['there', 'there']);
     expect(opened).toBe(before + 1);
     expect(JSON.stringify(config).length).toBeLessThan(150);
+  });
+
+  it('has an absolute directory in its config, which other processes find', () => {
+    const config = { name: 'things', connector: { kind: 'file', directory: 'reports' } };
+    registerStore(config);
+    registerStore(config);
+    expect(configFor('@things/a')?.connector).toEqual({ kind: 'file', directory: resolve('reports') });
   });
 
   it('says what to do if it is unknown', async () => {

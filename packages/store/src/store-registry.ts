@@ -1,3 +1,4 @@
+import { isAbsolute, resolve } from 'node:path';
 import { anything, checkOptions, ClusterError, isObject, type Rules } from '@muster/base';
 import { CallerContext } from '@muster/rexi';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
@@ -147,8 +148,17 @@ export function unregisterStore(name: string): void {
 
 findStoresBy(findStore);
 
-function isSame(one: StoreConfig, other: StoreConfig): boolean {
-  return JSON.stringify(one) === JSON.stringify(other);
+function isSame(known: StoreConfig, other: StoreConfig): boolean {
+  return JSON.stringify(known) === JSON.stringify(withAbsoluteDirectory(other));
+}
+
+/** A config goes to other processes, and those of jobs work in a temporary directory. */
+function withAbsoluteDirectory(config: StoreConfig): StoreConfig {
+  const { kind, directory } = { ...config.connector };
+  if ((kind !== 'file' && kind !== 'lmdb') || typeof directory !== 'string' || directory === '') return config;
+  return isAbsolute(directory)
+    ? config
+    : { ...config, connector: { ...config.connector, directory: resolve(directory) } };
 }
 
 function register(config: StoreConfig, replace: boolean): Registered {
@@ -157,7 +167,7 @@ function register(config: StoreConfig, replace: boolean): Registered {
   if (byName.has(config.name) && !replace) throw new StoreError('taken', { store: config.name });
   if (typeof config.connector?.kind !== 'string')
     throw new ClusterError('bad_options', `The store "${config.name}" has no connector, nor the config of one.`);
-  const entry: Registered = { config: Object.freeze({ ...config }), store: undefined };
+  const entry: Registered = { config: Object.freeze({ ...withAbsoluteDirectory(config) }), store: undefined };
   byName.set(config.name, entry);
   return entry;
 }
