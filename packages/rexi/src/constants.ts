@@ -96,7 +96,7 @@ export function constants(changes: Partial<Constants> = {}): Constants {
     if (!Number.isSafeInteger(value) || value < least || value > most) {
       throw new ClusterError(
         'bad_options',
-        `The constant "${name}" must be a whole number from ${least} to ${most}; got ${value}.`,
+        `The constant "${name}" must be a whole number from ${least} to ${most}; got ${typeof value === 'string' ? JSON.stringify(value) : value}.`,
       );
     }
   }

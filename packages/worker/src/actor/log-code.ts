@@ -7,6 +7,8 @@ const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () 
   ['redis', () => import('@muster/log/redis')],
 ]);
 
+export const logKinds: readonly string[] = ['memory', ...loaders.keys()];
+
 /**
  * Loads the code of a kind of log store. A node may first need it when a neighbour drains for an upgrade, and then another build is
  * installed. If this fails, opening the store says why.

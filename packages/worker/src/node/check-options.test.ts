@@ -68,6 +68,10 @@ it('A node refuses a path as its log store, and shows the form', () => {
   expect(() => checkOptions({ ...options, logs: 'logs' as never })).toThrow(/logs must be like \{ kind: 'lmdb'/);
 });
 
+it('A node refuses an unknown kind of log store before an actor needs it', () => {
+  expect(() => checkOptions({ ...options, logs: { kind: 'reddis' } })).toThrow(/no kind of log store "reddis"/);
+});
+
 describe('the peers of a node', () => {
   it('may be in a file that a URL names', () => {
     const { peers } = withAbsoluteFiles({ ...options, peers: pathToFileURL('my nodes').href });

@@ -2,6 +2,7 @@ import { ClusterError, looksLikeRoleKey, makeDirectory } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { logKinds } from '../actor/log-code.ts';
 import { checkLimits } from '../job/limits.ts';
 import { flawOf } from './labels.ts';
 import type { NodeOptions } from './options.ts';
@@ -27,6 +28,9 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
       'logs',
       `The option logs must be like { kind: 'lmdb', directory: 'logs' }; got ${JSON.stringify(options.logs)}.`,
     );
+  const { kind = 'lmdb' } = { ...options.logs } as { readonly kind?: string };
+  if (!logKinds.includes(kind))
+    throw bad('logs', `There is no kind of log store ${JSON.stringify(kind)}; there are ${logKinds.join(', ')}.`);
   if (!/^[A-Za-z0-9._-]{1,64}$/.test(id))
     throw bad('id', `Invalid node id "${id}"; use 1 to 64 characters of A-Z a-z 0-9 . _ -`);
   const secret = secretBytes(options.secret);
