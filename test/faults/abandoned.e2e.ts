@@ -1,8 +1,8 @@
-import { execFile } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { Cluster } from 'muster';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
@@ -12,11 +12,18 @@ const lab = new Lab();
 afterAll(() => lab.close());
 afterEach(() => until('the nodes have removed their files', () => readdirSync(lab.temporary).length === 0, 60_000));
 
+/** Resolves with the first line of the service, which may still run then. */
 async function run(how: string): Promise<unknown> {
   const script = fileURLToPath(new URL('../fixtures/cluster/abandoning.mjs', import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, [script, how, join(lab.dir, how)], { env: lab.env });
-  return JSON.parse(stdout);
+  const words = [script, how, join(lab.dir, how)];
+  const { stdout } = spawn(process.execPath, words, { env: lab.env, stdio: ['ignore', 'pipe', 'inherit'] });
+  for await (const line of createInterface(stdout)) return JSON.parse(line);
+  throw new Error('The service has failed.');
 }
+
+it('The next run of a service waits for the last snapshots of one that is still closing its local cluster', async () => {
+  expect([await run('closing'), await run('closing')]).toEqual([1, 2]);
+});
 
 describe('If a service ends without closing its local cluster', () => {
   it('its next run waits for the last snapshots, also with another data directory', async () => {

@@ -56,11 +56,12 @@ such as muster call, find the nodes by themselves.`,
     const data = args.text('data');
     const needed = data === undefined ? 0 : await neededNodes(data);
     const count = args.whole('count', 1, 16) ?? Math.max(needed, debugPort === undefined ? 2 : 1);
+    const changes = constantsOf(args.text('set'));
     const options = {
       count,
       port: args.whole('port', 1, 65_000) ?? 7_101,
-      data: data === undefined ? undefined : await keptDirectory(data, count, '--count'),
-      constants: constantsOf(args.text('set')),
+      data: data === undefined ? undefined : await keptDirectory(data, count, '--count', changes.drain),
+      constants: changes,
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
     };

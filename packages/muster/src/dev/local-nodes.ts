@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { sharedSnapshots } from '../local/kept-directory.ts';
+import { markEndIn } from '../local/marks.ts';
 import { startNode } from '../start-node.ts';
 import type { Failure } from './messages.ts';
 import { jobError, warning } from './messages.ts';
@@ -89,7 +90,11 @@ export class LocalNodes {
 
   /** A node that came up later would start actors from their old snapshots, and overwrite the last ones. */
   async #closeTogether(): Promise<void> {
-    if (this.#options.data !== undefined) await this.#joining;
+    const { data, count } = this.#options;
+    if (data !== undefined) {
+      markEndIn(...Array.from({ length: count }, (_, at) => join(data, `n${at + 1}`)));
+      await this.#joining;
+    }
     await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
     await this.#closeNodes();
   }

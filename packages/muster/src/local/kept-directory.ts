@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
-import { makeDirectory } from '@muster/rexi';
+import { constants, makeDirectory } from '@muster/rexi';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { readdir, readFile, rename, rm } from 'node:fs/promises';
+import { readdir, readFile, realpath, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -9,8 +9,6 @@ import { markedIn } from './marks.ts';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
 const maxLooks = 100;
-/** The same for those that have said that they end: they may still take last snapshots. */
-const maxLooksAtEnding = 800;
 /** What the end of a node may take beside its last snapshots, in ms. */
 const beyondDrainMs = 10_000;
 
@@ -18,9 +16,14 @@ const beyondDrainMs = 10_000;
  * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.
  * @throws ClusterError `bad_options` if a node beyond `count` has logs there, because its actors would begin anew
  */
-export async function keptDirectory(dataDir: string | URL, count: number, option: string = 'nodes'): Promise<string> {
+export async function keptDirectory(
+  dataDir: string | URL,
+  count: number,
+  option: string = 'nodes',
+  drainMs: number = constants().drain,
+): Promise<string> {
   const path = resolve(dataDir instanceof URL || dataDir.startsWith('file://') ? fileURLToPath(dataDir) : dataDir);
-  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name))));
+  await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name), drainMs)));
   const needed = await neededNodes(path);
   if (needed <= count) return path;
   const last = join(path, `n${needed}`);
@@ -32,11 +35,10 @@ export async function keptDirectory(dataDir: string | URL, count: number, option
 }
 
 /**
- * Waits for the ending nodes of other clusters that have the same store of snapshots as the one with this temporary directory.
+ * Waits for the ending nodes of other clusters that may have the same store of snapshots as the one with this temporary directory.
  * @throws ClusterError `unavailable` if one outlasts a drain, since actors would begin with an outdated state
  */
 export async function whenSnapshotsAreStored(temporary: string, drainMs: number): Promise<void> {
-  const storeOf = (dir: string): Promise<string> => readFile(join(dir, 'snapshots.json'), 'utf8').catch(() => '');
   const [parent, store] = [dirname(temporary), await storeOf(temporary)];
   for (const dir of (await namesIn(parent, /^muster-local-/)).map((name) => join(parent, name))) {
     if (dir === temporary || (await storeOf(dir)) !== store) continue;
@@ -48,18 +50,26 @@ export async function whenSnapshotsAreStored(temporary: string, drainMs: number)
   }
 }
 
+/** The directory of a cluster's snapshots, or else only the kind of their store, since a server has many names. */
+function storeOf(temporary: string): Promise<string | undefined> {
+  return readFile(join(temporary, 'snapshots.json'), 'utf8')
+    .then((text) => JSON.parse(text) as { readonly kind?: string; readonly directory?: string })
+    .then(({ kind, directory }) => (directory === undefined ? kind : realpath(directory).catch(() => directory)))
+    .catch(() => undefined);
+}
+
 /** Gives up silently, since the next node says who uses its directory. */
-async function whenLeft(dir: string): Promise<void> {
+async function whenLeft(dir: string, drainMs: number): Promise<void> {
   // That module loads a whole node.
   const { ownerOf } = await import('@muster/worker');
-  for (let look = 0; look < maxLooksAtEnding; look += 1) {
+  for (let look = 0; look * 50 < drainMs + beyondDrainMs; look += 1) {
     const pid = await ownerOf(dir);
     if (pid === undefined || (look >= maxLooks && !isEnding(dir, pid))) return;
     await sleep(50);
   }
 }
 
-/** `node-main.ts` writes this file. */
+/** See `markEndIn`. */
 function isEnding(dir: string, pid: number): boolean {
   try {
     return readFileSync(join(dir, 'ending'), 'utf8') === String(pid);

@@ -159,15 +159,15 @@ class LocalNodes {
     // In files, because all users see a command line.
     for (const name of stores.filter((each) => options[each] !== undefined)) {
       const file = join(this.#dir, `${name}.json`);
-      await writeFile(file, JSON.stringify(options[name]), { mode: 0o600 });
+      await writeFile(file, JSON.stringify(options[name], withAbsoluteDirectory), { mode: 0o600 });
       args.push(`--${name}`, file);
     }
+    const drainMs = options.constants?.drain;
     let kept: string | undefined;
     if (options.dataDir !== undefined) {
-      kept = await keptDirectory(options.dataDir, count);
+      kept = await keptDirectory(options.dataDir, count, 'nodes', drainMs);
       if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
     }
-    const drainMs = options.constants?.drain;
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);
@@ -200,6 +200,12 @@ class LocalNodes {
     await Promise.all(this.#nodes.map((node) => node.stop()));
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 });
   }
+}
+
+/** Other programs read the options of a store too. */
+function withAbsoluteDirectory(name: string, value: unknown): unknown {
+  if (name !== 'directory' || typeof value !== 'string' || value === '') return value;
+  return value.startsWith('file://') ? fileURLToPath(value) : resolve(value);
 }
 
 /** A service names its jobs module alike, whether it was compiled or runs from its sources. */

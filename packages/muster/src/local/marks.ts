@@ -12,6 +12,13 @@ export function mark(dir: string, state: State): () => void {
   return () => rmSync(path, { force: true });
 }
 
+/** The same for `ending`, in the data directory of a node: the next one there waits while it takes last snapshots. */
+export function markEndIn(...dataDirs: readonly string[]): void {
+  const files = dataDirs.map((dir) => join(dir, 'ending'));
+  for (const file of files) attempt(() => writeFileSync(file, String(process.pid), { mode: 0o600 }));
+  process.on('exit', () => files.forEach((file) => attempt(() => rmSync(file))));
+}
+
 /** The PID of a living node that shows this state. Undefined: there is none. */
 export function markedIn(dir: string, state: State): number | undefined {
   const names = attempt(() => readdirSync(dir))?.filter((name) => name.startsWith(`${state}-`)) ?? [];
@@ -19,7 +26,7 @@ export function markedIn(dir: string, state: State): number | undefined {
   return pids.find((pid) => attempt(() => processes.view().hasEnded(pid)) === false);
 }
 
-/** Other nodes end meanwhile, and the last one removes the directory. */
+/** A directory may not be there yet, or no more. */
 function attempt<T>(use: () => T): T | undefined {
   try {
     return use();

@@ -5,13 +5,13 @@
  *     node node-main.js TEMPORARY --data-dir DIR …
  */
 import { ignoreSignals } from '@muster/worker';
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { mark, markedIn } from './marks.ts';
+import { mark, markedIn, markEndIn } from './marks.ts';
 
 const [temporary = ''] = process.argv.splice(2, 1);
 const [hasEnded, hasLeftQueues] = [mark(temporary, 'running'), mark(temporary, 'serving')];
+let isEnding = false;
 
 /** For the other nodes to leave the queues, 20 ms apart. */
 const maxLooks = 150;
@@ -24,14 +24,10 @@ function drain(): void {
 
 /** The next run of the program may come while this node takes last snapshots, and then waits for it. */
 function announceEnd(): void {
+  if (isEnding) return;
+  isEnding = true;
   mark(temporary, 'ending');
-  const file = join(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary, 'ending');
-  try {
-    writeFileSync(file, String(process.pid), { mode: 0o600 });
-    process.on('exit', () => rmSync(file, { force: true }));
-  } catch {
-    // The node has not made its directory yet.
-  }
+  markEndIn(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary);
 }
 
 /** As the parent would have done: all nodes give their queued jobs back before one closes, since any may have the queue. */
@@ -56,7 +52,10 @@ async function end(): Promise<void> {
 
 // Process managers send their signals to this process as well, whose jobs the service may still wait for.
 ignoreSignals();
-process.on('message', (order) => order === 'end' && drain());
+process.on('message', (order: 'end' | { readonly do?: string }) => {
+  if (order === 'end' || order.do === 'leave-queues') announceEnd();
+  if (order === 'end') drain();
+});
 if (process.connected) {
   process.on('disconnect', () => void end());
   await import('../bin/muster-worker.ts');
