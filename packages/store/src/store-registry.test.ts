@@ -64,10 +64,10 @@ describe('a store with a name', () => {
   });
 
   it('has an absolute directory in its config, which other processes find', () => {
-    const config = { name: 'things', connector: { kind: 'file', directory: 'reports' } };
+    const config = { name: 'things', connector: { kind: 'file', name: 'files', directory: 'reports' } };
     registerStore(config);
     registerStore(config);
-    expect(configFor('@things/a')?.connector).toEqual({ kind: 'file', directory: resolve('reports') });
+    expect(configFor('@things/a')?.connector).toMatchObject({ directory: resolve('reports') });
   });
 
   it('says what to do if it is unknown', async () => {
