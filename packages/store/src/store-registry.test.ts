@@ -70,6 +70,15 @@ describe('a store with a name', () => {
     expect(configFor('@things/a')?.connector).toMatchObject({ directory: resolve('reports') });
   });
 
+  it('has one too in each part of a multi connector', () => {
+    const multi = (directory: string) => {
+      const connectors = [{ config: { kind: 'lmdb', name: 'disk', directory }, policy: { priority: 1 } }];
+      return { kind: 'multi', name: 'multi', connectors };
+    };
+    registerStore({ name: 'things', connector: multi('objects') });
+    expect(configFor('@things/a')?.connector).toEqual(multi(resolve('objects')));
+  });
+
   it('says what to do if it is unknown', async () => {
     await expect(new ObjectRef('@things/shared.a', anywhere).get()).rejects.toMatchObject({
       code: 'closed',

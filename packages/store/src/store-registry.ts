@@ -154,11 +154,21 @@ function isSame(known: StoreConfig, other: StoreConfig): boolean {
 
 /** A config goes to other processes, and those of jobs work in a temporary directory. */
 function withAbsoluteDirectory(config: StoreConfig): StoreConfig {
-  const { kind, directory } = { ...config.connector };
-  if ((kind !== 'file' && kind !== 'lmdb') || typeof directory !== 'string' || directory === '') return config;
-  return isAbsolute(directory)
-    ? config
-    : { ...config, connector: { ...config.connector, directory: resolve(directory) } };
+  return { ...config, connector: located(config.connector) };
+}
+
+/** What is wrong stays as it is, for the error of its connector. */
+function located(config: ConnectorConfig): ConnectorConfig {
+  const { kind, directory, connectors } = { ...config };
+  if (kind === 'multi' && Array.isArray(connectors)) {
+    const choices = connectors as readonly ({ readonly config?: ConnectorConfig } | undefined)[];
+    return {
+      ...config,
+      connectors: choices.map((one) => (one?.config ? { ...one, config: located(one.config) } : one)),
+    };
+  }
+  const isRelative = typeof directory === 'string' && directory !== '' && !isAbsolute(directory);
+  return isRelative && (kind === 'file' || kind === 'lmdb') ? { ...config, directory: resolve(directory) } : config;
 }
 
 function register(config: StoreConfig, replace: boolean): Registered {
@@ -167,7 +177,7 @@ function register(config: StoreConfig, replace: boolean): Registered {
   if (byName.has(config.name) && !replace) throw new StoreError('taken', { store: config.name });
   if (typeof config.connector?.kind !== 'string')
     throw new ClusterError('bad_options', `The store "${config.name}" has no connector, nor the config of one.`);
-  const entry: Registered = { config: Object.freeze({ ...withAbsoluteDirectory(config) }), store: undefined };
+  const entry: Registered = { config: Object.freeze(withAbsoluteDirectory(config)), store: undefined };
   byName.set(config.name, entry);
   return entry;
 }
