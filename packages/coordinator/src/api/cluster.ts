@@ -468,6 +468,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    */
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
+    this.#coordinator.willClose();
     const [coordinator, reminders] = [this.#coordinator, this.#wakeUps.stop()];
     const later = async (): Promise<void> => reminders?.then(() => coordinator.close());
     return (this.#closing = reminders === undefined ? coordinator.close() : coordinator.keepAlive(later));

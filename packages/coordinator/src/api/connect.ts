@@ -29,7 +29,7 @@ export async function connect<Jobs = Record<string, never>>(options: ConnectOpti
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note, closing } = options.seams ?? {};
+    const { note, willClose, closing } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -46,6 +46,7 @@ export async function connect<Jobs = Record<string, never>>(options: ConnectOpti
         transport,
         spawn: (events) => spawn(events, openWaiting),
         ...(note && { note }),
+        ...(willClose && { willClose }),
         ...(closing && { closing }),
         closed,
       },

@@ -167,6 +167,10 @@ export class Coordinator {
     };
   }
 
+  willClose(): void {
+    this.#seams.willClose?.();
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.keepAlive(async () => {
       this.follower.close();

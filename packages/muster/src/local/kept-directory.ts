@@ -9,8 +9,8 @@ import { markedIn } from './marks.ts';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
 const maxLooks = 100;
-/** What the end of a node may take beside its last snapshots, in ms. */
-const beyondDrainMs = 10_000;
+/** What the end of a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
+const beyondDrainMs = 20_000;
 
 /**
  * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.

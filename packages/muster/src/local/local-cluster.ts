@@ -117,7 +117,10 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       ...(timeout !== undefined && { timeout }),
       ...(constants && { constants }),
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
-      seams: { ...(keeps && { closing: () => nodes.leaveQueues() }), closed: () => nodes.stop() },
+      seams: {
+        ...(keeps && { willClose: () => nodes.announceEnd(), closing: () => nodes.leaveQueues() }),
+        closed: () => nodes.stop(),
+      },
     };
     const cluster = await connectWhen<Jobs>(
       nodes.ready(options).then((addresses) => ({ ...others, nodes: addresses })),
@@ -189,6 +192,10 @@ class LocalNodes {
   /** May be called twice. */
   stop(): Promise<void> {
     return (this.#stopped ??= this.#stop());
+  }
+
+  announceEnd(): void {
+    for (const node of this.#nodes) node.announceEnd();
   }
 
   async leaveQueues(): Promise<void> {

@@ -53,7 +53,7 @@ async function end(): Promise<void> {
 // Process managers send their signals to this process as well, whose jobs the service may still wait for.
 ignoreSignals();
 process.on('message', (order: 'end' | { readonly do?: string }) => {
-  if (order === 'end' || order.do === 'leave-queues') announceEnd();
+  if (order === 'end' || order.do === 'announce-end') announceEnd();
   if (order === 'end') drain();
 });
 if (process.connected) {

@@ -168,6 +168,11 @@ export class NodeProcess {
     if (this.#child.connected) this.#child.send({ do: 'peers', peers }, () => undefined);
   }
 
+  /** From now on, the next run of the program waits for this node. */
+  announceEnd(): void {
+    if (this.#child.connected) this.#child.send({ do: 'announce-end' }, () => undefined);
+  }
+
   /** Lets such a node give its queued jobs back, while the others still run. */
   async leaveQueues(): Promise<void> {
     if (this.#address === '' || !this.#child.connected) return;
