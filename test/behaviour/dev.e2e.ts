@@ -256,6 +256,21 @@ describe('muster dev', () => {
     await again.gone('muster dev', 60_000);
   });
 
+  it('says that it waits for the previous run in --data, and ends at Ctrl-C meanwhile', async () => {
+    const project = new Project('waiting', { 'jobs.mjs': 'export const one = async () => 1;' });
+    const args = ['jobs.mjs', '--data', 'data', '--count', '1', '--port', String(await freePort())];
+    const first = project.start(args);
+    await project.says('Dashboard');
+    // As if it took last snapshots.
+    project.save('data/n1/ending', String(first.pid));
+    const second = project.start(args);
+    await project.says('Waiting for the nodes that use --data to end.');
+    second.signal('SIGINT');
+    expect((await second.gone('muster dev', 15_000)).code).toBe(0);
+    first.signal('SIGINT');
+    await first.gone('muster dev', 30_000);
+  });
+
   it('says why it ends when one of its nodes is drained', async () => {
     const project = new Project('drained', { 'jobs.mjs': 'export const one = async () => 1;' });
     const dev = project.start(['jobs.mjs', '--port', String(await twoFreePorts())]);

@@ -1,7 +1,7 @@
 import { operate } from '@muster/coordinator';
 import { badUsage, storePath } from '@muster/base/cli';
 import { many } from '@muster/base/text';
-import { ClusterError } from '@muster/base';
+import { ClusterError, onAbort } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { constants, makeDirectory } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
@@ -60,11 +60,13 @@ such as muster call, find the nodes by themselves.`,
     const options = {
       count,
       port: args.whole('port', 1, 65_000) ?? 7_101,
-      data: data === undefined ? undefined : await keptDirectory(data, count, '--count', changes.drain),
       constants: changes,
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
+      data:
+        data === undefined ? undefined : await waitFor(keptDirectory(data, count, '--count', changes.drain), terminal),
     };
+    if (terminal.end.aborted) return 0;
     const secretFile = args.text('secret') ?? (await ownSecret());
     const secret = clusterSecret(secretFile);
     const inspector = debugPort === undefined ? undefined : await inspect(debugPort, jobs);
@@ -99,7 +101,7 @@ async function develop(
   started: () => Promise<string>,
 ): Promise<void> {
   const types = new TypeCheck(jobs, terminal);
-  const over = new Promise<void>((resolve) => terminal.end.addEventListener('abort', () => resolve(), { once: true }));
+  const over = endOf(terminal);
   try {
     for await (const files of savesOf(jobs, terminal)) {
       if (nodes.ended) return;
@@ -119,6 +121,16 @@ async function develop(
   } finally {
     types.stop();
   }
+}
+
+/** The previous run may still take last snapshots there. Undefined: the command is to end. */
+async function waitFor(directory: Promise<string>, terminal: Terminal): Promise<string | undefined> {
+  const telling = setTimeout(() => terminal.err('Waiting for the nodes that use --data to end.\n'), 1_000);
+  return Promise.race([directory, endOf(terminal)]).finally(() => clearTimeout(telling));
+}
+
+function endOf({ end }: Terminal): Promise<undefined> {
+  return new Promise((resolve) => (end.aborted ? resolve(undefined) : onAbort(end, () => resolve(undefined))));
 }
 
 /** @throws ClusterError `bad_options` */
