@@ -13,7 +13,7 @@ export async function importPeer<T>(user: string, name: string, load: () => Prom
   } catch (cause) {
     const { code = '', message } = cause as NodeJS.ErrnoException;
     if (!missing.has(code) || !message.includes(name)) throw cause;
-    const sentence = `The ${user} needs the package ${name}: npm install ${name}.`;
+    const sentence = `The ${user} needs the package ${name}: npm install ${name}. Then start this process again.`;
     throw new ClusterError('bad_options', sentence, { cause });
   }
 }
