@@ -75,6 +75,25 @@ it('A closing node listens until its last snapshots are stored, so that a new se
   expect([before, await listens()]).toEqual([true, false]);
 });
 
+it('Of nodes that start together on one data directory, exactly one runs', async () => {
+  const jobs = new URL('../fixtures/jobs/saves-slowly.mjs', import.meta.url).href;
+  const options = { id: 'a', jobs, secret: 'x'.repeat(32), listen: 'ws://127.0.0.1:0', pool: { spares: 0 } };
+  const all = await Promise.allSettled([1, 2, 3].map(() => startNode({ ...options, dataDir: join(lab.dir, 'twins') })));
+  const ends = await Promise.all(
+    all.map((one) => (one.status === 'fulfilled' ? one.value.close().then(() => 'ran') : String(one.reason))),
+  );
+  const refused = expect.stringContaining('is used by the running node');
+  expect(ends.toSorted()).toEqual([refused, refused, 'ran']);
+});
+
+it('Wrong snapshots or constants of a local cluster are named as such', async () => {
+  await expect(Cluster.local({ jobs: script, constants: { drain: -1 } })).rejects.toThrow(/^The constant "drain"/);
+  const jobs = new URL('../fixtures/jobs/saves-slowly.mjs', import.meta.url);
+  await expect(Cluster.local({ jobs, nodes: 1, snapshots: { kind: 'file' } })).rejects.toThrow(
+    /snapshots: .*directory/,
+  );
+});
+
 it('A missing folder for temporary files is named', async () => {
   vi.stubEnv('TMPDIR', '/no/such/folder');
   const starting = Cluster.local({ jobs: script });

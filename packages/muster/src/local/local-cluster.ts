@@ -296,6 +296,7 @@ function checked(options: LocalOptions): LocalOptions {
   const isPath = dataDir instanceof URL ? dataDir.protocol === 'file:' : typeof dataDir === 'string' && dataDir !== '';
   if (dataDir !== undefined && !isPath)
     throw bad(`dataDir must be the path or file URL of a directory; got ${shown(dataDir)}.`);
+  tableOf(options.constants);
   if (output !== undefined && typeof output !== 'boolean')
     throw bad(`output must be true or false; got ${String(output)}.`);
   for (const name of ['env', 'execArgv'] as const) {

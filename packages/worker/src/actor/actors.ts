@@ -141,11 +141,6 @@ export class Actors implements HandOver {
     });
   }
 
-  /** Whether another node would start one of them with an outdated state. */
-  get oweSnapshots(): boolean {
-    return [...this.#live.values()].some((actor) => actor.owesSnapshot);
-  }
-
   /** The same as `close` when the node ends, so that no log will move any more. */
   async shutDown(): Promise<void> {
     await this.close();
@@ -171,7 +166,7 @@ export class Actors implements HandOver {
     for (const actor of this.#live.values()) actor.hurry(ms);
   }
 
-  /** Whether a last snapshot is still to be stored. */
+  /** Whether a last snapshot is still to be stored, so that another node would start an actor with an outdated state. */
   get owesSnapshots(): boolean {
     return [...this.#live.values()].some((actor) => actor.owesSnapshot);
   }

@@ -171,10 +171,10 @@ export function listenWarning({ listen, advertise = [] }: NodeOptions): string |
   return `The node listens on all addresses but advertises none, so links to any other name than ${host} are refused. Add --advertise HOST:PORT, as clients dial it.`;
 }
 
-/** Turns an error of listening into an error of that option. */
-export function listenError(error: unknown): unknown {
+/** Turns an error of the part that uses an option into an error of that option. */
+export function ofOption(option: keyof NodeOptions, error: unknown): unknown {
   const isOption = error instanceof ClusterError && error.code === 'bad_options';
-  return isOption ? bad('listen', error.message, error) : error;
+  return isOption ? bad(option, error.message, error) : error;
 }
 
 /** Whether the text is `host:port`. A URL would allow a missing port. */

@@ -33,7 +33,7 @@ export class Closing {
     const { clock, constants } = jobs;
     const atMost = (ms: number, work: Promise<unknown>): Promise<unknown> => Promise.race([work, pause(ms, { clock })]);
     // A service that loses its link starts an actor on another node, from the snapshot that is stored by then.
-    this.isDeaf = jobs.actors.oweSnapshots;
+    this.isDeaf = jobs.actors.owesSnapshots;
     if (!this.isDeaf) this.#leave(reason);
     for (const job of jobs.all) jobs.kills.end(job, undefined, 0);
     if (!jobs.finishing.isLenient) jobs.finishing.hurry();

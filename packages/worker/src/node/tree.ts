@@ -35,7 +35,7 @@ import type { Snapshots } from '../actor/snapshots.ts';
 import { fileSnapshots } from '../actor/snapshots.ts';
 import { StoreSnapshots } from '../actor/store-snapshots.ts';
 import { Agent } from './agent.ts';
-import { listenError, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
+import { ofOption, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
 import { DialledServices } from './dialled-services.ts';
 import type { Health, Phase } from './health/health.ts';
 import { healthOf } from './health/health.ts';
@@ -182,7 +182,7 @@ export class NodeTree {
     const leaving = this.#runner.close();
     if (leaving !== undefined) await leaving;
     // It listens meanwhile: a service that finds the port closed starts the actors elsewhere.
-    if (this.agent.jobs.actors.oweSnapshots)
+    if (this.agent.jobs.actors.owesSnapshots)
       await Promise.race([this.#closeAgent(), pause(this.constants.kill, { clock: this.#clock })]);
     await this.#supervisor.close();
   }
@@ -395,7 +395,7 @@ export class NodeTree {
     if (typeof snapshots === 'string') return fileSnapshots(snapshots);
     const store = new StoreSnapshots(snapshots);
     await store.open().catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
+      if (!(error instanceof StoreError)) throw ofOption('snapshots', error);
       this.#log.write('warn', 'the store of snapshots cannot be reached', { why: error.message });
     });
     return store;
@@ -413,7 +413,7 @@ export class NodeTree {
       renewed: (error?: ClusterError) => this.#renewed(error),
     };
     const listener = await this.#transport.listen(listen, options).catch((error: unknown) => {
-      throw listenError(error);
+      throw ofOption('listen', error);
     });
     this.listener = listener;
     return { stop: () => listener.close() };

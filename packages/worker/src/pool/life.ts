@@ -48,6 +48,9 @@ interface ScratchName extends Resident {
  */
 const killTimeoutMs = 5_000;
 
+/** For a node that may give way, 50 ms apart. */
+const maxLooks = 10;
+
 /**
  * Locks the data directory, and ends the processes of previous runs.
  * @throws ClusterError `bad_options` if a running node uses the directory.
@@ -60,13 +63,9 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
   const start = processes.startOf(pid);
   const scratch = join(home, `executors-${pid}-${start}-${processes.boot()}-${name}`);
   const end = await processes.reside({ pid, start, name });
-  // Each node first creates its own directory, then looks for others. If two start together, at least one sees the
-  // other.
   try {
     await mkdir(scratch, { recursive: true, mode: 0o700 });
-    const others = (await readdir(home)).flatMap(parseScratchName).filter((trace) => trace.name !== name);
-    const owner = await findRunning(others);
-    if (owner !== undefined) throw inUse(dataDir, owner);
+    const others = await endedRuns(dataDir, name);
     await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, around)));
     if (preloadsPackage([...execArgv, process.env['NODE_OPTIONS'] ?? ''])) await linkPackages(scratch);
   } catch (error) {
@@ -75,6 +74,22 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
     throw error;
   }
   return { mark: `${node}/${name}`, scratch, end };
+}
+
+/**
+ * Each node first creates its own directory, then looks for others. If two start together, at least one sees the other. If both do, the
+ * one with the later name gives way, and the other one looks again.
+ * @throws ClusterError `bad_options` if a running node uses the directory.
+ */
+async function endedRuns(dataDir: string, name: string): Promise<ScratchName[]> {
+  for (let look = 1; ; look += 1) {
+    const names = await readdir(resolve(dataDir));
+    const others = names.flatMap(parseScratchName).filter((trace) => trace.name !== name);
+    const owner = await findRunning(others);
+    if (owner === undefined) return others;
+    if (owner.name < name || look === maxLooks) throw inUse(dataDir, owner);
+    await pause(50);
+  }
 }
 
 /**
