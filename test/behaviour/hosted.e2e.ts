@@ -80,7 +80,7 @@ it('Of nodes that start together on one data directory, exactly one runs', async
   const options = { id: 'a', jobs, secret: 'x'.repeat(32), listen: 'ws://127.0.0.1:0', pool: { spares: 0 } };
   const all = await Promise.allSettled([1, 2, 3].map(() => startNode({ ...options, dataDir: join(lab.dir, 'twins') })));
   const ends = await Promise.all(
-    all.map((one) => (one.status === 'fulfilled' ? one.value.close().then(() => 'ran') : String(one.reason))),
+    all.map(async (one) => (one.status === 'fulfilled' ? one.value.close().then(() => 'ran') : String(one.reason))),
   );
   const refused = expect.stringContaining('is used by the running node');
   expect(ends.toSorted()).toEqual([refused, refused, 'ran']);

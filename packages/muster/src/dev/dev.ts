@@ -8,6 +8,7 @@ import { readStoreFile } from '@muster/store';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
@@ -125,8 +126,10 @@ async function develop(
 
 /** The previous run may still take last snapshots there. Undefined: the command is to end. */
 async function waitFor(directory: Promise<string>, terminal: Terminal): Promise<string | undefined> {
-  const telling = setTimeout(() => terminal.err('Waiting for the nodes that use --data to end.\n'), 1_000);
-  return Promise.race([directory, endOf(terminal)]).finally(() => clearTimeout(telling));
+  const over = Promise.race([directory, endOf(terminal)]);
+  const isSlow = await Promise.race([over.then(() => false), sleep(1_000, true, { ref: false })]);
+  if (isSlow) terminal.err('Waiting for the nodes that use --data to end.\n');
+  return over;
 }
 
 function endOf({ end }: Terminal): Promise<undefined> {
