@@ -2,6 +2,7 @@
  * An executor: the process in which jobs run. It speaks with its agent over fd 3. Its watchdog comes first: if that is a worker
  * thread, it starts while this one loads what else there is.
  */
+import { existsSync } from 'node:fs';
 import { loadAddon } from '../addon/load-addon.ts';
 import { useCompiled } from './compile-cache.ts';
 import { ignoreSignals } from './ignore-signals.ts';
@@ -10,7 +11,13 @@ import { startWatchdog } from '../watchdog/watchdog.ts';
 ignoreSignals();
 // An agent of the first release names no directory: it has started this process in the right one.
 const [workIn, addon = '', compiled = '', scratch = process.cwd()] = process.argv.splice(2);
-if (workIn !== undefined) process.chdir(workIn);
+try {
+  if (workIn !== undefined) process.chdir(workIn);
+} catch (error) {
+  // The reaper removes the directory of a node that has died, and then nobody needs to be told.
+  if (existsSync(scratch)) throw error;
+  process.exit(1);
+}
 const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
 const { serve } = await import('./serve.ts');
