@@ -244,7 +244,7 @@ async function ready(node: NodeProcess): Promise<string> {
   await node.line(({ event }) => event === 'ready', startTime);
   if (node.address === '') {
     const { endedBy, refused } = node;
-    const errors = node.errors.trim();
+    const errors = node.errors.replace(` (node ${node.id})`, '').trim();
     const ending = endedBy === undefined ? `it was not ready after ${startTime} ms.` : `it has ended with ${endedBy}.`;
     const isExplained = errors !== '' && (refused || node.pid === 0);
     const said = isExplained ? errors : `${ending} ${errors}`.trim();
@@ -304,6 +304,8 @@ function checked(options: LocalOptions): LocalOptions {
     if (list !== undefined && !(Array.isArray(list) && Array.from(list).every((each) => typeof each === 'string')))
       throw bad(`${name} must be a list of strings; got ${shown(list)}.`);
   }
+  for (const [name, lane] of Object.entries(options.lanes ?? {}))
+    if (!isObject(lane)) throw bad(`The lane "${name}" must be like { concurrency: 4 }; got ${shown(lane)}.`);
   for (const name of stores) {
     const store: unknown = options[name];
     if (store !== undefined && !(isObject(store) && 'kind' in store))
