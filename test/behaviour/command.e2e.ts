@@ -120,6 +120,9 @@ describe('muster-worker asked to end', () => {
     c.signal('SIGTERM');
     await until('the node drains', () => cluster.nodes()[0]?.state === 'draining');
     const since = c.signal('SIGTERM');
+    // One that follows at once is taken for a copy of the first.
+    const again = setInterval(() => c.signal('SIGTERM'), 100);
+    void c.ended.then(() => clearInterval(again));
     await deathsAfter(since, 10_000, { workers: [c], incarnation: cluster.incarnation, beat });
     expect(await within('the node has ended', 25_000, c.ended)).toMatchObject({ code: 1 });
     expect(['down', 'executor_lost']).toContain((await spun).code);

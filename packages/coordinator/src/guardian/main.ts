@@ -50,7 +50,7 @@ function handle(line: ToProcess | ToGuardian): void {
 // The clock's timers do not keep the process alive, but it must survive until the next dial.
 holdProcess();
 prepareTransport('dial');
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined);
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const) process.on(signal, () => undefined);
 // The reader of standard error may have ended.
 process.stderr.on('error', () => undefined);
 process.stdin.on('data', lineReader(handle));

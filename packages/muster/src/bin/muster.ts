@@ -6,7 +6,17 @@ import { ownBuild } from '@muster/rexi';
 import { main } from '../commands/main.ts';
 
 const end = new AbortController();
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => end.abort());
+for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+  // A second one kills this process, unless it is a copy: npm passes on what the terminal has sent to both.
+  const hear = (): void => {
+    end.abort();
+    void sleep(500, undefined, { ref: false }).then(() => process.off(signal, hear));
+  };
+  process.on(signal, hear);
+}
+process.on('SIGHUP', () => end.abort());
+// nodemon restarts a program with it. A profiler may use it instead.
+if (process.listenerCount('SIGUSR2') === 0) process.on('SIGUSR2', () => end.abort());
 // Who no longer reads wants no more.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 

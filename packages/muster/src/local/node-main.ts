@@ -18,8 +18,7 @@ const maxLooks = 150;
 
 /** As SIGTERM does; before the node listens for that, nothing runs that could finish. */
 function drain(): void {
-  if (process.listenerCount('SIGTERM') === 1) process.exit(1);
-  process.emit('SIGTERM');
+  if (!(process as NodeJS.EventEmitter).emit('muster:end')) process.exit(1);
 }
 
 /** The next run of the program may come while this node takes last snapshots, and then waits for it. */

@@ -82,6 +82,7 @@ export class NodeProcess {
   #printed = '';
   /** There is no process: it could not be had. */
   #missing = false;
+  #isStopping = false;
   #told: (() => void)[] = [];
   #show: ((text: string) => void) | undefined;
 
@@ -103,7 +104,7 @@ export class NodeProcess {
     this.#child.on('error', () => undefined); // What follows the first one says nothing new.
     this.#closed = once(this.#child, 'close')
       .catch((error: unknown) => this.#fail(error))
-      .then(() => this.#wake());
+      .then(() => (this.#warnOfDeath(), this.#wake()));
     this.#listen();
   }
 
@@ -185,6 +186,7 @@ export class NodeProcess {
 
   /** Ends it, and everything that it has started. */
   async stop(): Promise<void> {
+    this.#isStopping = true;
     for (const held of this.#holding) held.ref();
     for (const [order, ms] of [
       ['end', patience],
@@ -208,6 +210,14 @@ export class NodeProcess {
     if (this.pid !== 0) return void (await once(this.#child, 'close').catch(() => undefined));
     this.#missing = true;
     this.#errors = `its process cannot be started: ${error instanceof Error ? error.message : String(error)}`;
+  }
+
+  /** Its exit code is 0 after a drain, and 1 if it was told to end twice. */
+  #warnOfDeath(): void {
+    const { exitCode } = this.#child;
+    if (this.#savingMs === 0 || this.#address === '' || exitCode === 0 || (exitCode === 1 && this.#isStopping)) return;
+    const text = `The node ${this.id} has ended with ${this.endedBy}. Its actors may lack what they did after their last snapshots.`;
+    warnOnce(`death ${this.pid}`, text, 'MUSTER_ACTOR');
   }
 
   /** Standard output, standard error, and the descriptor for JSON lines. They are sockets, whatever their types say. */

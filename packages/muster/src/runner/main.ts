@@ -39,7 +39,7 @@ let obey = (order: ToRunner): void => (order.do === 'begin' ? begin(order.setup)
 let orphaned = (): void => process.exit();
 
 // Process managers send these to all processes of a node. The agent says when the runner ends.
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => undefined);
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2']) process.on(signal, () => undefined);
 process.stderr.on('error', () => undefined);
 process.on('message', (order: ToRunner) => obey(order));
 process.on('disconnect', () => orphaned());

@@ -51,6 +51,7 @@ async function serveOwner(onSignal: OnSignal): Promise<void> {
   });
   // Process managers also send their signals to this process, but its owner may still need the objects.
   if (isToldToStop) onSignal(() => undefined);
+  process.on('SIGUSR2', () => undefined);
   try {
     const server = await objectServer(settings);
     orphaned = () => server.orphaned();

@@ -1,6 +1,7 @@
 import { ClusterError, constants, formatsWritten, ownBuild } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { WorkerNode } from '../node/start.ts';
 import { describeNode } from '../node/describe.ts';
 import { describeSystem } from '../node/system.ts';
@@ -152,15 +153,34 @@ interface Running extends Output {
   readonly terminal: Terminal;
 }
 
-/** The first SIGTERM or SIGINT drains the node, and the second ends it at once. SIGHUP reloads it, unless its terminal was closed. */
+/** A signal that comes within so many ms after the first is its copy: npm passes on what the terminal or systemd has sent to both. */
+const copyMs = 500;
+
+/**
+ * The first SIGTERM or SIGINT drains the node, and the second ends it at once. SIGHUP reloads it, unless its terminal was closed. That and
+ * SIGUSR2 only drain it, however often they come.
+ */
 function obeySignals(signals: Signals, { node, lines, terminal, options }: Running): void {
   let ends = 0;
-  const end = (): void => {
+  let mayBeCopy = false;
+  const end = (isReal: boolean): void => {
+    if (isReal && mayBeCopy) return;
     ends += 1;
+    mayBeCopy = ends === 1;
+    // In two steps: if this process was blocked, it hears between them what has come meanwhile.
+    void sleep(copyMs, undefined, { ref: false })
+      .then(() => setImmediate())
+      .then(() => (mayBeCopy = false));
     void (ends === 1 ? node.drain() : node.close());
   };
-  const hangUp = async (): Promise<void> => ((await terminal.isClosed()) ? end() : reloadAll({ node, options, lines }));
-  signals.handle((signal) => (signal === processes.signals.reload ? void hangUp() : end()));
+  const hangUp = async (): Promise<void> =>
+    (await terminal.isClosed()) ? node.drain() : reloadAll({ node, options, lines });
+  signals.handle((signal, isReal) => {
+    if (signals.isForProfiler(signal)) return;
+    if (signal === processes.signals.reload) void hangUp();
+    else if (signal === 'SIGUSR2') void node.drain();
+    else end(isReal);
+  });
   // An operator may have drained it.
   void node.closed
     .then((failure) => {

@@ -4,9 +4,6 @@ import { parseArgs } from 'node:util';
 import { writeInit } from '../init/init.ts';
 import type { Signals } from './signals.ts';
 
-/** Signals for Node itself: the debugger's, and those chosen with Node options. */
-const others = ['SIGUSR1', 'SIGUSR2'] as const;
-
 /**
  * Restarts this command under an init program that waits for all dead processes. The first process of a container must do that, and Node
  * only waits for its own children. Returns false if the program cannot be started.
@@ -20,7 +17,7 @@ export function runUnderInit(signals: Signals): boolean {
   child.once('spawn', () => init.remove());
   child.once('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal ?? 'SIGKILL']));
   signals.handle((signal) => void child.kill(signal as NodeJS.Signals));
-  for (const signal of others) process.on(signal, () => void child.kill(signal));
+  process.on('SIGUSR1', () => void child.kill('SIGUSR1')); // For Node's debugger.
   return true;
 }
 

@@ -58,7 +58,7 @@ function handleMessage(word: ToReaper): void {
 
 const closed = (): void => handle({ type: 'closed' });
 
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined);
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const) process.on(signal, () => undefined);
 process.stderr.on('error', () => undefined);
 pipe.setEncoding('utf8');
 pipe.on('end', closed).on('close', closed).on('error', closed);
