@@ -1,4 +1,4 @@
-import { reserveSignals } from '../executor/ignore-signals.ts';
+import { reserveSignal } from '../executor/ignore-signals.ts';
 import { processes } from '../reaper/processes.ts';
 
 const { end, reload } = processes.signals;
@@ -26,9 +26,8 @@ export class Signals {
   }));
 
   constructor() {
-    for (const { signal, hear } of this.#listeners) process.on(signal, hear);
     // Inline jobs bring their module into this process.
-    reserveSignals();
+    for (const { signal, hear } of this.#listeners) reserveSignal(signal, hear);
   }
 
   /** SIGUSR2 does not end the node if a tool that Node has loaded first listens for it. */
