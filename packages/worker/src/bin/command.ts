@@ -1,6 +1,7 @@
 import { ClusterError, constants, formatsWritten, ownBuild } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
+// oxlint-disable-next-line no-restricted-imports -- signals come in real time
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { WorkerNode } from '../node/start.ts';
 import { describeNode } from '../node/describe.ts';
