@@ -7,7 +7,7 @@ import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
-import { until } from '../harness/wait.ts';
+import { failureOf, until } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0 });
@@ -26,14 +26,31 @@ function signalAll(signal: NodeJS.Signals): void {
   }
 }
 
-/** Sends the first SIGINT of a process to it again, as npm does after Ctrl-C. */
-const doubling = `--import=data:text/javascript,${encodeURIComponent(
-  `process.once('SIGINT', () => setImmediate(() => process.kill(process.pid, 'SIGINT')));`,
-)}`;
+const preload = (code: string): string => `--import=data:text/javascript,${encodeURIComponent(code)}`;
 
-const ends = {
-  'SIGUSR2 to all processes': () => signalAll('SIGUSR2'),
-  'a Ctrl-C that comes twice': (child: Child) => void child.signal('SIGINT'),
+interface Ending {
+  /** What stands between `node` and the command. */
+  readonly before: readonly string[];
+  readonly end: (child: Child) => unknown;
+}
+
+const terminate: Ending = { before: [], end: (child) => child.signal('SIGTERM') };
+
+const endings: Readonly<Record<string, Ending>> = {
+  'SIGUSR2 to all processes': { before: [], end: () => signalAll('SIGUSR2') },
+  'a Ctrl-C that comes twice': {
+    // As npm passes it on. Only a hidden listener hears the first one.
+    before: [
+      preload(
+        `process.listeners = () => []; process.once('SIGINT', () => setImmediate(() => process.kill(process.pid, 'SIGINT')));`,
+      ),
+    ],
+    end: (child) => child.signal('SIGINT'),
+  },
+  'a SIGTERM on which a tracer exits': {
+    ...terminate,
+    before: [preload(`process.on('SIGTERM', () => process.exit(0));`)],
+  },
 };
 
 function start(...words: readonly string[]): Child {
@@ -53,30 +70,30 @@ async function add(address: string): Promise<unknown> {
 }
 
 /** Starts a command twice, and returns what its actor has counted. */
-async function counts(words: readonly string[], end: (child: Child) => void): Promise<unknown[]> {
+async function counts(words: readonly string[], ending: Ending): Promise<unknown[]> {
   const counted = [];
-  for (const last of [end, (child: Child) => void child.signal('SIGTERM')]) {
-    const child = start(doubling, ...words, '--secret', lab.secretFile);
+  for (const { before, end } of [ending, terminate]) {
+    const child = start(...before, ...words, '--secret', lab.secretFile);
     const address = (): string => /ws:\/\/[\d.:]+/.exec(child.output)?.[0] ?? '';
     await until('it is ready', () => address() !== '', 60_000);
     counted.push(await add(address()));
-    last(child);
+    end(child);
     expect(await child.gone('the command', 60_000)).toMatchObject({ code: 0 });
   }
   return counted;
 }
 
-describe.each(Object.entries(ends))('After %s', (name, end) => {
+describe.each(Object.entries(endings))('After %s', (name, ending) => {
   const data = join(lab.dir, name);
 
   it('muster-worker has stored its last snapshots', async () => {
     const options = ['--id', 'a', '--jobs', jobs, '--inline', '--spares', '0', '--listen', 'ws://127.0.0.1:0'];
-    expect(await counts([command, ...options, '--data-dir', join(data, 'a')], end)).toEqual([1, 2]);
+    expect(await counts([command, ...options, '--data-dir', join(data, 'a')], ending)).toEqual([1, 2]);
   });
 
   it('muster dev has stored its last snapshots', async () => {
     const dev = [join(root, 'packages/muster/dist/bin/muster.js'), 'dev', jobs, '--count', '1'];
-    expect(await counts([...dev, '--port', String(await freePort()), '--data', data], end)).toEqual([1, 2]);
+    expect(await counts([...dev, '--port', String(await freePort()), '--data', data], ending)).toEqual([1, 2]);
   });
 });
 
@@ -96,12 +113,25 @@ describe('A local cluster whose jobs module exits on signals', () => {
     expect(counted).toEqual([1, 2, 3]);
   });
 
-  it('warns of a node that has died before its last snapshots', async () => {
+  it.each([
+    ['SIGKILL', async (cluster: Cluster) => process.kill((await cluster.call('pid')) as number, 'SIGKILL')],
+    ['exit code 3', (cluster: Cluster) => failureOf(cluster.call('exit'))],
+  ])('warns of a node that has ended with %s before its last snapshots', async (how, end) => {
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     onTestFinished(() => warn.mockRestore());
-    const cluster = await Cluster.local({ ...options, dataDir: join(lab.dir, 'killed') });
-    process.kill((await cluster.call('pid')) as number, 'SIGKILL');
+    const cluster = await Cluster.local({ ...options, output: false, dataDir: join(lab.dir, how) });
+    await end(cluster);
     await cluster.close();
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining('n1 has ended with SIGKILL'), { code: 'MUSTER_ACTOR' });
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining(`n1 has ended with ${how}`), { code: 'MUSTER_ACTOR' });
   });
+});
+
+it('The listener of tsx still hears a signal, or tsx would kill the node', async () => {
+  // As tsx hides it. Its own 30 ms for the answer would be too short on a busy machine.
+  const hidden = preload(`process.on('SIGTERM', () => console.log('heard')); process.listeners = () => [];`);
+  const node = start(hidden, command, '--id', 'b', '--jobs', jobs, '--secret', lab.secretFile, '--spares', '0');
+  await until('it is ready', () => node.output.includes('is ready'), 60_000);
+  node.signal('SIGTERM');
+  await node.gone('the node', 60_000);
+  expect(node.output).toContain('heard');
 });

@@ -2,21 +2,20 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
+import { releaseSignal, reserveSignal } from '@muster/base/processes';
 import { ownBuild } from '@muster/rexi';
 import { main } from '../commands/main.ts';
 
 const end = new AbortController();
-for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  // A second one kills this process, unless it is a copy: npm passes on what the terminal has sent to both.
-  const hear = (): void => {
+for (const signal of ['SIGINT', 'SIGTERM'])
+  reserveSignal(signal, () => {
     end.abort();
-    void sleep(500, undefined, { ref: false }).then(() => process.off(signal, hear));
-  };
-  process.on(signal, hear);
-}
-process.on('SIGHUP', () => end.abort());
+    // A second one kills this process, unless it is a copy: npm passes on what the terminal has sent to both.
+    void sleep(500, undefined, { ref: false }).then(() => releaseSignal(signal));
+  });
+reserveSignal('SIGHUP', () => end.abort());
 // nodemon restarts a program with it. A profiler may use it instead.
-if (process.listenerCount('SIGUSR2') === 0) process.on('SIGUSR2', () => end.abort());
+if (process.listenerCount('SIGUSR2') === 0) reserveSignal('SIGUSR2', () => end.abort());
 // Who no longer reads wants no more.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 

@@ -82,7 +82,8 @@ export class NodeProcess {
   #printed = '';
   /** There is no process: it could not be had. */
   #missing = false;
-  #isStopping = false;
+  /** How often it was told to end. */
+  #orders = 0;
   #told: (() => void)[] = [];
   #show: ((text: string) => void) | undefined;
 
@@ -186,13 +187,13 @@ export class NodeProcess {
 
   /** Ends it, and everything that it has started. */
   async stop(): Promise<void> {
-    this.#isStopping = true;
     for (const held of this.#holding) held.ref();
     for (const [order, ms] of [
       ['end', patience],
       ['end', Math.min(lastPatience + this.#savingMs, 2 ** 31 - 1)],
       ['SIGKILL', lastPatience],
     ] as const) {
+      this.#orders += 1;
       if (order === 'SIGKILL') this.#child.kill(order);
       // It does not hear signals that somebody may have sent to all processes of a service.
       else if (this.#child.connected) this.#child.send(order, () => undefined);
@@ -215,7 +216,7 @@ export class NodeProcess {
   /** Its exit code is 0 after a drain, and 1 if it was told to end twice. */
   #warnOfDeath(): void {
     const { exitCode } = this.#child;
-    if (this.#savingMs === 0 || this.#address === '' || exitCode === 0 || (exitCode === 1 && this.#isStopping)) return;
+    if (this.#savingMs === 0 || this.#address === '' || exitCode === 0 || (exitCode === 1 && this.#orders > 1)) return;
     const text = `The node ${this.id} has ended with ${this.endedBy}. Its actors may lack what they did after their last snapshots.`;
     warnOnce(`death ${this.pid}`, text, 'MUSTER_ACTOR');
   }

@@ -54,6 +54,7 @@ async function obey(signals: Signals): Promise<void> {
   const node = await start(options, lines);
   obeySignals(signals, { node, lines, terminal, options }); // Set before the ready message, because its reader may end the node at once.
   obeyParent(node, options);
+  reportEarlyExit(node);
   const { id, address, incarnation, jobs, health, metricsUrl: metrics } = node;
   const places = [
     ...(health === undefined ? [] : [`its health at ${health}`]),
@@ -197,6 +198,19 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
       }
       process.exit();
     });
+}
+
+/** An inline job or a tracer may call `process.exit(0)`, which must not look like the end of a drain. */
+function reportEarlyExit(node: WorkerNode): void {
+  const report = (code: number): void => {
+    if (code !== 0) return;
+    process.exitCode = unfit;
+    console.error(
+      `muster-worker: ${node.id} ends without a drain, because code in its process has called process.exit.`,
+    );
+  };
+  process.on('exit', report);
+  void node.closed.then(() => process.off('exit', report));
 }
 
 /** Reports why the node has ended, whatever the log level. A descriptor for JSON lines gets nothing else. */

@@ -1,10 +1,11 @@
-import { reserveSignal } from '../executor/ignore-signals.ts';
-import { processes } from '../reaper/processes.ts';
+import { processes, releaseSignal, reserveSignal } from '../reaper/processes.ts';
 
 const { end, reload } = processes.signals;
 
 /** Is no signal, and has the effect of SIGTERM: the program around a node emits it where the jobs module must not hear it. */
 const endEvent = 'muster:end';
+
+const heard: readonly string[] = [...end, reload, 'SIGUSR2', endEvent];
 
 /** `isReal` is false if this process has emitted it. */
 type Handle = (signal: string, isReal: boolean) => void;
@@ -20,14 +21,9 @@ export class Signals {
     if (signal === reload) this.#isHungUp = true;
     else if (!this.isForProfiler(signal)) process.exit(0); // No job runs yet. The reaper and the watchdogs end all started processes.
   };
-  readonly #listeners = [...end, reload, 'SIGUSR2', endEvent].map((signal) => ({
-    signal,
-    hear: (name?: string): void => this.#handle(signal, name !== undefined),
-  }));
 
   constructor() {
-    // Inline jobs bring their module into this process.
-    for (const { signal, hear } of this.#listeners) reserveSignal(signal, hear);
+    for (const signal of heard) reserveSignal(signal, (name) => this.#handle(signal, name !== undefined));
   }
 
   /** SIGUSR2 does not end the node if a tool that Node has loaded first listens for it. */
@@ -43,6 +39,6 @@ export class Signals {
 
   /** Restores the default behaviour, because there will be no node. */
   release(): void {
-    for (const { signal, hear } of this.#listeners) process.off(signal, hear);
+    for (const signal of heard) releaseSignal(signal);
   }
 }

@@ -125,7 +125,7 @@ export async function residentOf(dataDir: string): Promise<Resident | undefined>
 function inUse(dataDir: string, { pid, dir }: ScratchName): ClusterError {
   return new ClusterError(
     'bad_options',
-    `The data directory ${dataDir} is used by the running node with PID ${pid}; give each node its own directory. In a copy of that node's directory, remove ${dir}.`,
+    `The data directory ${dataDir} is used by the running node with PID ${pid}. If that one is ending, wait for it; else give each node its own directory. In a copy of that node's directory, remove ${dir}.`,
     { detail: 'dataDir' },
   );
 }
