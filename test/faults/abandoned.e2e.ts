@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
-import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
@@ -23,6 +24,17 @@ async function run(how: string): Promise<unknown> {
 
 it('The next run of a service waits for the last snapshots of one that is still closing its local cluster', async () => {
   expect([await run('closing'), await run('closing')]).toEqual([1, 2]);
+});
+
+it('The mark of a killed node is not waited for, although another process has its PID, as in a restarted container', async () => {
+  const snapshots = { kind: 'file', directory: join(lab.dir, 'restarted') };
+  const left = mkdtempSync(join(tmpdir(), 'muster-local-'));
+  onTestFinished(() => rmSync(left, { recursive: true }));
+  writeFileSync(join(left, 'snapshots.json'), JSON.stringify(snapshots));
+  writeFileSync(join(left, `ending-${process.pid}-1`), '');
+  const jobs = new URL('../fixtures/jobs/abandoned.mjs', import.meta.url);
+  await using cluster = await Cluster.local({ jobs, snapshots, nodes: 1, spares: 0 });
+  expect(cluster.nodes()).toHaveLength(1);
 });
 
 describe('If a service ends without closing its local cluster', () => {

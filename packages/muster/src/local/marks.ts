@@ -1,4 +1,4 @@
-import { processes } from '@muster/base/processes';
+import { processes, statOf } from '@muster/base/processes';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -7,7 +7,7 @@ export type State = 'running' | 'serving' | 'ending';
 
 /** Shows a state of this process. Returns a function that takes it back. */
 export function mark(dir: string, state: State): () => void {
-  const path = join(dir, `${state}-${process.pid}`);
+  const path = join(dir, nameOf(state, process.pid));
   attempt(() => writeFileSync(path, ''));
   return () => rmSync(path, { force: true });
 }
@@ -22,8 +22,15 @@ export function markEndIn(...dataDirs: readonly string[]): void {
 /** The PID of a living node that shows this state. Undefined: there is none. */
 export function markedIn(dir: string, state: State): number | undefined {
   const names = attempt(() => readdirSync(dir))?.filter((name) => name.startsWith(`${state}-`)) ?? [];
-  const pids = names.map((name) => Number(name.slice(state.length + 1)));
-  return pids.find((pid) => attempt(() => processes.view().hasEnded(pid)) === false);
+  const pids = names.map((name) => Number(name.split('-')[1]));
+  return pids.find(
+    (pid) => names.includes(nameOf(state, pid)) && attempt(() => processes.view().hasEnded(pid)) === false,
+  );
+}
+
+/** With the start time where Linux tells it, because a container that starts again gives out the same PIDs. */
+function nameOf(state: State, pid: number): string {
+  return `${state}-${pid}-${attempt(() => statOf(pid)?.start) ?? 0}`;
 }
 
 /** A directory may not be there yet, or no more. */
