@@ -234,6 +234,14 @@ describe.skipIf(lacksNamespaces)('In a container', () => {
     await cluster.close();
   });
 
+  it('a node that is the first process writes to the descriptor of --json-fd', async () => {
+    const within = ['sh', '-c', 'exec "$@" 3>&1 >/dev/null', 'sh', ...inContainer];
+    const node = launch({ within, args: ['--json-fd', '3'] });
+    await until('it says that it is ready', () => node.output.includes('"event":"ready"'), 40_000);
+    stop(node, { within: inContainer });
+    expect((await node.gone('the container', 25_000)).code).toBe(0);
+  });
+
   it.each([
     ['a node', [command, '--id', 'first', '--jobs', jobs, '--data-dir', join(lab.dir, 'first')]],
     ['an object server', [objects, '--name', 'first']],

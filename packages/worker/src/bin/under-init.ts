@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { writeInit } from '../init/init.ts';
@@ -13,7 +14,7 @@ export function runUnderInit(signals: Signals): boolean {
   if (init === undefined) return false;
   const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   // It has its own session, so that Ctrl-C reaches it only once, through this process.
-  const child = spawn(init.path, command, { stdio: 'inherit', detached: true });
+  const child = spawn(init.path, command, { stdio: descriptors(), detached: true });
   child.once('spawn', () => init.remove());
   child.once('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal ?? 'SIGKILL']));
   signals.handle((signal) => void child.kill(signal as NodeJS.Signals));
@@ -21,9 +22,18 @@ export function runUnderInit(signals: Signals): boolean {
   return true;
 }
 
+/** The standard ones, and that of `--json-fd`. */
+function descriptors(): (number | 'ignore')[] {
+  const own = Number(option('json-fd'));
+  const last = existsSync(`/proc/self/fd/${own}`) ? Math.max(own, 2) : 2;
+  return Array.from({ length: last + 1 }, (_, fd) => (fd <= 2 || fd === own ? fd : 'ignore'));
+}
+
 /** The data directory in the command line, which may be the only writable one. */
 function dataDir(): string {
-  const text = { type: 'string' } as const;
-  const { values } = parseArgs({ strict: false, options: { 'data-dir': text, id: text } });
-  return String(values['data-dir'] ?? `.muster/${String(values.id)}`);
+  return String(option('data-dir') ?? `.muster/${String(option('id'))}`);
+}
+
+function option(name: string): unknown {
+  return parseArgs({ strict: false, options: { [name]: { type: 'string' } } }).values[name];
 }
