@@ -11,7 +11,8 @@ export const reloadUsage = `muster-worker reload: a node of this machine loads i
   --id NAME            the same as --data-dir ./.muster/NAME
   --help
 
-Running jobs finish with the previous module. The node's log contains the result; muster reload waits for it.`;
+Running jobs finish with the previous module. The node's log contains the result; muster reload waits for it.
+Only that command is for nodes of Cluster.local, startNode and muster dev.`;
 
 /** Asks the node. Resolves with a message for the user. @throws ClusterError `bad_options` if there is no such node */
 export async function reload(argv: readonly string[]): Promise<string> {
@@ -22,6 +23,9 @@ export async function reload(argv: readonly string[]): Promise<string> {
   if (dataDir === undefined || dataDir === '') throw badUsage('--data-dir is missing, or --id (see --help).');
   const node = await residentOf(dataDir);
   if (node === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
-  await processes.askToReload(node);
+  if (!(await processes.askToReload(node)))
+    throw badUsage(
+      `The node runs inside another program (process ${node.pid}), which SIGHUP would kill. Use muster reload.`,
+    );
   return `The node (process ${node.pid}) reloads its jobs; its log contains the result.`;
 }

@@ -215,10 +215,11 @@ class WindowsProcesses implements Processes {
     );
   }
 
-  async askToReload(resident: Resident): Promise<void> {
+  async askToReload(resident: Resident): Promise<boolean> {
     const socket = await dial(resident);
     await new Promise((sent) => socket.write('reload', sent));
     socket.destroy();
+    return true;
   }
 }
 
