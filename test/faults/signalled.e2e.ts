@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -28,6 +29,12 @@ function signalAll(signal: NodeJS.Signals): void {
 
 const preload = (code: string): string => `--import=data:text/javascript,${encodeURIComponent(code)}`;
 
+/** Listens once as tsx does: only after the command has begun to, and hidden from `listeners`. */
+const hidden = (signal: string, listener: string): string =>
+  preload(`const [hear, { listeners }] = [${listener}, process];
+    process.listeners = (name) => listeners.call(process, name).filter((one) => one !== hear);
+    const waiting = setInterval(() => process.listenerCount('${signal}') > 0 && (clearInterval(waiting), process.once('${signal}', hear)), 1);`);
+
 interface Ending {
   /** What stands between `node` and the command. */
   readonly before: readonly string[];
@@ -39,12 +46,8 @@ const terminate: Ending = { before: [], end: (child) => child.signal('SIGTERM') 
 const endings: Readonly<Record<string, Ending>> = {
   'SIGUSR2 to all processes': { before: [], end: () => signalAll('SIGUSR2') },
   'a Ctrl-C that comes twice': {
-    // As npm passes it on. Only a hidden listener hears the first one.
-    before: [
-      preload(
-        `process.listeners = () => []; process.once('SIGINT', () => setImmediate(() => process.kill(process.pid, 'SIGINT')));`,
-      ),
-    ],
+    // As npm passes it on.
+    before: [hidden('SIGINT', `() => setImmediate(() => process.kill(process.pid, 'SIGINT'))`)],
     end: (child) => child.signal('SIGINT'),
   },
   'a SIGTERM on which a tracer exits': {
@@ -116,6 +119,10 @@ describe('A local cluster whose jobs module exits on signals', () => {
   it.each([
     ['SIGKILL', async (cluster: Cluster) => process.kill((await cluster.call('pid')) as number, 'SIGKILL')],
     ['exit code 3', (cluster: Cluster) => failureOf(cluster.call('exit'))],
+    [
+      'exit code 1',
+      async (cluster: Cluster) => (await cluster.call('failLate'), cluster.actor('endless', 'a').call('look')),
+    ],
   ])('warns of a node that has ended with %s before its last snapshots', async (how, end) => {
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     onTestFinished(() => warn.mockRestore());
@@ -127,11 +134,23 @@ describe('A local cluster whose jobs module exits on signals', () => {
 });
 
 it('The listener of tsx still hears a signal, or tsx would kill the node', async () => {
-  // As tsx hides it. Its own 30 ms for the answer would be too short on a busy machine.
-  const hidden = preload(`process.on('SIGTERM', () => console.log('heard')); process.listeners = () => [];`);
-  const node = start(hidden, command, '--id', 'b', '--jobs', jobs, '--secret', lab.secretFile, '--spares', '0');
+  // The 30 ms that tsx itself waits would be too short on a busy machine.
+  const tsx = hidden('SIGTERM', `() => console.log('heard')`);
+  const node = start(tsx, command, '--id', 'b', '--jobs', jobs, '--secret', lab.secretFile, '--spares', '0');
   await until('it is ready', () => node.output.includes('is ready'), 60_000);
   node.signal('SIGTERM');
   await node.gone('the node', 60_000);
   expect(node.output).toContain('heard');
+});
+
+it('muster-worker reload does not kill a service with a node of its own', async () => {
+  const dataDir = join(lab.dir, 'embedded');
+  const options = { id: 'c', jobs, secret: lab.secret, dataDir, listen: 'ws://127.0.0.1:0', pool: { spares: 0 } };
+  const muster = JSON.stringify(pathToFileURL(join(root, 'packages/muster/dist/index.js')).href);
+  const code = `import(${muster}).then(({ startNode }) => startNode(${JSON.stringify(options)})).then(() => console.log('ready'))`;
+  const service = start('--eval', code);
+  await until('it is ready', () => service.output.includes('ready'), 60_000);
+  const reload = start(command, 'reload', '--data-dir', dataDir);
+  expect(await reload.gone('the command', 60_000)).toMatchObject({ code: 2 });
+  expect([reload.errors, service.ending]).toEqual([expect.stringContaining('Use muster reload'), undefined]);
 });

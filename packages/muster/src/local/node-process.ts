@@ -82,8 +82,6 @@ export class NodeProcess {
   #printed = '';
   /** There is no process: it could not be had. */
   #missing = false;
-  /** How often it was told to end. */
-  #orders = 0;
   #told: (() => void)[] = [];
   #show: ((text: string) => void) | undefined;
 
@@ -193,7 +191,6 @@ export class NodeProcess {
       ['end', Math.min(lastPatience + this.#savingMs, 2 ** 31 - 1)],
       ['SIGKILL', lastPatience],
     ] as const) {
-      this.#orders += 1;
       if (order === 'SIGKILL') this.#child.kill(order);
       // It does not hear signals that somebody may have sent to all processes of a service.
       else if (this.#child.connected) this.#child.send(order, () => undefined);
@@ -213,10 +210,8 @@ export class NodeProcess {
     this.#errors = `its process cannot be started: ${error instanceof Error ? error.message : String(error)}`;
   }
 
-  /** Its exit code is 0 after a drain, and 1 if it was told to end twice. */
   #warnOfDeath(): void {
-    const { exitCode } = this.#child;
-    if (this.#savingMs === 0 || this.#address === '' || exitCode === 0 || (exitCode === 1 && this.#orders > 1)) return;
+    if (this.#savingMs === 0 || this.#address === '' || this.#child.exitCode === 0) return;
     const text = `The node ${this.id} has ended with ${this.endedBy}. Its actors may lack what they did after their last snapshots.`;
     warnOnce(`death ${this.pid}`, text, 'MUSTER_ACTOR');
   }

@@ -165,10 +165,12 @@ const copyMs = 500;
 function obeySignals(signals: Signals, { node, lines, terminal, options }: Running): void {
   let ends = 0;
   let mayBeCopy = false;
+  let wasForced = false;
   const end = (isReal: boolean): void => {
     if (isReal && mayBeCopy) return;
     ends += 1;
     mayBeCopy = ends === 1;
+    wasForced ||= isReal && ends > 1;
     // In two steps: if this process was blocked, it hears between them what has come meanwhile.
     void sleep(copyMs, undefined, { ref: false })
       .then(() => setImmediate())
@@ -187,7 +189,7 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
   void node.closed
     .then((failure) => {
       if (failure !== undefined) lines.write(lastLine(`${node.id} cannot serve any more: ${failure.text}`, options));
-      process.exitCode = failure === undefined ? Number(ends > 1) : unfit;
+      process.exitCode = failure === undefined ? Number(wasForced) : unfit;
       return lines.close(lastWords);
     })
     .then((left) => {
