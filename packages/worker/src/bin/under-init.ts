@@ -22,11 +22,11 @@ export function runUnderInit(signals: Signals): boolean {
   return true;
 }
 
-/** The standard ones, and that of `--json-fd`. */
+/** The standard ones, that of `--json-fd`, and those in paths such as `/dev/fd/7`. */
 function descriptors(): (number | 'ignore')[] {
-  const own = Number(option('json-fd'));
-  const last = existsSync(`/proc/self/fd/${own}`) ? Math.max(own, 2) : 2;
-  return Array.from({ length: last + 1 }, (_, fd) => (fd <= 2 || fd === own ? fd : 'ignore'));
+  const named = [option('json-fd'), ...process.argv.map((word) => /\/(?:dev|self)\/fd\/(\d+)$/.exec(word)?.[1])];
+  const own = [0, 1, 2, ...named.map(Number).filter((fd) => existsSync(`/proc/self/fd/${fd}`))];
+  return Array.from({ length: Math.max(...own) + 1 }, (_, fd) => (own.includes(fd) ? fd : 'ignore'));
 }
 
 /** The data directory in the command line, which may be the only writable one. */
