@@ -169,6 +169,15 @@ describe('A signal', () => {
     expect((await node.gone('the node', 25_000)).code).toBe(0);
   });
 
+  it('SIGTERM ends a node with code 0 although its log cannot be written, and a failed start with code 2', async () => {
+    const within = ['sh', '-c', 'exec "$@" 2>/dev/full', 'sh'];
+    const node = launch({ within });
+    const taken = launch({ within, args: ['--lane', 'unused=1', '--listen', await addressOf(node)] });
+    expect((await taken.gone('the second node', 25_000)).code).toBe(2);
+    node.signal('SIGTERM');
+    expect((await node.gone('the node', 25_000)).code).toBe(0);
+  });
+
   it('SIGTERM that comes while a node starts ends it', async () => {
     const node = launch();
     await until('it listens for signals', () => listensFor(node.pid, 1));

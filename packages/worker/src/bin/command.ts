@@ -13,8 +13,7 @@ import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import { processes } from '../reaper/processes.ts';
 import { loadEnvFiles } from './environment.ts';
-import type { LineStream } from './line-stream.ts';
-import { lineStream } from './line-stream.ts';
+import { LineStream } from './line-stream.ts';
 import { nodeOptions } from './node-options.ts';
 import type { WorkerOptions } from './options.ts';
 import { readOptions, usage } from './options.ts';
@@ -49,7 +48,7 @@ async function obey(signals: Signals): Promise<void> {
   if (options.only !== undefined) return console.log(await informationFor(options));
   loadEnvFiles(options.envFiles);
   formatsWritten(); // Reports an unsupported setting before anything is stored.
-  const lines = lineStream(options.jsonFd ?? standardError);
+  const lines = new LineStream(options.jsonFd ?? standardError);
   const terminal = new Terminal();
   const node = await start(options, lines);
   obeySignals(signals, { node, lines, terminal, options }); // Set before the ready message, because its reader may end the node at once.
@@ -193,7 +192,7 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
       return lines.close(lastWords);
     })
     .then((left) => {
-      // A write that nobody reads blocks a thread, and an exit would wait for it forever. Listeners of the stream are informed.
+      // A write that nobody reads blocks a thread, and an exit would wait for it forever. Listeners of the exit are informed.
       if (!left) {
         process.emit('exit', Number(process.exitCode));
         process.kill(process.pid, 'SIGKILL');
