@@ -147,7 +147,7 @@ it('muster-worker reload does not kill a service with a node of its own', async 
   const dataDir = join(lab.dir, 'embedded');
   const options = { id: 'c', jobs, secret: lab.secret, dataDir, listen: 'ws://127.0.0.1:0', pool: { spares: 0 } };
   const muster = JSON.stringify(pathToFileURL(join(root, 'packages/muster/dist/index.js')).href);
-  const code = `import(${muster}).then(({ startNode }) => startNode(${JSON.stringify(options)})).then(() => console.log('ready'))`;
+  const code = `process.on('SIGHUP', () => process.exit(1)); import(${muster}).then(({ startNode }) => startNode(${JSON.stringify(options)})).then(() => console.log('ready'))`;
   const service = start('--eval', code);
   await until('it is ready', () => service.output.includes('ready'), 60_000);
   const reload = start(command, 'reload', '--data-dir', dataDir);

@@ -142,8 +142,8 @@ export interface Processes {
   reside(resident: Resident): Promise<() => void>;
   /** @throws the system's error if that cannot be determined */
   isRunning(resident: Resident): Promise<boolean>;
-  /** Makes the node's process emit `signals.reload`. False: it is known not to listen, so the signal would kill it. */
-  askToReload(resident: Resident): Promise<boolean>;
+  /** Makes the node's process emit `signals.reload`. */
+  askToReload(resident: Resident): Promise<void>;
   /** The events of `process` that ask it to end, and to reload. */
   readonly signals: { readonly end: readonly NodeJS.Signals[]; readonly reload: string };
 }

@@ -23,9 +23,10 @@ export async function reload(argv: readonly string[]): Promise<string> {
   if (dataDir === undefined || dataDir === '') throw badUsage('--data-dir is missing, or --id (see --help).');
   const node = await residentOf(dataDir);
   if (node === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
-  if (!(await processes.askToReload(node)))
+  if (node.isEmbedded)
     throw badUsage(
-      `The node runs inside another program (process ${node.pid}), which SIGHUP would kill. Use muster reload.`,
+      `The node runs inside another program (process ${node.pid}), which SIGHUP may end. Use muster reload.`,
     );
+  await processes.askToReload(node);
   return `The node (process ${node.pid}) reloads its jobs; its log contains the result.`;
 }

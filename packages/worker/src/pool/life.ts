@@ -1,7 +1,7 @@
 /* oxlint-disable no-restricted-imports -- the shell of the executor processes */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError } from '@muster/rexi';
@@ -48,6 +48,9 @@ interface ScratchName extends Resident {
  */
 const killTimeoutMs = 5_000;
 
+/** A file in the scratch directory of a node whose process is no `muster-worker`. Only that listens for `muster:end`. */
+const embeddedMark = 'embedded';
+
 /** For a node that may give way, 50 ms apart. */
 const maxLooks = 10;
 
@@ -65,6 +68,7 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
   const end = await processes.reside({ pid, start, name });
   try {
     await mkdir(scratch, { recursive: true, mode: 0o700 });
+    if (process.listenerCount('muster:end') === 0) await writeFile(join(scratch, embeddedMark), '');
     const others = await endedRuns(dataDir, name);
     await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, around)));
     if (preloadsPackage([...execArgv, process.env['NODE_OPTIONS'] ?? ''])) await linkPackages(scratch);
@@ -116,10 +120,11 @@ export async function ownerOf(dataDir: string): Promise<number | undefined> {
   return (await residentOf(dataDir))?.pid;
 }
 
-/** The node that uses a data directory. Undefined: none does. */
-export async function residentOf(dataDir: string): Promise<Resident | undefined> {
+/** The node that uses a data directory, and whether it runs inside another program. Undefined: none does. */
+export async function residentOf(dataDir: string): Promise<(Resident & { readonly isEmbedded: boolean }) | undefined> {
   const names = await readdir(resolve(dataDir)).catch(() => []);
-  return findRunning(names.flatMap(parseScratchName));
+  const node = await findRunning(names.flatMap(parseScratchName));
+  return node && { ...node, isEmbedded: existsSync(join(dataDir, node.dir, embeddedMark)) };
 }
 
 function inUse(dataDir: string, { pid, dir }: ScratchName): ClusterError {

@@ -41,11 +41,7 @@ export function linuxProcesses(): Processes {
       const stat = statOf(pid);
       return stat !== undefined && isAlive(stat) && stat.start === start;
     },
-    async askToReload({ pid }) {
-      // The lowest bit is that of SIGHUP.
-      if (/^SigCgt:\s*[\da-f]*[02468ace]$/m.test(readOr(`/proc/${pid}/status`) ?? '')) return false;
-      return process.kill(pid, 'SIGHUP');
-    },
+    askToReload: async ({ pid }) => void process.kill(pid, 'SIGHUP'),
     signals: { end: ['SIGTERM', 'SIGINT'], reload: 'SIGHUP' },
   };
 }

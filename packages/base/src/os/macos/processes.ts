@@ -51,7 +51,7 @@ export function macosProcesses(): Processes {
     reside: async () => () => undefined,
     isRunning: async ({ pid, start }) =>
       (await ps.soon({ hasWords: false })).some((row) => row.pid === pid && wasThere(row, start)),
-    askToReload: async ({ pid }) => process.kill(pid, 'SIGHUP'),
+    askToReload: async ({ pid }) => void process.kill(pid, 'SIGHUP'),
     signals: { end: ['SIGTERM', 'SIGINT'], reload: 'SIGHUP' },
   };
 }

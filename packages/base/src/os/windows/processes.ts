@@ -215,11 +215,10 @@ class WindowsProcesses implements Processes {
     );
   }
 
-  async askToReload(resident: Resident): Promise<boolean> {
+  async askToReload(resident: Resident): Promise<void> {
     const socket = await dial(resident);
     await new Promise((sent) => socket.write('reload', sent));
     socket.destroy();
-    return true;
   }
 }
 
