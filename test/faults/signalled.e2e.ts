@@ -154,3 +154,13 @@ it('muster-worker reload does not kill a service with a node of its own', async 
   expect(await reload.gone('the command', 60_000)).toMatchObject({ code: 2 });
   expect([reload.errors, service.ending]).toEqual([expect.stringContaining('Use muster reload'), undefined]);
 });
+
+it('The log of a node that exits at once has its last line', async () => {
+  const node = start(command, '--id', 'd', '--jobs', jobs, '--secret', lab.secretFile, '--spares', '0', '--inline');
+  await until('it is ready', () => node.output.includes('is ready'), 60_000);
+  const cluster = await lab.cluster([/ws:\/\/[\d.:]+/.exec(node.output)?.[0] ?? '']);
+  await failureOf(cluster.call('lastWords'));
+  await cluster.close();
+  expect(await node.gone('the node', 60_000)).toMatchObject({ code: 7 });
+  await until('its last line is read', () => node.errors.includes('line 60 '), 30_000);
+});

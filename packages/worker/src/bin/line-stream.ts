@@ -3,6 +3,9 @@ import { write, writeSync } from 'node:fs';
 /** Maximum size of lines that wait for a slow reader, in characters. Further ones are dropped. */
 const most = 4 * 1024 * 1024;
 
+/** A write takes no further line beyond so many characters, so that it soon ends for a slow reader too. */
+const mostAtOnce = 8 * 1024;
+
 /** A write that takes so many ms has a reader that does not read. */
 const stuckMs = 1_000;
 
@@ -15,7 +18,11 @@ const retryMs = 20;
  */
 export class LineStream {
   readonly #fd: number;
-  #waiting = '';
+  /** Whole lines, in portions for one write each. */
+  #waiting: string[] = [];
+  #size = 0;
+  /** What a full descriptor has not taken yet. */
+  #refused: Buffer | undefined;
   #isWriting = false;
   #isStuck = false;
   #isClosed = false;
@@ -27,39 +34,42 @@ export class LineStream {
   }
 
   readonly write = (line: string): void => {
-    if (this.#isClosed || this.#waiting.length + line.length > most) return;
-    this.#waiting += line;
+    if (this.#isClosed || this.#size + line.length > most) return;
+    const hasRoom = (this.#waiting.at(-1)?.length ?? mostAtOnce) < mostAtOnce;
+    this.#waiting.push(hasRoom ? `${this.#waiting.pop()}${line}` : line);
+    this.#size += line.length;
     if (!this.#isWriting) this.#next();
   };
 
-  /** Resolves after at most this number of ms with whether the process can exit. Later lines are lost. */
+  /** Drops the lines that still wait after this number of ms, and later ones. Resolves with whether the process can exit. */
   async close(ms: number): Promise<boolean> {
     this.#isClosed = true;
-    if (!this.#isWriting) return true;
-    await new Promise<void>((resolve) => {
-      this.#written = resolve;
-      afterLook(ms, resolve);
-    });
-    this.#waiting = '';
-    return !this.#isWriting;
+    for (const limit of [ms, stuckMs]) {
+      if (this.#isWriting) await new Promise<void>((resolve) => afterLook(limit, (this.#written = resolve)));
+      this.#waiting = [];
+    }
+    const isBlocked = this.#isWriting && this.#refused === undefined;
+    this.#refused = undefined;
+    return !isBlocked;
   }
 
   #next(): void {
-    const bytes = Buffer.from(this.#waiting);
-    this.#waiting = '';
-    this.#isWriting = bytes.length > 0;
-    if (this.#isWriting) this.#send(bytes);
-    else this.#written?.();
+    const text = this.#waiting.shift();
+    this.#isWriting = text !== undefined;
+    if (text === undefined) return this.#written?.();
+    this.#size -= text.length;
+    this.#send(Buffer.from(text));
   }
 
   #send(bytes: Buffer): void {
     let isDone = false;
     const watching = afterLook(stuckMs, () => (this.#isStuck ||= !isDone)).unref();
+    this.#refused = undefined;
     write(this.#fd, bytes, (error, count) => {
       clearTimeout(watching);
       isDone = true;
       this.#isStuck = false;
-      if (error?.code === 'EAGAIN' || error?.code === 'EBUSY') setTimeout(() => this.#send(bytes), retryMs);
+      if (isFull(error)) setTimeout((rest) => this.#send(rest), retryMs, (this.#refused = bytes));
       else if (error === null && count < bytes.length) this.#send(bytes.subarray(count));
       else this.#next();
     });
@@ -68,12 +78,19 @@ export class LineStream {
   #exiting(): void {
     // The exit would wait for the thread that is blocked in the write.
     if (this.#isStuck) process.kill(process.pid, 'SIGKILL');
-    try {
-      if (this.#waiting !== '') writeSync(this.#fd, this.#waiting);
-    } catch {
-      // Nobody can be told.
+    let rest = Buffer.concat([this.#refused ?? Buffer.alloc(0), Buffer.from(this.#waiting.join(''))]);
+    for (const until = performance.now() + stuckMs; rest.length > 0 && performance.now() < until;) {
+      try {
+        rest = rest.subarray(writeSync(this.#fd, rest));
+      } catch (error) {
+        if (!isFull(error)) return;
+      }
     }
   }
+}
+
+function isFull(error: unknown): boolean {
+  return ['EAGAIN', 'EBUSY'].includes((error as NodeJS.ErrnoException | null)?.code ?? '');
 }
 
 /** In two steps: if this process was blocked, it learns between them of a write that has ended meanwhile. */
