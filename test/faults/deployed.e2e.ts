@@ -178,6 +178,24 @@ describe('A signal', () => {
     expect((await node.gone('the node', 25_000)).code).toBe(0);
   });
 
+  it('a failed start ends although nobody reads the full pipe of its error', async () => {
+    const within = ['sh', '-c', 'mkfifo full; exec 2<>full; head -c 65536 /dev/zero >&2; exec "$@"', 'sh'];
+    writeFileSync(join(lab.dir, 'broken.mjs'), 'throw new Error("no database");');
+    const node = launch({ within, args: ['--jobs', join(lab.dir, 'broken.mjs')] });
+    expect((await node.gone('the node', 25_000)).code).not.toBe(0);
+  });
+
+  it('a descriptor that was not passed is refused, although Node has one with that number', async () => {
+    const nodes = [3, 4, 5, 6, 7].flatMap((fd) => [
+      launch({ secretFile: `/dev/fd/${fd}` }),
+      launch({ args: ['--json-fd', `${fd}`] }),
+    ]);
+    for (const node of nodes) {
+      expect((await node.gone('the node', 40_000)).code).toBe(2);
+      expect(node.errors).toContain('no file is open under this number');
+    }
+  });
+
   it('SIGTERM that comes while a node starts ends it', async () => {
     const node = launch();
     await until('it listens for signals', () => listensFor(node.pid, 1));

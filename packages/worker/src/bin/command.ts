@@ -12,7 +12,9 @@ import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import { processes } from '../reaper/processes.ts';
+import { isOnePipe, standardError } from './descriptors.ts';
 import { loadEnvFiles } from './environment.ts';
+import { limitExit } from './limit-exit.ts';
 import { LineStream } from './line-stream.ts';
 import { nodeOptions } from './node-options.ts';
 import type { WorkerOptions } from './options.ts';
@@ -33,6 +35,7 @@ export async function run(signals: Signals): Promise<void> {
   } catch (error) {
     const usage = error instanceof ClusterError && error.code === 'bad_options';
     const message = error instanceof Error ? error.message : String(error);
+    limitExit();
     console.error(`muster-worker: ${usage ? named(error) : message}`);
     if (error instanceof Error && error.cause !== undefined && !usage) console.error(error.cause);
     process.exit(usage ? 2 : 1);
@@ -139,8 +142,6 @@ function namesOf(jobs: readonly string[]): string {
 /** Time in ms to write the remaining lines when the node has ended. */
 const lastWords = 200;
 
-const standardError = 2;
-
 /** The exit code of a node that has stopped because of a failure. */
 const unfit = 3;
 
@@ -187,7 +188,7 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
   // An operator may have drained it.
   void node.closed
     .then((failure) => {
-      if (failure !== undefined) lines.write(lastLine(`${node.id} cannot serve any more: ${failure.text}`, options));
+      if (failure !== undefined) lines.write(problemLine(`${node.id} cannot serve any more: ${failure.text}`, options));
       process.exitCode = failure === undefined ? Number(wasForced) : unfit;
       return lines.close(lastWords);
     })
@@ -214,8 +215,8 @@ function reportEarlyExit(node: WorkerNode): void {
   void node.closed.then(() => process.off('exit', report));
 }
 
-/** Reports why the node has ended, whatever the log level. A descriptor for JSON lines gets nothing else. */
-function lastLine(msg: string, { id, jsonFd }: WorkerOptions): string {
+/** Reports a problem, whatever the log level. A descriptor for JSON lines gets nothing else. */
+function problemLine(msg: string, { id, jsonFd }: WorkerOptions): string {
   const line = { level: 'error', time: now(), node: id, msg };
   return jsonFd === undefined ? `muster-worker: ${msg}\n` : `${JSON.stringify(line)}\n`;
 }
@@ -225,7 +226,7 @@ function reloadAll({ node, ...output }: Output & Pick<Running, 'node'>): void {
   if (output.options.tls !== undefined) {
     node.reloadTls().then(
       () => say(output, 'tls-reloaded', { id: node.id }, `${node.id} has reloaded its certificates`),
-      (error: unknown) => complain(error, 'The previous certificates stay in use.'),
+      (error: unknown) => complain(output, error, 'The previous certificates stay in use.'),
     );
   }
   node.reload().then(
@@ -234,9 +235,9 @@ function reloadAll({ node, ...output }: Output & Pick<Running, 'node'>): void {
   );
 }
 
-function complain(error: unknown, consequence: string): void {
+function complain({ lines, options }: Output, error: unknown, consequence: string): void {
   const text = error instanceof ClusterError ? named(error) : String(error);
-  console.error(`muster-worker: ${text.replace(/\.?$/, '.')} ${consequence}`);
+  lines.write(problemLine(`${text.replace(/\.?$/, '.')} ${consequence}`, options));
 }
 
 /** The message of an error, after the option that it concerns. */
@@ -268,7 +269,8 @@ function say(
   sentence: string,
 ): void {
   const line = `${json ? JSON.stringify({ event, at: now(), ...facts }) : sentence}\n`;
-  if (jsonFd === undefined) process.stdout.write(line);
+  // Executors share standard error, and starting one makes its pipe blocking.
+  if (jsonFd === undefined && !isOnePipe) process.stdout.write(line);
   else lines.write(line);
 }
 

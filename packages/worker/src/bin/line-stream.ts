@@ -1,4 +1,5 @@
 import { write, writeSync } from 'node:fs';
+import { limitExit } from './limit-exit.ts';
 
 /** Maximum size of lines that wait for a slow reader, in characters. Further ones are dropped. */
 const most = 4 * 1024 * 1024;
@@ -12,6 +13,8 @@ const stuckMs = 1_000;
 /** The pause before a descriptor that was full is tried again, in ms. */
 const retryMs = 20;
 
+const newline = 0x0a;
+
 /**
  * Takes lines without waiting for their reader, so that a slow one never stops the node. Lines that cannot be written are lost, as on a full
  * disk. The stream of pino would try those for ever when the process exits.
@@ -24,13 +27,15 @@ export class LineStream {
   /** What a full descriptor has not taken yet. */
   #refused: Buffer | undefined;
   #isWriting = false;
-  #isStuck = false;
+  /** A failed write has left a line incomplete. */
+  #isTorn = false;
   #isClosed = false;
   #written: (() => void) | undefined;
+  readonly #exit = (): void => this.#exiting();
 
   constructor(fd: number) {
     this.#fd = fd;
-    process.on('exit', () => this.#exiting());
+    process.on('exit', this.#exit);
   }
 
   readonly write = (line: string): void => {
@@ -48,9 +53,8 @@ export class LineStream {
       if (this.#isWriting) await new Promise<void>((resolve) => afterLook(limit, (this.#written = resolve)));
       this.#waiting = [];
     }
-    const isBlocked = this.#isWriting && this.#refused === undefined;
-    this.#refused = undefined;
-    return !isBlocked;
+    process.off('exit', this.#exit);
+    return !this.#isWriting || this.#refused !== undefined;
   }
 
   #next(): void {
@@ -58,26 +62,22 @@ export class LineStream {
     this.#isWriting = text !== undefined;
     if (text === undefined) return this.#written?.();
     this.#size -= text.length;
-    this.#send(Buffer.from(text));
+    this.#send(Buffer.from(this.#isTorn ? `\n${text}` : text));
   }
 
   #send(bytes: Buffer): void {
-    let isDone = false;
-    const watching = afterLook(stuckMs, () => (this.#isStuck ||= !isDone)).unref();
     this.#refused = undefined;
     write(this.#fd, bytes, (error, count) => {
-      clearTimeout(watching);
-      isDone = true;
-      this.#isStuck = false;
+      if (error === null && count > 0) this.#isTorn = bytes[count - 1] !== newline;
       if (isFull(error)) setTimeout((rest) => this.#send(rest), retryMs, (this.#refused = bytes));
       else if (error === null && count < bytes.length) this.#send(bytes.subarray(count));
       else this.#next();
     });
   }
 
+  /** The process exits without `close`, as at a crash. */
   #exiting(): void {
-    // The exit would wait for the thread that is blocked in the write.
-    if (this.#isStuck) process.kill(process.pid, 'SIGKILL');
+    limitExit(this.#fd);
     let rest = Buffer.concat([this.#refused ?? Buffer.alloc(0), Buffer.from(this.#waiting.join(''))]);
     for (const until = performance.now() + stuckMs; rest.length > 0 && performance.now() < until;) {
       try {
@@ -94,6 +94,6 @@ function isFull(error: unknown): boolean {
 }
 
 /** In two steps: if this process was blocked, it learns between them of a write that has ended meanwhile. */
-function afterLook(ms: number, then: () => void): NodeJS.Timeout {
-  return setTimeout(() => setImmediate(then), ms);
+function afterLook(ms: number, then: () => void): void {
+  setTimeout(() => setImmediate(then), ms);
 }

@@ -1,7 +1,7 @@
 import type { LogLevel, TlsOptions } from '@muster/rexi';
 import { constants, defaults, logLevels } from '@muster/rexi';
-import { fstatSync } from 'node:fs';
 import { badUsage, badValue, flag, parseCommandLine, parseSize, storePath, text, texts } from '@muster/base/cli';
+import { notPassed, wasPassed } from './descriptors.ts';
 import { splitOptions } from './environment.ts';
 import { isLogLevel } from '../log/log.ts';
 import type { JobLimits, LimitName } from '../job/limits.ts';
@@ -328,11 +328,7 @@ function count(name: string, text: string, min: number, said: string = text): nu
 /** The number of an open file. */
 function descriptor(name: string, text: string): number {
   const value = count(name, text, 1);
-  try {
-    fstatSync(value);
-  } catch {
-    throw badValue(name, text, 'no file is open under this number');
-  }
+  if (!wasPassed(value)) throw badValue(name, text, notPassed);
   return value;
 }
 

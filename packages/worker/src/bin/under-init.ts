@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { writeInit } from '../init/init.ts';
+import { descriptorIn, wasPassed } from './descriptors.ts';
 import type { Signals } from './signals.ts';
 
 /**
@@ -24,8 +24,8 @@ export function runUnderInit(signals: Signals): boolean {
 
 /** The standard ones, that of `--json-fd`, and those in paths such as `/dev/fd/7`. */
 function descriptors(): (number | 'ignore')[] {
-  const named = [option('json-fd'), ...process.argv.map((word) => /\/(?:dev|self)\/fd\/(\d+)$/.exec(word)?.[1])];
-  const own = [0, 1, 2, ...named.map(Number).filter((fd) => existsSync(`/proc/self/fd/${fd}`))];
+  const named = [option('json-fd'), ...process.argv.map(descriptorIn)];
+  const own = [0, 1, 2, ...named.map(Number).filter(wasPassed)];
   return Array.from({ length: Math.max(...own) + 1 }, (_, fd) => (own.includes(fd) ? fd : 'ignore'));
 }
 

@@ -1,0 +1,34 @@
+import { spawn } from 'node:child_process';
+import { pipeOf, standardError } from './descriptors.ts';
+
+/** Time that an exit may take, in ms. */
+const exitMs = 5_000;
+
+/** Its input ends with the process that it watches, so it never kills a later one with the same PID. */
+const watch = `process.stdin.on('close', () => process.exit()).resume();
+setTimeout(() => setImmediate(() => process.kill(${process.pid}, 'SIGKILL')), ${exitMs});`;
+
+let isLimited = false;
+
+/**
+ * Has this process killed unless it ends soon. Its last words may go to a full pipe that nobody reads. Node then waits in that write, or
+ * for a thread that does, and runs neither timers nor handlers of signals. So it takes another process.
+ * @param fd where it writes besides standard error
+ */
+export function limitExit(fd: number = standardError): void {
+  if (isLimited || (pipeOf(fd) ?? pipeOf(standardError)) === undefined) return;
+  isLimited = true;
+  const env = { ...process.env, NODE_OPTIONS: '' };
+  try {
+    spawn(process.execPath, ['--eval', watch], {
+      env,
+      cwd: '/',
+      stdio: ['pipe', 'ignore', 'ignore'],
+      windowsHide: true,
+    })
+      .on('error', () => undefined)
+      .unref();
+  } catch {
+    // The system has no process to give. The exit then waits only if the reader is stuck as well.
+  }
+}
