@@ -191,13 +191,12 @@ describe('A node whose log nobody reads any more', () => {
   });
 
   it('goes on serving if its history shares the pipe of the log', async () => {
-    const [, address] = await unread('f', '> PIPE 2>&1', '--json');
+    const [node, address] = await unread('f', '> PIPE 2>&1', '--json');
     const cluster = await lab.cluster([address]);
-    const counter = cluster.actor('counter', 'one');
-    for (let count = 1; count <= 500; count += 1) {
-      await cluster.call('pid');
-      expect(await counter.call('add')).toBe(count);
-    }
+    // Its exit makes the pipe blocking.
+    await failureOf(cluster.call('endExecutor'));
+    for (let call = 1; call <= 1_000; call += 1)
+      expect(await cluster.call('pid', undefined, { timeout: 20_000 })).toBe(node.pid);
     await cluster.close();
   });
 });

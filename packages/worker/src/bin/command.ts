@@ -269,7 +269,7 @@ function say(
   sentence: string,
 ): void {
   const line = `${json ? JSON.stringify({ event, at: now(), ...facts }) : sentence}\n`;
-  // Executors share standard error, and starting one makes its pipe blocking.
+  // Executors share standard error, and their start or exit makes its pipe blocking.
   if (jsonFd === undefined && !isOnePipe) process.stdout.write(line);
   else lines.write(line);
 }
