@@ -126,6 +126,7 @@ describe('muster-worker asked to end', () => {
     await deathsAfter(since, 10_000, { workers: [c], incarnation: cluster.incarnation, beat });
     expect(await within('the node has ended', 25_000, c.ended)).toMatchObject({ code: 1 });
     expect(['down', 'executor_lost']).toContain((await spun).code);
+    expect(c.errors).not.toContain('has drained');
     await cluster.close();
   });
 });

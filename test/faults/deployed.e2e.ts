@@ -1,15 +1,16 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
+import { lacksFullDisk, withLargestFile } from '../../packages/store/src/testing/full-disk.ts';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { failureOf, until } from '../harness/wait.ts';
-import { command } from '../harness/worker.ts';
+import { command, jobsFile } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
@@ -176,6 +177,24 @@ describe('A signal', () => {
     expect((await taken.gone('the second node', 25_000)).code).toBe(2);
     node.signal('SIGTERM');
     expect((await node.gone('the node', 25_000)).code).toBe(0);
+  });
+
+  it.skipIf(lacksFullDisk())('a line of the log that a full disk has torn does not join the next one', async () => {
+    const file = join(lab.dir, 'torn.log');
+    const node = launch({ within: ['sh', '-c', 'exec "$@" 2>>torn.log', 'sh'], args: ['--jobs', jobsFile] });
+    const cluster = await lab.cluster([await addressOf(node)]);
+    await cluster.call('add', { a: 1, b: 2 });
+    const most = statSync(file).size + 500;
+    const fill = async (): Promise<void> => {
+      await cluster.call('saysMuch', { lines: 1 });
+      await until('the disk is full', () => statSync(file).size === most);
+      await cluster.call('saysMuch', { lines: 0 });
+    };
+    await withLargestFile(most, fill, node.pid);
+    await cluster.close();
+    node.signal('SIGTERM');
+    await node.gone('the node', 25_000);
+    expect(readFileSync(file, 'latin1').slice(most - 1)).toMatch(/^x\n\d\d:/);
   });
 
   it('a failed start ends although nobody reads the full pipe of its error', async () => {

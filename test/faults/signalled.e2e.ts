@@ -155,6 +155,14 @@ it('muster-worker reload does not kill a service with a node of its own', async 
   expect([reload.errors, service.ending]).toEqual([expect.stringContaining('Use muster reload'), undefined]);
 });
 
+it('muster-worker reload refuses a node of Cluster.local, which would not reload', async () => {
+  const dataDir = join(lab.dir, 'local');
+  await using _ = await Cluster.local({ jobs, nodes: 1, output: false, dataDir });
+  const reload = start(command, 'reload', '--data-dir', join(dataDir, 'n1'));
+  expect(await reload.gone('the command', 60_000)).toMatchObject({ code: 2 });
+  expect(reload.errors).toContain('Use muster reload');
+});
+
 it('The log of a node that exits at once has its last line', async () => {
   const node = start(command, '--id', 'd', '--jobs', jobs, '--secret', lab.secretFile, '--spares', '0', '--inline');
   await until('it is ready', () => node.output.includes('is ready'), 60_000);

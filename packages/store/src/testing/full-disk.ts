@@ -7,13 +7,13 @@ export function lacksFullDisk(): boolean {
   return lacks('prlimit', 'apt-get install util-linux');
 }
 
-/** Runs `work` while no file of this process can grow beyond `bytes`. Writes then fail midway, as on a full disk. */
-export async function withLargestFile<T>(bytes: number, work: () => Promise<T>): Promise<T> {
-  bound(`${bytes}`);
+/** Runs `work` while no file of a process can grow beyond `bytes`. Writes then fail midway, as on a full disk. */
+export async function withLargestFile<T>(bytes: number, work: () => Promise<T>, pid?: number): Promise<T> {
+  bound(`${bytes}`, pid);
   try {
     return await work();
   } finally {
-    bound('unlimited');
+    bound('unlimited', pid);
   }
 }
 
@@ -23,8 +23,8 @@ export function fullDisk(bytes: number): Record<string, Fault> {
   return { 'has a full disk': { begin: () => bound(`${bytes}`), end: () => bound('unlimited') } };
 }
 
-function bound(bytes: string): void {
-  const args = [`--fsize=${bytes}:unlimited`, '--pid', `${process.pid}`];
+function bound(bytes: string, pid: number = process.pid): void {
+  const args = [`--fsize=${bytes}:unlimited`, '--pid', `${pid}`];
   const { status, stderr } = spawnSync('prlimit', args, { encoding: 'utf8' });
   if (status !== 0) throw new Error(`prlimit failed: ${stderr}`);
 }

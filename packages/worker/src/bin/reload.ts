@@ -25,7 +25,7 @@ export async function reload(argv: readonly string[]): Promise<string> {
   if (node === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
   if (node.isEmbedded)
     throw badUsage(
-      `The node runs inside another program (process ${node.pid}), which SIGHUP may end. Use muster reload.`,
+      `The node (process ${node.pid}) belongs to another program, so no signal reloads it. Use muster reload.`,
     );
   await processes.askToReload(node);
   return `The node (process ${node.pid}) reloads its jobs; its log contains the result.`;

@@ -70,7 +70,6 @@ export class Drain {
     const handing = this.#options.handOvers.map((one) => this.#handOver(one, whenQuiet));
     await Promise.all([whenQuiet, Promise.race([Promise.all(handing), aborted(this.#deadline.signal)])]);
     await this.#whenSaved();
-    this.#options.log.write('info', 'the node has drained, and ends');
   }
 
   /** While the links are open, services ask this node before they start its actors elsewhere. */

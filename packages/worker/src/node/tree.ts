@@ -152,6 +152,7 @@ export class NodeTree {
     const finishing = this.#runner.finish(ms);
     if (finishing !== undefined) await finishing;
     if (!this.#isClosing) await this.agent.drain(finishing ? Math.max(0, until - this.#clock.now()) : ms);
+    if (!this.#isClosing) this.#log.write('info', 'the node has drained, and ends');
     await this.close();
   }
 

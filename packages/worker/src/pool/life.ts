@@ -5,6 +5,7 @@ import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promis
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError } from '@muster/rexi';
+import { ignoresSignals } from '../executor/ignore-signals.ts';
 import type { Resident, TreeKiller } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import { markerName, reaperMarkerName } from '../reaper/markers.ts';
@@ -48,7 +49,7 @@ interface ScratchName extends Resident {
  */
 const killTimeoutMs = 5_000;
 
-/** A file in the scratch directory of a node whose process is no `muster-worker`. Only that listens for `muster:end`. */
+/** A file in the scratch directory of a node that SIGHUP does not reload. Only a `muster-worker` listens for `muster:end`. */
 const embeddedMark = 'embedded';
 
 /** For a node that may give way, 50 ms apart. */
@@ -68,7 +69,7 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
   const end = await processes.reside({ pid, start, name });
   try {
     await mkdir(scratch, { recursive: true, mode: 0o700 });
-    if (process.listenerCount('muster:end') === 0) await writeFile(join(scratch, embeddedMark), '');
+    if (process.listenerCount('muster:end') === 0 || ignoresSignals()) await writeFile(join(scratch, embeddedMark), '');
     const others = await endedRuns(dataDir, name);
     await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, around)));
     if (preloadsPackage([...execArgv, process.env['NODE_OPTIONS'] ?? ''])) await linkPackages(scratch);
@@ -120,7 +121,7 @@ export async function ownerOf(dataDir: string): Promise<number | undefined> {
   return (await residentOf(dataDir))?.pid;
 }
 
-/** The node that uses a data directory, and whether it runs inside another program. Undefined: none does. */
+/** The node that uses a data directory, and whether it belongs to another program. Undefined: none does. */
 export async function residentOf(dataDir: string): Promise<(Resident & { readonly isEmbedded: boolean }) | undefined> {
   const names = await readdir(resolve(dataDir)).catch(() => []);
   const node = await findRunning(names.flatMap(parseScratchName));
