@@ -106,6 +106,15 @@ describe('the log of a durable actor', () => {
     expect(await (await begin('c')).replayed()).toEqual(['init']);
   });
 
+  it('is lost to a life that has not read it before the next one trims it', async () => {
+    const begin = lives();
+    const [one, two] = [await begin('a'), await begin('b')];
+    await two.journal.append(packEntry(entryKinds.snapshotBegin));
+    await two.journal.append(packEntry(entryKinds.snapshotEnd));
+    await expect(one.replayed()).rejects.toThrow('has lost its log');
+    expect(one.losses).toEqual([{ cause: 'it was restarted on b', isTaken: true, owner: 'b' }]);
+  });
+
   it('begins with the newest whole snapshot, and has the events that came while that was written', async () => {
     const begin = lives();
     const { journal } = await begin('a');

@@ -73,6 +73,8 @@ export class Journal {
   #isLost = false;
   readonly #held: { after: number; readonly run: () => void }[] = [];
   #entries: AsyncIterator<{ readonly position: number; readonly value: Uint8Array }> | undefined;
+  /** The position of the entry of this run, until the replay has reached it. */
+  #unread: number | undefined;
   /** The start of the snapshot that is being written. */
   #snapshotAt = 0;
   /** The entry of this run, while it is not appended. */
@@ -95,6 +97,7 @@ export class Journal {
     const { end, isBegun, remover } = await takeLog(this.#options);
     this.#last = this.#saved = end;
     this.#remover = remover;
+    this.#unread = isBegun ? end : undefined;
     if (isBegun) this.#entries = log.read()[Symbol.asyncIterator]();
     else this.#blankPage = packPage(1, [(this.#opening = lifeEntry(node))]);
   }
@@ -150,7 +153,7 @@ export class Journal {
     if (value[0] !== entryKinds.life) this.isBlank = value[0] === entryKinds.deleted;
   }
 
-  /** The next entries of earlier runs. Empty: no more. @throws LogError */
+  /** The next entries of earlier runs. Empty: no more. @throws LogError; ClusterError `unavailable` if the log is lost */
   async page(): Promise<Uint8Array> {
     const blank = this.#blankPage;
     this.#blankPage = undefined;
@@ -158,13 +161,17 @@ export class Journal {
     const values: Uint8Array[] = [];
     let first = 0;
     for (let bytes = 0; bytes < pieceBytes && this.#entries !== undefined;) {
-      const next = await this.#entries.next();
+      const next = await this.#entries.next().catch(endIfTrimmed);
       if (next.done === true || next.value.position > this.#saved) {
         void this.#entries.return?.();
         this.#entries = undefined;
-        break;
+        if (this.#unread === undefined) break;
+        // Another run has taken the log meanwhile, and has trimmed or deleted it.
+        await this.#failed(undefined, true);
+        throw notSaved();
       }
       const { position, value } = next.value;
+      if (position === this.#unread) this.#unread = undefined;
       if (values.length === 0) first = position;
       this.#replayed(value);
       values.push(value);
@@ -265,6 +272,7 @@ export class Journal {
 
   /** Resolves when no write is running, and no output waits for an answer of the store. */
   async close(): Promise<void> {
+    this.#unread = undefined;
     void this.#entries?.return?.();
     await this.#erasure;
     while (this.#questions.size > 0) await Promise.all(this.#questions);
@@ -330,6 +338,11 @@ export class Journal {
       }
     }
   }
+}
+
+function endIfTrimmed(error: unknown): IteratorReturnResult<undefined> {
+  if (error instanceof LogError && error.code === 'trimmed') return { done: true, value: undefined };
+  throw error;
 }
 
 function notSaved(): ClusterError {
