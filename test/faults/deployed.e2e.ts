@@ -209,6 +209,7 @@ describe('A signal', () => {
       launch({ secretFile: `/dev/fd/${fd}` }),
       launch({ args: ['--json-fd', `${fd}`] }),
     ]);
+    nodes.push(launch({ args: ['--tls-ca', '/dev/fd/4', '--tls-cert', 'a.pem', '--tls-key', 'a.key'] }));
     for (const node of nodes) {
       expect((await node.gone('the node', 40_000)).code).toBe(2);
       expect(node.errors).toContain('no file is open under this number');

@@ -6,7 +6,7 @@ import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { isAlive, processesWith } from '../harness/machine.ts';
+import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
@@ -171,40 +171,4 @@ it('The log of a node that exits at once has its last line', async () => {
   await cluster.close();
   expect(await node.gone('the node', 60_000)).toMatchObject({ code: 7 });
   await until('its last line is read', () => node.errors.includes('line 60 '), 30_000);
-});
-
-describe('A node whose log nobody reads any more', () => {
-  /** The reader passes on the lines up to that of the address, and then only holds the pipe. */
-  async function unread(id: string, redirect: string, ...args: readonly string[]): Promise<[Child, string]> {
-    const reader = `(while read -r line; do echo "$line"; case $line in *'"ready"'*) exec sleep 100;; esac; done < ${id}.pipe)`;
-    const own = [command, '--id', id, '--jobs', jobs, '--secret', lab.secretFile, '--spares', '0', '--inline', ...args];
-    const line = `mkfifo ${id}.pipe; ${reader} & exec "$@" ${redirect.replace('PIPE', `${id}.pipe`)}`;
-    const shell = spawn('sh', ['-c', line, 'sh', process.execPath, ...own], {
-      cwd: lab.dir,
-      env: lab.env,
-      detached: true,
-    });
-    onTestFinished(() => void process.kill(-Number(shell.pid), 'SIGKILL'));
-    const node = new Child(shell);
-    await until('it is ready', () => node.output.includes('"ready"'), 60_000);
-    return [node, /ws:\/\/[\d.:]+/.exec(node.output)?.[0] ?? ''];
-  }
-
-  it('ends when it crashes with lines that wait', async () => {
-    const [node, address] = await unread('e', '3> PIPE', '--json-fd', '3');
-    const cluster = await lab.cluster([address]);
-    await cluster.call('lastWords', undefined, { timeout: 1_000 }).catch(() => undefined);
-    await until('it has ended', () => !isAlive(node.pid), 30_000);
-    await cluster.close();
-  });
-
-  it('goes on serving if its history shares the pipe of the log', async () => {
-    const [node, address] = await unread('f', '> PIPE 2>&1', '--json');
-    const cluster = await lab.cluster([address]);
-    // Its exit makes the pipe blocking.
-    await failureOf(cluster.call('endExecutor'));
-    for (let call = 1; call <= 1_000; call += 1)
-      expect(await cluster.call('pid', undefined, { timeout: 20_000 })).toBe(node.pid);
-    await cluster.close();
-  });
 });

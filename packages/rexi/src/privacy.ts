@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
-import { os } from '@muster/base/os';
-import { chmodSync, readFileSync, statSync, type Stats } from 'node:fs';
+import { expectPassed, os, readGiven } from '@muster/base/os';
+import { chmodSync, statSync, type Stats } from 'node:fs';
 import { ClusterError } from '@muster/base';
 
 /**
@@ -50,13 +50,14 @@ function canChange(path: string, mode: number): boolean {
  */
 export function readSecretFile(path: string): string {
   try {
+    expectPassed(path);
     const found = statSync(path);
     if (found.isDirectory()) throw bad(`"${path}" is a directory; name a file.`);
     const privacy = privacyOf(path, found);
     const mode = `mode ${(found.mode & 0o777).toString(8).padStart(4, '0')}`;
     if (privacy === 'open') throw bad(`All users can read the secret in ${path} (${mode}); run: chmod 600 ${path}`);
     if (privacy !== 'private') warnOfOthers(path, `Not only its owner can read the secret in ${path} (${mode}).`);
-    return readFileSync(path, 'utf8');
+    return readGiven(path);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     throw bad(`The file "${path}" cannot be read: ${error instanceof Error ? error.message : String(error)}`, error);

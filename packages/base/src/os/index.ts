@@ -8,6 +8,7 @@ import type { Sockets } from './sockets.ts';
 import { files as windowsFiles } from './windows/files.ts';
 import { sockets as windowsSockets } from './windows/sockets.ts';
 
+export * from './given-files.ts';
 export type { SystemName } from './name.ts';
 export type { HeldName } from './sockets.ts';
 

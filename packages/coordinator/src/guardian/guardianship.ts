@@ -1,3 +1,4 @@
+import { withPipeTexts } from '@muster/base/os';
 import type { BackoffPolicy, Clock, Timer } from '@muster/base';
 import { backoffDelay, ClusterError } from '@muster/base';
 import type { Constants, Identity, OpenWaiting, TlsOptions } from '@muster/rexi';
@@ -245,7 +246,7 @@ export class Guardianship {
       incarnation: identity.incarnation,
       seed: Buffer.from(identity.seed).toString('base64'),
       secret: Buffer.from(secret).toString('base64'),
-      ...(tls && { tls }),
+      ...(tls && { tls: withPipeTexts(tls) }),
       constants,
     });
     for (const [address, node] of this.#nodes) {

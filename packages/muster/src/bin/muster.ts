@@ -2,9 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
+import { readPipes } from '@muster/base/os';
 import { releaseSignal, reserveSignal } from '@muster/base/processes';
 import { ownBuild } from '@muster/rexi';
 import { main } from '../commands/main.ts';
+
+readPipes(process.argv);
 
 const end = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'])
@@ -60,9 +63,15 @@ const terminal = {
 
 process.exitCode = await main(process.argv.slice(2), terminal, () => ownBuild.version);
 
+const exitSoon = (): void => void sleep(1_000, undefined, { ref: false }).then(() => process.exit());
+
+// After a signal, output that nobody reads does not hold the process.
+if (end.signal.aborted) exitSoon();
+else end.signal.addEventListener('abort', exitSoon);
+
 // The module of a run may keep something open, such as a pool of connections. A node of muster dev may still wait for its module.
 if (['run', 'runs', 'dev'].includes(process.argv[2] ?? '')) {
   // What was said may still be on its way into a pipe.
   for (const stream of [process.stdout, process.stderr]) await new Promise((resolve) => void stream.write('', resolve));
-  void sleep(1_000, undefined, { ref: false }).then(() => process.exit());
+  exitSoon();
 }

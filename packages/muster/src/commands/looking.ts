@@ -1,5 +1,6 @@
 /** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
 import { badUsage } from '@muster/base/cli';
+import { readGiven } from '@muster/base/os';
 import { printable } from '@muster/base/text';
 import type {
   Cluster,
@@ -14,7 +15,6 @@ import type { TlsOptions } from '@muster/rexi';
 import { isId, looksLikeRoleKey } from '@muster/rexi';
 import { readSecret } from '@muster/worker';
 import { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import type { Arguments, Options } from './arguments.ts';
 import type { Terminal } from './command.ts';
@@ -122,7 +122,7 @@ export function certificates(args: Arguments, roles: string = '--observer or --o
 /** Whose certificate it is: who shows it cannot be anybody else. Undefined for a file that TLS will complain of. */
 function nameIn(cert: string): string | undefined {
   try {
-    return /^CN=(.+)$/m.exec(new X509Certificate(readFileSync(cert)).subject)?.[1];
+    return /^CN=(.+)$/m.exec(new X509Certificate(readGiven(cert)).subject)?.[1];
   } catch {
     return undefined;
   }

@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { ClusterError } from '@muster/base';
+import { expectPassed, pipeText } from '@muster/base/os';
 import { readSecretFile } from '../privacy.ts';
 import { certificateFlaw, certifiedRole, ownerOf, type Certificate } from '../handshake/certificate.ts';
 import type { Role } from '../seams.ts';
@@ -120,7 +121,9 @@ export const onlyTls13 = { minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3' } as con
 async function text(option: string, given: string): Promise<string> {
   if (given.includes('-----BEGIN ')) return given;
   try {
-    return option === 'tlsKey' ? readSecretFile(given) : await readFile(given, 'utf8');
+    if (option === 'tlsKey') return readSecretFile(given);
+    expectPassed(given);
+    return pipeText(given) ?? (await readFile(given, 'utf8'));
   } catch (error) {
     if (error instanceof ClusterError) throw bad(option, error.message, error);
     throw bad(option, `The file "${given}" cannot be read: ${(error as Error).message}`, error);

@@ -1,8 +1,11 @@
 #!/usr/bin/env node
+import { readPipes } from '@muster/base/os';
+
 /** What ends a server. The first process of a container loses these signals unless it listens for them. */
 const signals = ['SIGTERM', 'SIGINT'] as const;
 const exit = (): void => process.exit(0);
 
+readPipes(process.argv);
 // Before anything else is loaded, which takes a while.
 for (const signal of signals) process.on(signal, exit);
 await (

@@ -12,13 +12,12 @@ import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import { processes } from '../reaper/processes.ts';
-import { isOnePipe, standardError } from './descriptors.ts';
 import { loadEnvFiles } from './environment.ts';
 import { limitExit } from './limit-exit.ts';
-import { LineStream } from './line-stream.ts';
 import { nodeOptions } from './node-options.ts';
 import type { WorkerOptions } from './options.ts';
 import { readOptions, usage } from './options.ts';
+import { Output } from './output.ts';
 import { reload } from './reload.ts';
 import { readSecret } from './secret.ts';
 import type { Signals } from './signals.ts';
@@ -51,10 +50,10 @@ async function obey(signals: Signals): Promise<void> {
   if (options.only !== undefined) return console.log(await informationFor(options));
   loadEnvFiles(options.envFiles);
   formatsWritten(); // Reports an unsupported setting before anything is stored.
-  const lines = new LineStream(options.jsonFd ?? standardError);
+  const output = new Output(options);
   const terminal = new Terminal();
-  const node = await start(options, lines);
-  obeySignals(signals, { node, lines, terminal, options }); // Set before the ready message, because its reader may end the node at once.
+  const node = await start(options, output);
+  obeySignals(signals, { node, output, terminal, options }); // Set before the ready message, because its reader may end the node at once.
   obeyParent(node, options);
   reportEarlyExit(node);
   const { id, address, incarnation, jobs, health, metricsUrl: metrics } = node;
@@ -64,8 +63,7 @@ async function obey(signals: Signals): Promise<void> {
   ];
   const { limits, starts } = poolSettings(nodeOptions(options).pool ?? {});
   const { executors } = limits;
-  say(
-    { options, lines },
+  output.say(
     'ready',
     {
       ...{ id, address, incarnation, jobs },
@@ -85,11 +83,11 @@ async function informationFor(options: WorkerOptions): Promise<string> {
   return [describeNode(nodeOptions(options)), ...describeSystem()].join('\n');
 }
 
-async function start(options: WorkerOptions, lines: LineStream): Promise<WorkerNode> {
+async function start(options: WorkerOptions, output: Output): Promise<WorkerNode> {
   const { id, json, logLevel: level } = options;
   // Reading asynchronously, so that Ctrl-C works while somebody types.
   const secret = options.secret === '-' ? await text(process.stdin) : readSecret(options.secret);
-  const log = pinoLog({ node: id, level, json, now, secrets: [secret], write: lines.write });
+  const log = pinoLog({ node: id, level, json, now, secrets: [secret], write: output.log });
   logWarnings(log);
   if (process.pid === 1)
     log.write(
@@ -104,7 +102,7 @@ async function start(options: WorkerOptions, lines: LineStream): Promise<WorkerN
     savesAtClose: hasParent(options) && options.snapshots !== undefined,
     secret,
     log,
-    ...(json && { note: (event, facts) => say({ options, lines }, event, facts, '') }),
+    ...(json && { note: (event, facts) => output.say(event, facts, '') }),
   });
 }
 
@@ -139,18 +137,12 @@ function namesOf(jobs: readonly string[]): string {
   return `${jobs.length} ${jobs.length === 1 ? 'job' : 'jobs'}: ${jobs.join(', ')}`;
 }
 
-/** Time in ms to write the remaining lines when the node has ended. */
-const lastWords = 200;
-
 /** The exit code of a node that has stopped because of a failure. */
 const unfit = 3;
 
-interface Output {
+interface Running {
   readonly options: WorkerOptions;
-  readonly lines: LineStream;
-}
-
-interface Running extends Output {
+  readonly output: Output;
   readonly node: WorkerNode;
   readonly terminal: Terminal;
 }
@@ -162,7 +154,7 @@ const copyMs = 500;
  * The first SIGTERM or SIGINT drains the node, and the second ends it at once. SIGHUP reloads it, unless its terminal was closed. That and
  * SIGUSR2 only drain it, however often they come.
  */
-function obeySignals(signals: Signals, { node, lines, terminal, options }: Running): void {
+function obeySignals(signals: Signals, { node, output, terminal, options }: Running): void {
   let ends = 0;
   let mayBeCopy = false;
   let wasForced = false;
@@ -178,7 +170,7 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
     void (ends === 1 ? node.drain() : node.close());
   };
   const hangUp = async (): Promise<void> =>
-    (await terminal.isClosed()) ? node.drain() : reloadAll({ node, options, lines });
+    (await terminal.isClosed()) ? node.drain() : reloadAll(node, options, output);
   signals.handle((signal, isReal) => {
     if (signals.isForProfiler(signal)) return;
     if (signal === processes.signals.reload) void hangUp();
@@ -188,9 +180,9 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
   // An operator may have drained it.
   void node.closed
     .then((failure) => {
-      if (failure !== undefined) lines.write(problemLine(`${node.id} cannot serve any more: ${failure.text}`, options));
+      if (failure !== undefined) output.complain(`${node.id} cannot serve any more: ${failure.text}`);
       process.exitCode = failure === undefined ? Number(wasForced) : unfit;
-      return lines.close(lastWords);
+      return output.close();
     })
     .then((left) => {
       // A write that nobody reads blocks a thread, and an exit would wait for it forever. Listeners of the exit are informed.
@@ -215,29 +207,21 @@ function reportEarlyExit(node: WorkerNode): void {
   void node.closed.then(() => process.off('exit', report));
 }
 
-/** Reports a problem, whatever the log level. A descriptor for JSON lines gets nothing else. */
-function problemLine(msg: string, { id, jsonFd }: WorkerOptions): string {
-  const line = { level: 'error', time: now(), node: id, msg };
-  return jsonFd === undefined ? `muster-worker: ${msg}\n` : `${JSON.stringify(line)}\n`;
-}
-
 /** Reloads certificates and jobs. If that fails, the reason is reported and the old ones stay in use. */
-function reloadAll({ node, ...output }: Output & Pick<Running, 'node'>): void {
-  if (output.options.tls !== undefined) {
+function reloadAll(node: WorkerNode, { tls }: WorkerOptions, output: Output): void {
+  if (tls !== undefined) {
     node.reloadTls().then(
-      () => say(output, 'tls-reloaded', { id: node.id }, `${node.id} has reloaded its certificates`),
-      (error: unknown) => complain(output, error, 'The previous certificates stay in use.'),
+      () => output.say('tls-reloaded', { id: node.id }, `${node.id} has reloaded its certificates`),
+      (error: unknown) => {
+        const text = error instanceof ClusterError ? named(error) : String(error);
+        output.complain(`${text.replace(/\.?$/, '.')} The previous certificates stay in use.`);
+      },
     );
   }
   node.reload().then(
-    () => say(output, 'jobs-reloaded', { id: node.id, jobs: node.jobs }, `${node.id} has ${namesOf(node.jobs)}`),
+    () => output.say('jobs-reloaded', { id: node.id, jobs: node.jobs }, `${node.id} has ${namesOf(node.jobs)}`),
     () => undefined, // The node's log contains the reason, and that the old jobs stay in use.
   );
-}
-
-function complain({ lines, options }: Output, error: unknown, consequence: string): void {
-  const text = error instanceof ClusterError ? named(error) : String(error);
-  lines.write(problemLine(`${text.replace(/\.?$/, '.')} ${consequence}`, options));
 }
 
 /** The message of an error, after the option that it concerns. */
@@ -261,18 +245,6 @@ const spellings: Readonly<Record<string, string>> = {
   labels: '--label',
   runnerTls: '--runner-cert',
 };
-
-function say(
-  { options: { json, jsonFd }, lines }: Output,
-  event: string,
-  facts: Record<string, unknown>,
-  sentence: string,
-): void {
-  const line = `${json ? JSON.stringify({ event, at: now(), ...facts }) : sentence}\n`;
-  // Executors share standard error, and their start or exit makes its pipe blocking.
-  if (jsonFd === undefined && !isOnePipe) process.stdout.write(line);
-  else lines.write(line);
-}
 
 /** When a terminal is closed, the system first signals the process, and removes the terminal some microseconds later. */
 const delay = 20;

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { pipeOf, standardError } from './descriptors.ts';
+import { readerOf, standardError } from './descriptors.ts';
 
 /** Time that an exit may take, in ms. */
 const exitMs = 5_000;
@@ -11,12 +11,12 @@ setTimeout(() => setImmediate(() => process.kill(${process.pid}, 'SIGKILL')), ${
 let isLimited = false;
 
 /**
- * Has this process killed unless it ends soon. Its last words may go to a full pipe that nobody reads. Node then waits in that write, or
+ * Has this process killed unless it ends soon. Its last words may go to a pipe or terminal that takes nothing. Node then waits in that write, or
  * for a thread that does, and runs neither timers nor handlers of signals. So it takes another process.
  * @param fd where it writes besides standard error
  */
 export function limitExit(fd: number = standardError): void {
-  if (isLimited || (pipeOf(fd) ?? pipeOf(standardError)) === undefined) return;
+  if (isLimited || (readerOf(fd) ?? readerOf(standardError)) === undefined) return;
   isLimited = true;
   const env = { ...process.env, NODE_OPTIONS: '' };
   try {

@@ -30,6 +30,7 @@ export class LineStream {
   /** A failed write has left a line incomplete. */
   #isTorn = false;
   #isClosed = false;
+  #retries = true;
   #written: (() => void) | undefined;
   readonly #exit = (): void => this.#exiting();
 
@@ -49,12 +50,17 @@ export class LineStream {
   /** Drops the lines that still wait after this number of ms, and later ones. Resolves with whether the process can exit. */
   async close(ms: number): Promise<boolean> {
     this.#isClosed = true;
-    for (const limit of [ms, stuckMs]) {
-      if (this.#isWriting) await new Promise<void>((resolve) => afterLook(limit, (this.#written = resolve)));
-      this.#waiting = [];
-    }
+    await this.#whenWritten(ms);
+    this.#waiting = [];
+    await this.#whenWritten(stuckMs);
+    this.#retries = false;
+    await this.#whenWritten(10 * retryMs);
     process.off('exit', this.#exit);
-    return !this.#isWriting || this.#refused !== undefined;
+    return !this.#isWriting;
+  }
+
+  async #whenWritten(ms: number): Promise<void> {
+    if (this.#isWriting) await new Promise<void>((resolve) => afterLook(ms, (this.#written = resolve)));
   }
 
   #next(): void {
@@ -69,7 +75,7 @@ export class LineStream {
     this.#refused = undefined;
     write(this.#fd, bytes, (error, count) => {
       if (error === null && count > 0) this.#isTorn = bytes[count - 1] !== newline;
-      if (isFull(error)) setTimeout((rest) => this.#send(rest), retryMs, (this.#refused = bytes));
+      if (isFull(error) && this.#retries) setTimeout((rest) => this.#send(rest), retryMs, (this.#refused = bytes));
       else if (error === null && count < bytes.length) this.#send(bytes.subarray(count));
       else this.#next();
     });

@@ -1,7 +1,7 @@
 import type { LogLevel, TlsOptions } from '@muster/rexi';
 import { constants, defaults, logLevels } from '@muster/rexi';
 import { badUsage, badValue, flag, parseCommandLine, parseSize, storePath, text, texts } from '@muster/base/cli';
-import { notPassed, wasPassed } from './descriptors.ts';
+import { isReadOnly, notPassed, wasPassed } from '@muster/base/os';
 import { splitOptions } from './environment.ts';
 import { isLogLevel } from '../log/log.ts';
 import type { JobLimits, LimitName } from '../job/limits.ts';
@@ -329,6 +329,7 @@ function count(name: string, text: string, min: number, said: string = text): nu
 function descriptor(name: string, text: string): number {
   const value = count(name, text, 1);
   if (!wasPassed(value)) throw badValue(name, text, notPassed);
+  if (isReadOnly(value)) throw badValue(name, text, 'it is open only for reading, or was not passed');
   return value;
 }
 

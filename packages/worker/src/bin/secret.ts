@@ -1,6 +1,5 @@
 import { ClusterError, readSecretFile } from '@muster/rexi';
 import { readFileSync } from 'node:fs';
-import { descriptorIn, notPassed, wasPassed } from './descriptors.ts';
 
 /** Standard input can be read only once, and a command may connect twice. */
 let input: string | undefined;
@@ -11,9 +10,6 @@ let input: string | undefined;
  */
 export function readSecret(path: string): string {
   if (path === '-') return (input ??= readFileSync(0, 'utf8'));
-  const fd = descriptorIn(path);
-  if (fd !== undefined && !wasPassed(fd))
-    throw new ClusterError('bad_options', `The file "${path}" cannot be read: ${notPassed}.`, { detail: 'secret' });
   try {
     return readSecretFile(path);
   } catch (error) {

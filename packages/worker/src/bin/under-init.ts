@@ -1,8 +1,8 @@
+import { descriptorIn, wasPassed } from '@muster/base/os';
 import { spawn } from 'node:child_process';
 import { constants, tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { writeInit } from '../init/init.ts';
-import { descriptorIn, wasPassed } from './descriptors.ts';
 import type { Signals } from './signals.ts';
 
 /**
@@ -24,7 +24,7 @@ export function runUnderInit(signals: Signals): boolean {
 
 /** The standard ones, that of `--json-fd`, and those in paths such as `/dev/fd/7`. */
 function descriptors(): (number | 'ignore')[] {
-  const named = [option('json-fd'), ...process.argv.map(descriptorIn)];
+  const named = [option('json-fd'), ...process.argv.map((word) => descriptorIn(word.replace(/^--[\w-]+=/, '')))];
   const own = [0, 1, 2, ...named.map(Number).filter(wasPassed)];
   return Array.from({ length: Math.max(...own) + 1 }, (_, fd) => (own.includes(fd) ? fd : 'ignore'));
 }

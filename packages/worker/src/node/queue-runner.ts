@@ -1,5 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 import { backoffDelay, holdProcess, pause } from '@muster/base';
+import { expectPassed, withPipeTexts } from '@muster/base/os';
 import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
 import { checkTls, ClusterError, ownFile, shownJobs, workHandler } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -282,8 +283,9 @@ function forkRunner(): ChildProcess {
 /** The runner takes the name that its certificate has. That of the node will do if it has both roles. @throws ClusterError `bad_options` */
 async function certificateOf({ tls, runnerTls }: NodeOptions, queue: string): Promise<RunnerSetup['tls']> {
   if (tls === undefined) return undefined;
-  const own = { ...tls, ...runnerTls };
+  const own = withPipeTexts({ ...tls, ...runnerTls });
   try {
+    expectPassed(own.cert);
     const { X509Certificate } = process.getBuiltinModule('node:crypto');
     const { subject } = new X509Certificate(own.cert.includes('-----BEGIN ') ? own.cert : await readFile(own.cert));
     const id = /^CN=(.+)$/m.exec(subject)?.[1] ?? '';

@@ -1,0 +1,47 @@
+import { readerOf, standardError, standardOutput } from './descriptors.ts';
+import { LineStream } from './line-stream.ts';
+import type { WorkerOptions } from './options.ts';
+import { now } from './wall-clock.ts';
+
+/** Time in ms to write the remaining lines when the node has ended. */
+const lastWords = 200;
+
+/** Where a node writes its log and its history. No reader of either can stop it. */
+export class Output {
+  readonly #options: WorkerOptions;
+  readonly #log: LineStream;
+  /** Undefined: standard output is a file, which takes each line at once. */
+  readonly #history: LineStream | undefined;
+
+  constructor(options: WorkerOptions) {
+    const { jsonFd } = options;
+    const reader = readerOf(standardOutput);
+    this.#options = options;
+    this.#log = new LineStream(jsonFd ?? standardError);
+    // Two streams into one pipe, as after `2>&1` or under systemd, would tear each other's lines.
+    if (jsonFd !== undefined || (reader !== undefined && reader === readerOf(standardError))) this.#history = this.#log;
+    // Opening `process.stdout` makes its pipe non-blocking, so that a stuck reader holds no thread.
+    else if (reader !== undefined) this.#history = new LineStream(process.stdout.fd);
+  }
+
+  readonly log = (line: string): void => this.#log.write(line);
+
+  /** Tells of an event: as JSON if that is wanted, or else as a sentence. */
+  say(event: string, facts: Record<string, unknown>, sentence: string): void {
+    const line = this.#options.json ? JSON.stringify({ event, at: now(), ...facts }) : sentence;
+    (this.#history ?? process.stdout).write(`${line}\n`);
+  }
+
+  /** Reports a problem, whatever the log level. A descriptor for JSON lines gets nothing else. */
+  complain(msg: string): void {
+    const { id, jsonFd } = this.#options;
+    const line = { level: 'error', time: now(), node: id, msg };
+    this.log(jsonFd === undefined ? `muster-worker: ${msg}\n` : `${JSON.stringify(line)}\n`);
+  }
+
+  /** Resolves with whether the process can exit. */
+  async close(): Promise<boolean> {
+    const streams = new Set([this.#log, this.#history ?? this.#log]);
+    return (await Promise.all([...streams].map((stream) => stream.close(lastWords)))).every(Boolean);
+  }
+}
