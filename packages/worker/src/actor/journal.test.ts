@@ -1,4 +1,4 @@
-import { memoryLogs } from '@muster/log';
+import { LogError, memoryLogs } from '@muster/log';
 import { describe, expect, it, vi } from 'vitest';
 import type { ExecutorEvents } from '../executor/executor.ts';
 import { Replay } from '../executor/replay.ts';
@@ -113,6 +113,21 @@ describe('the log of a durable actor', () => {
     await two.journal.append(packEntry(entryKinds.snapshotEnd));
     await expect(one.replayed()).rejects.toThrow('has lost its log');
     expect(one.losses).toEqual([{ cause: 'it was restarted on b', isTaken: true, owner: 'b' }]);
+  });
+
+  it('is lost to a life whose reader finds it removed', async () => {
+    const log = memoryLogs().open('a/k');
+    await log.append([lifeEntry('first')]);
+    const next = async (): Promise<never> => Promise.reject(new LogError('conflict', { log: 'a/k' }));
+    vi.spyOn(log, 'read').mockReturnValue({ [Symbol.asyncIterator]: () => ({ next }) } as never);
+    vi.spyOn(log, 'fence').mockReturnValue({
+      newest: async () => ({ position: 1, value: lifeEntry('first') }),
+    } as never);
+    const lost = vi.fn();
+    const journal = new Journal({ log, node: 'a', lost });
+    await journal.begin();
+    await expect(journal.page()).rejects.toThrow('has lost its log');
+    expect(lost).toHaveBeenCalledWith(expect.objectContaining({ isTaken: true }));
   });
 
   it('begins with the newest whole snapshot, and has the events that came while that was written', async () => {

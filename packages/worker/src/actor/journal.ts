@@ -161,7 +161,7 @@ export class Journal {
     const values: Uint8Array[] = [];
     let first = 0;
     for (let bytes = 0; bytes < pieceBytes && this.#entries !== undefined;) {
-      const next = await this.#entries.next().catch(endIfTrimmed);
+      const next = await this.#entries.next().catch(endIfGone);
       if (next.done === true || next.value.position > this.#saved) {
         void this.#entries.return?.();
         this.#entries = undefined;
@@ -340,8 +340,10 @@ export class Journal {
   }
 }
 
-function endIfTrimmed(error: unknown): IteratorReturnResult<undefined> {
-  if (error instanceof LogError && error.code === 'trimmed') return { done: true, value: undefined };
+/** A reader gets `conflict` if its log was removed. */
+function endIfGone(error: unknown): IteratorReturnResult<undefined> {
+  if (error instanceof LogError && ['trimmed', 'conflict'].includes(error.code))
+    return { done: true, value: undefined };
   throw error;
 }
 
