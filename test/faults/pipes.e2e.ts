@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { closeSync, constants, openSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, openSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { lacks, freePort } from '../../packages/store/src/testing/servers.ts';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -112,16 +112,35 @@ it('muster dev ends at SIGTERM although nobody takes its output', async () => {
   await until('it has ended', () => !isAlive(child.pid), 30_000);
 });
 
+it('muster call does not report success if a signal cuts its output off', async () => {
+  const address = await addressOf(bash(`exec ${commands.worker('h')} ${secret}`).child);
+  const call = `${commands.muster} call large --nodes ${address} ${secret}`;
+  const { child, type } = bash(
+    `${call} > >(head -c 1 > /dev/null; echo begun; exec sleep 100) & read -r; kill $!; wait $!; echo "code $?"`,
+  );
+  await until('it has begun to print', () => child.output.includes('begun'), 60_000);
+  type('\n');
+  await until('it has ended', () => child.output.includes('code'), 30_000);
+  expect(child.output).toContain('code 1\n');
+});
+
+it('muster actors import says that it cannot take a pipe', async () => {
+  const { child } = bash(`exec ${commands.muster} actors import <(echo) --logs imported`);
+  expect(await child.gone('the command', 60_000)).toMatchObject({ code: 2 });
+  expect(child.errors).toContain('Write it to a file first.');
+});
+
 describe('A secret that comes through a pipe', () => {
   const lines = {
-    'muster-worker': commands.worker('e'),
-    'muster-objects': commands.objects,
-    muster: `${commands.muster} dev "${jobs}"`,
+    'muster-worker': `exec ${commands.worker('e')} --secret PIPE`,
+    'muster-objects': `exec ${commands.objects} --secret PIPE`,
+    muster: `exec ${commands.muster} dev "${jobs}" --secret PIPE`,
+    'muster with MUSTER_SECRET_FILE': `MUSTER_SECRET_FILE=PIPE exec ${commands.muster} ps --nodes ws://127.0.0.1:1`,
   };
 
   it.each(Object.entries(lines))('does not make %s deaf to SIGTERM while it waits', async (name, line) => {
-    const pipe = join(lab.dir, `secret-${name}`);
-    const { child } = bash(`mkfifo -m 600 "${pipe}"; exec ${line} --secret "${pipe}"`);
+    const pipe = join(lab.dir, name.replaceAll(' ', '-'));
+    const { child } = bash(`mkfifo -m 600 PIPE; ${line}`.replaceAll('PIPE', `"${pipe}"`));
     const hasReader = (): boolean => {
       try {
         const fd = openSync(pipe, constants.O_WRONLY | constants.O_NONBLOCK);
@@ -134,6 +153,32 @@ describe('A secret that comes through a pipe', () => {
     await until('it reads the pipe', hasReader, 60_000);
     child.signal('SIGTERM');
     expect(await child.gone('the command', 30_000)).toMatchObject({ signal: 'SIGTERM' });
+  });
+
+  it('as standard input lets SIGTERM end muster before, and in order afterwards', async () => {
+    const dev = `exec ${commands.muster} dev "${jobs}" --count 1 --port ${await freePort()} --secret -`;
+    // More than a pipe holds, so the command reads once it is written.
+    const waiting = bash(`${dev} < <(printf '%200000s' ''; echo written >&2; exec sleep 100)`).child;
+    await until('it reads', () => waiting.errors.includes('written'), 60_000);
+    waiting.signal('SIGTERM');
+    await until('it has ended', () => !isAlive(waiting.pid), 30_000);
+    const { child } = bash(`${dev} < "${lab.secretFile}"`);
+    await addressOf(child);
+    expect(child.output).toContain('], secret })');
+    child.signal('SIGTERM');
+    expect(await child.gone('the command', 30_000)).toMatchObject({ code: 0 });
+  });
+
+  it('may be the description of a store', async () => {
+    const { child } = bash(
+      `exec ${commands.worker('g')} ${secret} --snapshots <(echo '{"kind":"file","directory":"kept"}')`,
+    );
+    const cluster = await lab.cluster([await addressOf(child)]);
+    expect(await cluster.actor('counter', 'a').call('add')).toBe(1);
+    await cluster.close();
+    child.signal('SIGTERM');
+    await child.gone('the node', 60_000);
+    expect(readdirSync(join(lab.dir, 'kept'))).not.toEqual([]);
   });
 
   it('may be a key of TLS, also for the runner of queues and for a command', async () => {

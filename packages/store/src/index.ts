@@ -47,7 +47,7 @@ export type {
 } from './connector.ts';
 export { openConnector, registerConnector } from './backend/open-connector.ts';
 export type { OpenConnector } from './backend/open-connector.ts';
-export { readStoreFile } from './backend/store-file.ts';
+export { isStoreFile, readStoreFile } from './backend/store-file.ts';
 export { MemoryConnector } from './connectors/memory.ts';
 export type { MemoryConnectorOptions } from './connectors/memory.ts';
 export { BackendConnector } from './backend/backend-connector.ts';

@@ -1,30 +1,47 @@
 /** Secrets and certificates, which may come through a pipe, as with `--secret <(vault read …)`. */
 import { fstatSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { withoutListeners } from './reserve-signal.ts';
 
-const option = /^--(?:secret|role-key|logs|snapshots|tls-(?:ca|cert|key)|runner-(?:cert|key))(?:=(.+))?$/;
+const option = /^--(?:secret|role-key|logs|snapshots|spill|tls-(?:ca|cert|key)|runner-(?:cert|key))(?:=(.+))?$/;
 
-/** The text of each pipe in the command line, since it comes only once. */
-const kept = new Map<string, string>();
+/** The text of each pipe, since it comes only once. Only commands keep it: in a service, a path may lead to another pipe later. */
+let kept: Map<string, string> | undefined;
 
-/** Reads the pipes of a command line. Call it before listening for signals: a process that waits here runs no listener. */
+let input: string | undefined;
+
+/** Makes this process a command, and reads the pipes of its command line. Call it before listening for signals. */
 export function readPipes(argv: readonly string[]): void {
+  kept = new Map();
   for (const [at, word] of argv.entries()) {
     const match = option.exec(word);
-    if (match === null) continue;
-    const path = match[1] ?? argv[at + 1] ?? '';
+    const path = match === null ? undefined : (match[1] ?? argv[at + 1]);
     try {
-      const stats = statSync(path);
-      if (stats.isFIFO() || stats.isCharacterDevice()) kept.set(resolve(path), readGiven(path));
+      if (path !== undefined && isPipe(path)) readGiven(path);
     } catch {
       // The command reports that when it needs the file.
     }
   }
 }
 
-/** What `readPipes` has read from a path. */
+/** Whether a read may wait, and gives its text only once. That includes terminals. */
+export function isPipe(path: string): boolean {
+  try {
+    const stats = statSync(path);
+    return stats.isFIFO() || stats.isCharacterDevice();
+  } catch {
+    return false;
+  }
+}
+
+/** All of standard input, also at a second call. */
+export function readInput(): string {
+  return (input ??= withoutListeners(() => readFileSync(0, 'utf8')));
+}
+
+/** What this command has read from a pipe. */
 export function pipeText(path: string): string | undefined {
-  return kept.get(resolve(path));
+  return kept?.get(resolve(path));
 }
 
 /** Certificates for another process, which cannot read the pipes of this one. */
@@ -36,7 +53,11 @@ export function withPipeTexts<Tls extends Readonly<Record<'ca' | 'cert' | 'key',
 /** @throws the system's error, or that of `expectPassed` */
 export function readGiven(path: string): string {
   expectPassed(path);
-  return pipeText(path) ?? readFileSync(path, 'utf8');
+  const read = (): string => readFileSync(path, 'utf8');
+  if (kept === undefined || !isPipe(path)) return pipeText(path) ?? read();
+  const text = pipeText(path) ?? withoutListeners(read);
+  kept.set(resolve(path), text);
+  return text;
 }
 
 export const notPassed = 'no file is open under this number; npx, npm run and sudo pass none on';

@@ -10,7 +10,7 @@ const reserved = new Map<string, Listener>();
 export function reserveSignal(signal: string, hear: Listener): void {
   if (reserved.has(signal)) return void process.on(signal, hear);
   listenAnew(signal, hear);
-  if (reserved.size === 0) (process as NodeJS.EventEmitter).prependListener('removeListener', keep);
+  (process as NodeJS.EventEmitter).off('removeListener', keep).prependListener('removeListener', keep);
   reserved.set(signal, hear);
 }
 
@@ -18,6 +18,22 @@ export function reserveSignal(signal: string, hear: Listener): void {
 export function releaseSignal(signal: string): void {
   reserved.delete(signal);
   process.removeAllListeners(signal);
+}
+
+/** Lets the reserved signals end this process while it blocks in `wait`, where no listener could run. */
+export function withoutListeners<T>(wait: () => T): T {
+  const held = [...reserved]
+    .filter(([signal]) => signal !== 'SIGUSR2')
+    .map(([signal, hear]) => ({ signal, hear, all: process.rawListeners(signal) as Listener[] }));
+  for (const { signal } of held) releaseSignal(signal);
+  try {
+    return wait();
+  } finally {
+    for (const { signal, hear, all } of held) {
+      for (const other of all) if (other !== hear) process.on(signal, other);
+      reserveSignal(signal, hear);
+    }
+  }
 }
 
 /** Node would stop listening with the last listener, and let all later ones hear. */

@@ -11,7 +11,7 @@ import { badUsage } from '@muster/base/cli';
 import { createHash } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { os } from '@muster/base/os';
+import { isPipe, os } from '@muster/base/os';
 
 export interface ActorLog {
   /** `kind/key`. */
@@ -60,6 +60,7 @@ export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): 
 
 /** It finds damage only at its end, so read it once before you use it. @throws ClusterError `bad_options`, `version_mismatch` */
 export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
+  if (isPipe(path)) throw badUsage(`${path} is a pipe, and a backup is read several times. Write it to a file first.`);
   await using file = await open(path).catch((cause: NodeJS.ErrnoException) => {
     throw badUsage(`${path} cannot be read: ${cause.code}.`);
   });

@@ -3,7 +3,7 @@ import { badUsage } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import type { LogStore } from '@muster/log';
 import { LogError, openLogs } from '@muster/log';
-import { readStoreFile } from '@muster/store';
+import { isStoreFile, readStoreFile } from '@muster/store';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Action } from './action.ts';
@@ -32,7 +32,7 @@ export const move: Action = {
 
 /** `word`: as for `--logs`. */
 export async function openStore(word: string, isSource: boolean): Promise<LogStore> {
-  const config = word.endsWith('.json') ? readStoreFile('logs', word) : { kind: 'lmdb', directory: word };
+  const config = isStoreFile(word) ? readStoreFile('logs', word) : { kind: 'lmdb', directory: word };
   const { kind, directory } = config as { readonly kind: string; readonly directory?: unknown };
   if (kind === 'memory') throw badUsage(`${word} describes logs in memory, which end with this command.`);
   if (kind !== 'lmdb' || typeof directory !== 'string') return openLogs(config);

@@ -63,7 +63,13 @@ const terminal = {
 
 process.exitCode = await main(process.argv.slice(2), terminal, () => ownBuild.version);
 
-const exitSoon = (): void => void sleep(1_000, undefined, { ref: false }).then(() => process.exit());
+function exitSoon(): void {
+  void sleep(1_000, undefined, { ref: false }).then(() => {
+    // Output that is cut off is no success.
+    if (process.stdout.writableLength > 0) process.exitCode ||= 1;
+    process.exit();
+  });
+}
 
 // After a signal, output that nobody reads does not hold the process.
 if (end.signal.aborted) exitSoon();

@@ -1,8 +1,8 @@
+import { readGiven } from '@muster/base/os';
 import { badUsage } from '@muster/base/cli';
 import type { Operator, OperatingRole } from '@muster/coordinator';
 import type { Role } from '@muster/dashboard';
 import { readSecret } from '@muster/worker';
-import { readFileSync } from 'node:fs';
 import type { Arguments } from './arguments.ts';
 import { read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
@@ -110,7 +110,7 @@ function fileOf(args: Arguments, name: string): string | undefined {
   const file = args.text(name);
   if (file === undefined) return undefined;
   try {
-    return readFileSync(file, 'utf8');
+    return readGiven(file);
   } catch (error) {
     throw badUsage(`--${name} ${file} cannot be read: ${(error as Error).message}.`);
   }

@@ -1,9 +1,9 @@
+import { readGiven, readInput } from '@muster/base/os';
 import { badUsage } from '@muster/base/cli';
 import { many, percent, table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import type { NodeShare, Ring, Shard, ShardMap } from '@muster/coordinator';
 import { checkedMap, shardOf, sharesOf } from '@muster/coordinator';
-import { readFileSync } from 'node:fs';
 import { read } from './arguments.ts';
 import type { Command } from './command.ts';
 
@@ -33,7 +33,7 @@ the map as JSON, as connect takes it; - reads it from standard input. It names g
 function mapIn(file: string): ShardMap {
   let given: unknown;
   try {
-    given = JSON.parse(readFileSync(file === '-' ? 0 : file, 'utf8'));
+    given = JSON.parse(file === '-' ? readInput() : readGiven(file));
   } catch (error) {
     throw badUsage(`${file} cannot be read as a shard map: ${error instanceof Error ? error.message : String(error)}.`);
   }

@@ -1,3 +1,4 @@
+import { isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
 import { badUsage, storePath } from '@muster/base/cli';
 import { many } from '@muster/base/text';
@@ -76,8 +77,10 @@ such as muster call, find the nodes by themselves.`,
     let withdraw: (() => void) | undefined;
     const started = async (): Promise<string> => {
       page = await openPage(nodes.addresses, secret);
-      withdraw = await announce(nodes, secretFile);
-      return welcome(jobs, secretFile, nodes, page.url);
+      // Others cannot read it again from a pipe.
+      const shared = secretFile === '-' || isPipe(secretFile) ? undefined : secretFile;
+      withdraw = await announce(nodes, shared);
+      return welcome(jobs, shared, nodes, page.url);
     };
     try {
       if (inspector !== undefined) terminal.out(`Debugger: ${inspector.address}\n`);
@@ -156,9 +159,9 @@ async function makeOwnFolder(): Promise<void> {
 }
 
 /** In a folder that cannot be written, the nodes run all the same, and commands must name them. */
-function announce({ addresses }: LocalNodes, secretFile: string): Promise<(() => void) | undefined> {
+function announce({ addresses }: LocalNodes, secretFile: string | undefined): Promise<(() => void) | undefined> {
   return makeOwnFolder()
-    .then(() => announceDev(addresses, secretFile === '-' ? undefined : resolve(secretFile)))
+    .then(() => announceDev(addresses, secretFile && resolve(secretFile)))
     .catch(() => undefined);
 }
 
@@ -172,11 +175,12 @@ async function ownSecret(): Promise<string> {
   return secret;
 }
 
-function welcome(jobs: string, secretFile: string, nodes: LocalNodes, page: string): string {
+function welcome(jobs: string, secretFile: string | undefined, nodes: LocalNodes, page: string): string {
   const list = nodes.addresses.map((address) => `'${address}'`).join(', ');
+  const from = secretFile === undefined ? '' : `: readFileSync('${secretFile.replaceAll(sep, '/')}', 'utf8')`;
   return `${many(nodes.addresses.length, 'node')} with the jobs of ${shortPath(jobs)}: ${nodes.jobs.join(', ')}
 Services reach them with:
-  connect({ nodes: [${list}], secret: readFileSync('${secretFile.replaceAll(sep, '/')}', 'utf8') })
+  connect({ nodes: [${list}], secret${from} })
 Dashboard: ${page}
 `;
 }

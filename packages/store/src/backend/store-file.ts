@@ -1,3 +1,4 @@
+import { isPipe } from '@muster/base/os';
 import { ClusterError } from '@muster/base';
 import { readSecretFile } from '@muster/rexi';
 
@@ -23,4 +24,9 @@ export function readStoreFile(name: string, path: string): StoreFile {
   throw bad(
     `${path} does not describe a store; it must contain JSON like {"kind": "redis", "url": "redis://127.0.0.1:6379"}.`,
   );
+}
+
+/** Whether a word of a command line names such a file, and no directory. */
+export function isStoreFile(path: string): boolean {
+  return path.endsWith('.json') || isPipe(path);
 }

@@ -1,5 +1,5 @@
 import { badUsage, flag, parseCommandLine, parseSize, storePath, text } from '@muster/base/cli';
-import { readStoreFile } from '../backend/store-file.ts';
+import { isStoreFile, readStoreFile } from '../backend/store-file.ts';
 import type { ServerSettings } from '../server/settings.ts';
 import { policies, type WhenFull } from '../server/room.ts';
 
@@ -87,7 +87,7 @@ function policy(text: string | undefined, directory: string | undefined): WhenFu
 
 function spill(directory: string | undefined, kind: string = 'file'): ServerSettings['spill'] {
   if (directory === undefined) return undefined;
-  if (directory.endsWith('.json')) return { name: 'spill', ...readStoreFile('spill', directory) };
+  if (isStoreFile(directory)) return { name: 'spill', ...readStoreFile('spill', directory) };
   if (kind === 'file') return { kind, name: 'spill', directory };
   if (kind === 'lmdb') return { kind, name: 'spill', directory, fsync: false };
   throw badUsage(`--spill-to must be file or lmdb; got ${kind}.`);

@@ -1,5 +1,5 @@
 import { ClusterError, constants, formatsWritten, ownBuild } from '@muster/rexi';
-import { readStoreFile } from '@muster/store';
+import { isStoreFile, readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
 // oxlint-disable-next-line no-restricted-imports -- signals come in real time
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
@@ -96,8 +96,9 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
     );
   return startNode({
     ...nodeOptions(options),
-    ...(options.snapshots?.endsWith('.json') && { snapshots: readStoreFile('snapshots', options.snapshots) }),
-    ...(options.logs?.endsWith('.json') && { logs: readStoreFile('logs', options.logs) }),
+    ...(options.snapshots !== undefined &&
+      isStoreFile(options.snapshots) && { snapshots: readStoreFile('snapshots', options.snapshots) }),
+    ...(options.logs !== undefined && isStoreFile(options.logs) && { logs: readStoreFile('logs', options.logs) }),
     ...(hasParent(options) && { peers: new Promise((resolve) => fromParent('peers', resolve)) }),
     savesAtClose: hasParent(options) && options.snapshots !== undefined,
     secret,
