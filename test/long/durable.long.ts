@@ -163,7 +163,7 @@ describe.each([
     async () => {
       const nodes = await lab.nodes(['e', 'f'], { jobs, args });
       const sides = await Promise.all(nodes.map(({ address }) => lab.cluster([address])));
-      // A copy cannot start if the other one trims the log while it is read.
+      // A copy that has lost its log refuses its messages.
       const refused = (error: { code: string }) =>
         ['maintenance', 'unavailable'].includes(error.code) ? [] : Promise.reject(error);
       const duel = async (key: string): Promise<void> => {
