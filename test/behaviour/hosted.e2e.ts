@@ -86,6 +86,22 @@ it('Of nodes that start together on one data directory, exactly one runs', async
   expect(ends.toSorted()).toEqual([refused, refused, 'ran']);
 });
 
+it('startNode takes its options as they are when it is called', async () => {
+  const jobs = fileURLToPath(new URL('../fixtures/cluster/jobs.mjs', import.meta.url));
+  const options = {
+    id: 'first',
+    jobs,
+    secret: lab.secret,
+    dataDir: join(lab.dir, 'first'),
+    listen: 'ws://127.0.0.1:0',
+  };
+  const starting = startNode(options);
+  options.id = 'second';
+  const node = await starting;
+  await node.close();
+  expect(node.id).toBe('first');
+});
+
 it('Wrong snapshots or constants of a local cluster are named as such', async () => {
   await expect(Cluster.local({ jobs: script, constants: { drain: -1 } })).rejects.toThrow(/^The constant "drain"/);
   const jobs = new URL('../fixtures/jobs/saves-slowly.mjs', import.meta.url);

@@ -169,6 +169,13 @@ describe('A secret that comes through a pipe', () => {
     expect(await child.gone('the command', 30_000)).toMatchObject({ code: 0 });
   });
 
+  it('as a descriptor is not offered to others by muster dev', async () => {
+    const dev = `${commands.muster} dev "${jobs}" --count 1 --port ${await freePort()}`;
+    const { child } = bash(`exec ${dev} --secret /dev/stdin < "${lab.secretFile}"`);
+    await addressOf(child);
+    expect(child.output).toContain('], secret })');
+  });
+
   it('may be the description of a store', async () => {
     const { child } = bash(
       `exec ${commands.worker('g')} ${secret} --snapshots <(echo '{"kind":"file","directory":"kept"}')`,

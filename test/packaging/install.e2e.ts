@@ -216,4 +216,19 @@ describe('A service that a bundler has joined, where nothing else is installed',
   it('is told what to change where it cannot', async () => {
     expect(await run(withEsbuild('esm'))).toMatch(/Mark "muster" as external .* or build a CommonJS bundle/);
   });
+
+  it('is told why it cannot start a node', async () => {
+    const options = JSON.stringify({
+      id: 'a',
+      jobs: 'jobs.mjs',
+      secret: lab.secret,
+      dataDir: 'bundled',
+      listen: 'ws://127.0.0.1:0',
+    });
+    const contents = `require('muster').startNode(${options}).catch(({ message }) => console.log(message));`;
+    const outfile = join(mkdtempSync(join(lab.dir, 'bundled-')), 'node.cjs');
+    const stdin = { contents, resolveDir: project };
+    await esbuild({ stdin, outfile, platform: 'node', bundle: true, logLevel: 'silent' });
+    expect(await outputOf(process.execPath, [outfile])).toContain('Mark "muster" as external');
+  });
 });

@@ -8,6 +8,8 @@ import { expectNoSelfStart } from './self-start.ts';
  */
 export async function startNode(options: NodeOptions): Promise<WorkerNode> {
   expectNoSelfStart('startNode', options?.jobs);
+  // The caller may change its object for the next node meanwhile.
+  const own = options?.constructor === Object ? { ...options } : options;
   // Few services have a node in their own process, and all would wait for its code.
-  return (await import('@muster/worker')).startNode(options);
+  return (await import('@muster/worker')).startNode(own);
 }

@@ -70,6 +70,7 @@ export function expectPassed(path: string): void {
 
 /** The descriptor in a path such as `/dev/fd/7`. */
 export function descriptorIn(path: string): number | undefined {
+  if (path === '/dev/stdin') return 0;
   const digits = /^\/(?:dev|proc\/self)\/fd\/(\d+)$/.exec(path)?.[1];
   return digits === undefined ? undefined : Number(digits);
 }

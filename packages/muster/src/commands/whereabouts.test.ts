@@ -19,3 +19,8 @@ it.each([
   const args = located(read(line.split(' ').filter(Boolean), { ...lookingOptions, data: 'text' }), dev, variables);
   expect([args.text('nodes'), args.text('secret')]).toEqual(found);
 });
+
+it('A command takes the secret of the environment if muster dev has none to share', () => {
+  const args = located(read([], lookingOptions), { ...dev, secret: undefined }, { MUSTER_SECRET_FILE: 'of-env' });
+  expect([args.text('nodes'), args.text('secret')]).toEqual(['ws://d1,ws://d2', 'of-env']);
+});

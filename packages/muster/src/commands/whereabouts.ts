@@ -48,7 +48,7 @@ export function located(
   const nodes = args.text('nodes') ?? (isElsewhere ? undefined : env['MUSTER_NODES'] || dev?.nodes.join());
   const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address.trim())) === true;
   const needsSecret = (nodes ?? args.text('through')) !== undefined && args.text('role-key') === undefined;
-  const found = isDev ? dev?.secret : env['MUSTER_SECRET_FILE'] || undefined;
+  const found = (isDev && dev?.secret) || env['MUSTER_SECRET_FILE'] || undefined;
   const secret = args.text('secret') ?? (needsSecret ? found : undefined);
   const text = (name: string): string | undefined =>
     name === 'nodes' ? nodes : name === 'secret' ? secret : args.text(name);

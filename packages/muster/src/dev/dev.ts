@@ -1,4 +1,4 @@
-import { isPipe } from '@muster/base/os';
+import { descriptorIn, isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
 import { badUsage, storePath } from '@muster/base/cli';
 import { many } from '@muster/base/text';
@@ -77,8 +77,9 @@ such as muster call, find the nodes by themselves.`,
     let withdraw: (() => void) | undefined;
     const started = async (): Promise<string> => {
       page = await openPage(nodes.addresses, secret);
-      // Others cannot read it again from a pipe.
-      const shared = secretFile === '-' || isPipe(secretFile) ? undefined : secretFile;
+      // Others cannot read it from a pipe or descriptor of this process.
+      const isOwn = secretFile === '-' || isPipe(secretFile) || descriptorIn(secretFile) !== undefined;
+      const shared = isOwn ? undefined : secretFile;
       withdraw = await announce(nodes, shared);
       return welcome(jobs, shared, nodes, page.url);
     };

@@ -1,9 +1,10 @@
 import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
-import { expectNode, shownJobs } from '@muster/rexi';
+import { expectNode, ownFile, shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
 import { checkOptions, withAbsoluteFiles } from './check-options.ts';
 import type { NodeOptions } from './options.ts';
+import { executorModule } from '../pool/spawn.ts';
 import { NodeTree } from './tree.ts';
 
 /** A running worker node. */
@@ -62,6 +63,7 @@ export interface WorkerNode {
 export async function startNode(options: NodeOptions): Promise<WorkerNode> {
   expectNode();
   checkOptions(options);
+  if (options.seams?.executors === undefined) ownFile(executorModule);
   const tree = await NodeTree.start(withAbsoluteFiles(options));
   const { identity, executors, listener, constants } = tree;
   return {
