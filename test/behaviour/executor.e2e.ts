@@ -7,9 +7,12 @@ import { startPool } from '../../packages/worker/dist/pool/pool.js';
 import { codec, DataDir, eventually, isAlive, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
 import { skipsFor } from '../harness/skips.ts';
 
-/** For tests that need no pool of their own. */
+/**
+ * For tests that need no pool of their own. Its executors keep their priority: behind other tests, one that stands back
+ * waits for a processor at each of a stream's many round trips.
+ */
 let common: Rig;
-beforeAll(async () => void (common = await Rig.start()));
+beforeAll(async () => void (common = await Rig.start({ niceness: 0 })));
 afterAll(() => common[Symbol.asyncDispose]());
 
 /** Runs a job in the common pool. At the end of the test its executor is free for the next one, unless the job has spoiled it. */
