@@ -1,5 +1,4 @@
-import { rmdirSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -191,13 +190,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 }
 
-/** Most jobs leave no files. Removing an empty directory at once is much faster, also for executors that are still dying. */
-async function removeDirectory(dir: string): Promise<void> {
-  try {
-    rmdirSync(dir);
-  } catch {
-    await rm(dir, { recursive: true, force: true, maxRetries: 10 });
-  }
+/** Most jobs leave no files, and an empty directory goes in one step. Not on this thread: a disk that stalls would cost the leases. */
+function removeDirectory(dir: string): Promise<void> {
+  return rmdir(dir).catch(() => rm(dir, { recursive: true, force: true, maxRetries: 10 }));
 }
 
 /** The URL of the jobs module. */
