@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.meta.url));
+const withLogs = fileURLToPath(new URL('../fixtures/cluster/log-clients.mjs', import.meta.url));
 const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.url).href;
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
@@ -28,6 +29,16 @@ describe('a process that starts', () => {
   it('loads no node with its servers if it is a service', () => {
     expect(loaded.service).toContain('crypto');
     expect(loaded.service).not.toContain('http');
+  });
+
+  it.each([
+    [{ kind: 'redis', url: 'redis://127.0.0.1:1' }, ['@redis/client']],
+    [{ kind: 'nats', servers: ['nats://127.0.0.1:1'] }, ['@nats-io/jetstream', '@nats-io/transport-node']],
+    [{ kind: 'postgres', url: 'postgres://127.0.0.1:1' }, ['pg']],
+    [{ kind: 'memory' }, []],
+  ])('has the client of its log store, and no other, before it keeps leases as a node: %j', async (logs, clients) => {
+    const { stdout } = await promisify(execFile)(process.execPath, [withLogs, JSON.stringify(logs)]);
+    expect(JSON.parse(stdout)).toEqual(clients);
   });
 
   it('loads neither a node nor the maker of certificates if it is a command that needs none', async () => {

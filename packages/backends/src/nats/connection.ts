@@ -13,6 +13,9 @@ import type { NatsOptions } from './options.ts';
 import type { Padding } from './padding.ts';
 import { Requests, type Patience } from './requests.ts';
 
+const importTransport = () => import('@nats-io/transport-node');
+const importJetStream = () => import('@nats-io/jetstream');
+
 /** One connection of the client, from its login to its end. */
 interface Line {
   readonly client: Transport.NatsConnection;
@@ -106,10 +109,8 @@ export class NatsConnection {
   ): Promise<NatsConnection> {
     const { servers = ['nats://127.0.0.1:4222'], clock = systemClock } = options;
     const timeout = timeoutOf(options);
-    const transport = await importPeer(feature, '@nats-io/transport-node', () => import('@nats-io/transport-node'));
-    const library = needsJetStream
-      ? await importPeer(feature, '@nats-io/jetstream', () => import('@nats-io/jetstream'))
-      : undefined;
+    const transport = await importPeer(feature, '@nats-io/transport-node', importTransport);
+    const library = needsJetStream ? await importPeer(feature, '@nats-io/jetstream', importJetStream) : undefined;
     const connection = new NatsConnection({ ...options, servers, timeout, clock, transport }, library);
     connection.hold(true);
     connection.#tick();
@@ -416,4 +417,9 @@ function contentOf(answer: Msg): { readonly seq?: number; readonly duplicate?: b
     const { code = 0, description = '' } = answer.headers ?? {};
     return code === 0 ? {} : { error: { code, description } };
   }
+}
+
+/** Loads the client library ahead of the first connection. */
+export function loadClient(): Promise<unknown> {
+  return Promise.all([importTransport(), importJetStream()]);
 }

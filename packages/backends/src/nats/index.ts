@@ -1,4 +1,4 @@
-export { NatsConnection } from './connection.ts';
+export { loadClient, NatsConnection } from './connection.ts';
 export { isAnswer, isUnheard } from './errors.ts';
 export { Leader } from './leader.ts';
 export { factsOf, Messages } from './messages.ts';

@@ -8,6 +8,8 @@ import type { PostgresOptions } from './options.ts';
 import { PostgresSocket } from './socket.ts';
 import { reading, writing, type Request, type Row, type Table } from './sql.ts';
 
+const importClient = () => import('pg');
+
 /** The feature that uses a connection. */
 interface PostgresUser {
   /** In messages: `postgres connector`. */
@@ -80,7 +82,7 @@ export class PostgresConnection {
   static async open(options: PostgresOptions, user: PostgresUser): Promise<PostgresConnection> {
     const texts = { ca: aText, cert: aText, key: aText, servername: aText };
     checkOptions(options.tls ?? {}, texts, { of: 'tls', within: 'tls.' });
-    const { default: library } = await importPeer(user.kind, 'pg', () => import('pg'));
+    const { default: library } = await importPeer(user.kind, 'pg', importClient);
     const connection = new PostgresConnection(options, user, library as never);
     try {
       await connection.#prepare();
@@ -219,4 +221,9 @@ function closed(): BackendError {
 function warn(text: string): void {
   // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
   process.emitWarning(text, 'MusterWarning');
+}
+
+/** Loads the client library ahead of the first connection. */
+export function loadClient(): Promise<unknown> {
+  return importClient();
 }

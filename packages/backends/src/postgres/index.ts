@@ -1,4 +1,4 @@
-export { PostgresConnection } from './connection.ts';
+export { loadClient, PostgresConnection } from './connection.ts';
 export { postgresRules } from './options.ts';
 export type { PostgresOptions } from './options.ts';
 export { bytesOf, reading, sqlOf, writing } from './sql.ts';

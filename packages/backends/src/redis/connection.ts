@@ -10,6 +10,8 @@ import type { Script } from './script.ts';
 import { closed, Lane, notCluster, RedisServers } from './servers.ts';
 import type { Argument, RedisSocket } from './socket.ts';
 
+const importClient = () => import('@redis/client');
+
 /** The feature that uses a connection. */
 export interface RedisUser {
   /** In messages: `redis log`. */
@@ -87,7 +89,7 @@ export class RedisConnection {
     checkCombination(options);
     const [timeout, replicas] = [timeoutOf(options), options.replicas ?? 0];
     const { kind, report = warn, clock = systemClock, linger = 0 } = user;
-    const library = await importPeer(kind, '@redis/client', () => import('@redis/client'));
+    const library = await importPeer(kind, '@redis/client', importClient);
     const blind = (why: string): void => report(`The ${kind} can miss a failover, because ${why}.`);
     const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger, blind }), new Lane()];
     await servers.open(lane).catch((error: unknown) => {
@@ -314,4 +316,9 @@ export class RedisConnection {
 function warn(text: string): void {
   // oxlint-disable-next-line no-restricted-globals -- the default way to report
   process.emitWarning(text, 'MusterWarning');
+}
+
+/** Loads the client library ahead of the first connection. */
+export function loadClient(): Promise<unknown> {
+  return importClient();
 }

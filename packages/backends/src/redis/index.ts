@@ -1,4 +1,4 @@
-export { RedisConnection } from './connection.ts';
+export { loadClient, RedisConnection } from './connection.ts';
 export { redisRules } from './options.ts';
 export type { RedisOptions } from './options.ts';
 export { isRefusal } from './refusals.ts';

@@ -7,6 +7,12 @@ const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () 
   ['redis', () => import('@muster/log/redis')],
 ]);
 
+const clients = new Map<string, () => Promise<{ loadClient(): Promise<unknown> }>>([
+  ['nats', () => import('@muster/backends/nats')],
+  ['postgres', () => import('@muster/backends/postgres')],
+  ['redis', () => import('@muster/backends/redis')],
+]);
+
 export const logKinds: readonly string[] = ['memory', ...loaders.keys()];
 
 /**
@@ -17,5 +23,16 @@ export function loadLogCode(kind: string): void {
   void loaders
     .get(kind)?.()
     .then(() => debuglog('muster')('The node has the code of its log store.'))
+    .catch(() => undefined);
+}
+
+/**
+ * Loads the client of a log store's server. That blocks the thread, for seconds if the node gets little of a processor, so it must be over
+ * before a reaper or a lease counts the time. If this fails, opening the store says why.
+ */
+export async function loadLogClient(kind: string): Promise<void> {
+  await clients
+    .get(kind)?.()
+    .then(({ loadClient }) => loadClient())
     .catch(() => undefined);
 }

@@ -29,7 +29,7 @@ import type { Supervisor } from '../supervisor/supervisor.ts';
 import { errorOf, startSupervisor } from '../supervisor/supervisor.ts';
 import { StoreError } from '@muster/store';
 import { ActorLogs } from '../actor/actor-logs.ts';
-import { loadLogCode } from '../actor/log-code.ts';
+import { loadLogClient, loadLogCode } from '../actor/log-code.ts';
 import { fileMemory } from '../actor/store-memory.ts';
 import type { Snapshots } from '../actor/snapshots.ts';
 import { fileSnapshots } from '../actor/snapshots.ts';
@@ -122,6 +122,7 @@ export class NodeTree {
     const tree = new NodeTree(options);
     if (options.tls !== undefined) await checkTls(options.tls, tree.identity);
     await prepareFiles(options);
+    if (options.logs !== undefined) await loadLogClient(options.logs.kind);
     await tree.#start();
     return tree;
   }
