@@ -197,7 +197,7 @@ describe('muster-worker with a wrong option', () => {
   const owner = (): Promise<Worker> => (started ??= lab.node('owner', { dataDir: owned }));
   const elsewhere = ['--plaintext', '--listen', 'ws://192.0.2.1:7101'];
 
-  it('says what is wrong in a sentence and exits with 2', { timeout: 180_000 }, async () => {
+  it('says what is wrong in a sentence and exits with 2', async () => {
     await owner();
     const said = await refusals(cases.map(([, , args]) => args()));
     const sentences = cases.map(([what, text], i) => [

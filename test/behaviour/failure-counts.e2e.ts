@@ -84,4 +84,4 @@ it('Commands, dashboard and metrics agree with each other, and with what the job
     seen += thrown.length;
   }
   expect(seen).toBeGreaterThan(5);
-}, 300_000);
+});

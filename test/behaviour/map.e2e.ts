@@ -117,18 +117,14 @@ describe('a map', () => {
   });
 
   const [release = ''] = released;
-  it.skipIf(lacksRelease(release))(
-    `sends single items to a node of ${release}`,
-    async () => {
-      const plain = join(lab.dir, 'plain.mjs');
-      writeFileSync(plain, 'export const double = async (n) => 2 * n;');
-      const { worker: command } = await releasedBuild(release);
-      const old = await lab.cluster([(await lab.node('old', { jobs: plain, command })).address]);
-      const results = old.map('double', numbers(9), { batch: 2, concurrency: 2 });
-      expect([await results.toArray(), results.stats.repeated]).toEqual([numbers(9).map((n) => 2 * n), 0]);
-    },
-    180_000,
-  );
+  it.skipIf(lacksRelease(release))(`sends single items to a node of ${release}`, async () => {
+    const plain = join(lab.dir, 'plain.mjs');
+    writeFileSync(plain, 'export const double = async (n) => 2 * n;');
+    const { worker: command } = await releasedBuild(release);
+    const old = await lab.cluster([(await lab.node('old', { jobs: plain, command })).address]);
+    const results = old.map('double', numbers(9), { batch: 2, concurrency: 2 });
+    expect([await results.toArray(), results.stats.repeated]).toEqual([numbers(9).map((n) => 2 * n), 0]);
+  });
 
   it('does the items of a lost node again', async () => {
     const more = new AbortController();

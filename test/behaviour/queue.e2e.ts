@@ -43,13 +43,13 @@ beforeAll(async () => {
   ]);
   addresses = nodes.map(({ address }) => address);
   cluster = await lab.cluster(addresses);
-  [work, stored] = [cluster.queue('work'), cluster.queue('stored')];
+  [work, stored] = [cluster.queue('work', { timeout: 120_000 }), cluster.queue('stored')];
   await until('both nodes work the queue off', async () => (await work.stats()).nodes.length === 2, 90_000);
-}, 180_000);
+});
 
-afterAll(() => lab.close(), 120_000);
+afterAll(() => lab.close());
 
-describe('A queued job', { timeout: 120_000 }, () => {
+describe('A queued job', () => {
   it('keeps its lease while it computes for longer than that', async () => {
     const { id } = await stored.add('computes', { ms: lease + 1_500 });
     expect(await stored.result(id)).toBe('done');
@@ -91,7 +91,7 @@ describe('A queued job', { timeout: 120_000 }, () => {
   });
 });
 
-describe('Large arguments and results', { timeout: 120_000 }, () => {
+describe('Large arguments and results', () => {
   it('are in the memory of a queue without a store, until their job is removed', async () => {
     const text = 'ab'.repeat(2_000_000);
     const { id } = await work.add('twice', text);
@@ -135,7 +135,7 @@ describe('Large arguments and results', { timeout: 120_000 }, () => {
   });
 });
 
-describe('A schedule', { timeout: 120_000 }, () => {
+describe('A schedule', () => {
   it('runs once for each time, although two nodes declare it', async () => {
     const read = (): string[] => (existsSync(ticks) ? readFileSync(ticks, 'utf8').trim().split('\n') : []);
     const ids = await until('it has run three times', () => read().length >= 3 && read());
@@ -151,7 +151,7 @@ describe('A schedule', { timeout: 120_000 }, () => {
   });
 });
 
-describe('A wrong name', { timeout: 120_000 }, () => {
+describe('A wrong name', () => {
   it.each(['wrok', 'echo'])('of a queue, such as "%s", is refused', async (name) => {
     const queue = cluster.queue(name, { timeout: 600_000 });
     await expect(queue.add('echo')).rejects.toMatchObject({ code: 'unknown_queue' });
@@ -164,7 +164,7 @@ describe('A wrong name', { timeout: 120_000 }, () => {
 });
 
 // Last, because the nodes keep the map.
-describe('A queued job in a cluster with a stored shard map', { timeout: 120_000 }, () => {
+describe('A queued job in a cluster with a stored shard map', () => {
   it('asks each shard once, and not each of its replicas, as does one of muster call', async () => {
     // Nor has a job of `muster call` a service that could give it a map.
     const words = ['call', 'asksAll', '--nodes', addresses.join(), '--secret', lab.secretFile];

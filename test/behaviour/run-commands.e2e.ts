@@ -278,7 +278,7 @@ describe('muster run', () => {
     expect(await watcher.ended).toMatch(/^0 [^]*100 % {2}completed/);
     const log = await follower.ended;
     expect(log.match(/(?<=: )\w+$/gm)).toEqual(['dropping', 'shown', 'last', 'waiting', 'finished']);
-  }, 180_000);
+  });
 
   it('logs what a checkpoint and its commands print, in order, neither prints nor stores a secret, and ends despite a timer', async () => {
     const dir = project('secrets');
@@ -293,7 +293,7 @@ describe('muster run', () => {
     vi.stubEnv('TOKEN', undefined);
     onTestFinished(() => void vi.unstubAllEnvs());
     expect(await codeAndText(...words, '--data', join(dir, '.muster'))).toMatch(/^2 .*set TOKEN/);
-  }, 180_000);
+  });
 
   it('hides a secret that nobody catches, says how to continue, and names the module that a removal lacks', async () => {
     const dir = project('rejects');
@@ -307,7 +307,7 @@ describe('muster run', () => {
     expect(await codeAndText('runs', 'remove', 'rejecting', '--data', join(dir, 'my runs'))).toContain(
       `${module} is gone`,
     );
-  }, 180_000);
+  });
 
   it.skipIf(lacks('script', 'apt-get install bsdutils'))(
     'asks on a terminal before it undoes a checkpoint, also if its output goes elsewhere, goes back with the earlier arguments, and removes a run with its snapshots',
@@ -332,6 +332,5 @@ describe('muster run', () => {
       );
       expect(readdirSync(dir).toSorted()).toEqual(['.muster', 'data', 'finish']);
     },
-    180_000,
   );
 });

@@ -45,5 +45,5 @@ describe.skipIf(lacksBrowser)('A page that stays open', () => {
     expect(complaints).toEqual([]);
     expect(grown).toBeLessThan(400_000);
     await context.close();
-  }, 300_000);
+  });
 });

@@ -50,22 +50,18 @@ it('An export keeps the earlier backup if a node with logs is left out or down, 
   await expectRefused(/^1 .*incomplete/, 'quietAccount', ...reach(a, b));
   const logs = ['--logs', join(lab.dir, 'data-b/logs')];
   await expectRefused(/^1 .*no actor of the kind acount/i, 'quietAccount', 'acount', ...logs);
-}, 120_000);
+});
 
-it.skipIf(lacks('nats-server'))(
-  'An export keeps the earlier backup if NATS has come back empty',
-  async () => {
-    const nats = await startNats();
-    onTestFinished(() => nats.stop());
-    const logs = join(lab.dir, 'nats.json');
-    writeFileSync(logs, JSON.stringify({ kind: 'nats', servers: [nats.url] }), { mode: 0o600 });
-    const node = await lab.node('n', { jobs, args: ['--logs', logs] });
-    const expectRefused = await backUp('nats.jsonl', [node]);
-    await nats.stop();
-    const empty = await startNats(nats.port);
-    onTestFinished(() => empty.stop());
-    await expectRefused(/^1 .*has no actor/, '--logs', logs);
-    await expectRefused(/^1 .*incomplete.*lost its data/s, 'quietAccount', ...reach(node));
-  },
-  120_000,
-);
+it.skipIf(lacks('nats-server'))('An export keeps the earlier backup if NATS has come back empty', async () => {
+  const nats = await startNats();
+  onTestFinished(() => nats.stop());
+  const logs = join(lab.dir, 'nats.json');
+  writeFileSync(logs, JSON.stringify({ kind: 'nats', servers: [nats.url] }), { mode: 0o600 });
+  const node = await lab.node('n', { jobs, args: ['--logs', logs] });
+  const expectRefused = await backUp('nats.jsonl', [node]);
+  await nats.stop();
+  const empty = await startNats(nats.port);
+  onTestFinished(() => empty.stop());
+  await expectRefused(/^1 .*has no actor/, '--logs', logs);
+  await expectRefused(/^1 .*incomplete.*lost its data/s, 'quietAccount', ...reach(node));
+});

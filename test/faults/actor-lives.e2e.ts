@@ -83,7 +83,6 @@ it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
       /^1 .*another log of actor diary\/late/s,
     );
   },
-  240_000,
 );
 
 it('A service ends by itself while it delivers a reminder', async () => {

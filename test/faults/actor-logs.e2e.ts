@@ -58,7 +58,7 @@ it('An operator moves the logs of a node whose --logs has changed, and the old s
   });
   expect(await actors(['accept', 'm'], back.node)).toMatch(/^0 m goes on/);
   expect(await add(back.cluster)).toBe(2);
-}, 120_000);
+});
 
 it('An operator gives up a lost node, whose actors a new service has refused until then', async () => {
   const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
@@ -81,7 +81,7 @@ it('An operator gives up a lost node, whose actors a new service has refused unt
   expect(await actors(['nodes'], a)).toMatch(/^0 NODE.*\na +present +quietAccount\nb +missing +quietAccount\n$/);
   expect(await actors(['give-up', 'b'], a)).toMatch(/^0 /);
   expect(await lost.call('add', {})).toBe(1);
-}, 120_000);
+});
 
 it('A local cluster with dataDir waits for a running message and a slow last snapshot when it closes, and warns of one that fails', async () => {
   const slow = new URL('../fixtures/jobs/slow-snapshots.mjs', import.meta.url);
@@ -97,7 +97,7 @@ it('A local cluster with dataDir waits for a running message and a slow last sna
       await new Promise((onProgress) => void counter.call('dawdle', undefined, { onProgress }).catch(onProgress));
   }
   expect(warnings).toContainEqual(expect.stringMatching(/counter\/a .*the snapshot failed.*not again/));
-}, 120_000);
+});
 
 it('A local cluster with dataDir keeps its actors for the next one, which needs all nodes that hold logs', async () => {
   const dataDir = join(lab.dir, 'local');
@@ -115,7 +115,7 @@ it('A local cluster with dataDir keeps its actors for the next one, which needs 
   rmSync(join(dataDir, 'n2'), { recursive: true });
   expect(await addAll(2)).toEqual(new Set([2]));
   expect(readdirSync(dataDir)).toEqual(['n1', 'n2']);
-}, 120_000);
+});
 
 it('A local cluster begins new runs after the logs of a node were moved to another', async () => {
   const dataDir = join(lab.dir, 'local-runs');
@@ -131,4 +131,4 @@ it('A local cluster begins new runs after the logs of a node were moved to anoth
   rmSync(join(dataDir, 'n2'), { recursive: true });
   await execute(1, 'abcdefg');
   expect(readFileSync(file, 'utf8').replaceAll('\n', '')).toBe('abcdefg');
-}, 120_000);
+});

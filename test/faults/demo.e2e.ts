@@ -35,7 +35,7 @@ describe('The demo', () => {
       expect(help).toContain(option);
   });
 
-  it('kills a coordinator in three ways, has queued work done, and leaves nothing', { timeout: 180_000 }, async () => {
+  it('kills a coordinator in three ways, has queued work done, and leaves nothing', async () => {
     const demo = run('main.js', ...oneRow, ...small(1), '--lease', '4000', '--jobs', '2');
     const { code } = await within('the demo has ended', 170_000, demo.ended);
     expect([demo.errors, code]).toEqual(['', 0]);

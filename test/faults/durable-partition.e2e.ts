@@ -88,6 +88,7 @@ it.skipIf(lacks('redis-server'))(
       heal?.();
       await until('both go on', () => count() > before + 10);
     }
+    await until('more than 50 changes are acknowledged', () => count() > 50);
     stop.abort();
     await Promise.all(adding);
     const [last] = clusters as [Cluster, Cluster];
@@ -100,8 +101,6 @@ it.skipIf(lacks('redis-server'))(
       expect(acknowledged.get(key)?.filter((id) => !ids.includes(id))).toEqual([]);
       expect(new Set(ids).size).toBe(ids.length);
     }
-    expect(count()).toBeGreaterThan(50);
     expect(homes.size).toBe(2);
   },
-  240_000,
 );

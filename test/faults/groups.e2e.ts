@@ -19,14 +19,17 @@ it('A stream of groups continues when a node is killed, has each group once, and
     ((await cluster.request(node, 'stats')) as { objects: { objects: number } }).objects.objects;
 
   let next = customers;
+  let [doomed, other] = ['a', 'b'];
   const orderBy = [{ field: 'total', direction: 'desc' } as const];
   for await (const group of cluster.groups('byCustomer', { customers }, { orderBy })) {
     next -= 1;
     assert.deepStrictEqual(group, { key: [BigInt(next)], value: { rows: 2, total: 2 * next } });
     if (next !== customers - 1) continue;
-    expect(await objects('a')).toBeGreaterThan(0);
-    nodes[0]?.signal('SIGKILL');
+    // Both shards run on one node if that is expected to be quicker.
+    if ((await objects(doomed)) === 0) [doomed, other] = [other, doomed];
+    expect(await objects(doomed)).toBeGreaterThan(0);
+    nodes.find(({ id }) => id === doomed)?.signal('SIGKILL');
   }
   expect(next).toBe(0);
-  await until('no object is left', async () => (await objects('b')) === 0);
+  await until('no object is left', async () => (await objects(other)) === 0);
 });

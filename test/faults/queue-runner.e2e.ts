@@ -65,11 +65,11 @@ beforeAll(async () => {
   a = await lab.node('a', { jobs, set, args: ['--peers', 'none', '--inline'] });
   cluster = await lab.cluster([a.address]);
   await Promise.all(['work', 'brief', 'patient'].map((queue) => cluster.queue(queue).stats()));
-}, 120_000);
+});
 
-afterAll(() => lab.close(), 120_000);
+afterAll(() => lab.close());
 
-describe('a runner', { timeout: 120_000 }, () => {
+describe('a runner', () => {
   it('tells a job about itself, and keeps its value or its rows', async () => {
     const id = await add('work', 'about', undefined, { key: 'k' });
     expect(await cluster.queue('work').result(id)).toMatchObject({ queue: 'work', id, key: 'k', attempt: 1 });
@@ -130,9 +130,9 @@ describe('a runner', { timeout: 120_000 }, () => {
   });
 });
 
-describe('the next attempt meets nothing of the one before', { timeout: 120_000 }, () => {
+describe('the next attempt meets nothing of the one before', () => {
   let b: Worker;
-  beforeAll(async () => void (b = await startPeer('b')), 120_000);
+  beforeAll(async () => void (b = await startPeer('b')));
 
   it('if the runner is killed, and its successor does not wait for the lease', async () => {
     const id = await hang('patient', b);
@@ -173,7 +173,7 @@ describe('the next attempt meets nothing of the one before', { timeout: 120_000 
   });
 });
 
-describe('a node with a queue', { timeout: 120_000 }, () => {
+describe('a node with a queue', () => {
   it('does not start without peers, and says what to give', async () => {
     const node = lab.launch('lonely', { jobs });
     await until('the node has ended', () => node.ending !== undefined);

@@ -75,13 +75,13 @@ async function addStuck(queue: Queue<unknown>, options = {}) {
   return { id, file, ...(JSON.parse(said) as { readonly pids: number[]; readonly node: string }) };
 }
 
-describe('A job that misbehaves', { timeout: 180_000 }, () => {
+describe('A job that misbehaves', () => {
   let queue: Queue<unknown>;
   beforeAll(async () => {
     lab = new Lab({ spares: 0 });
     ({ queue } = await startQueue(['a'], {}));
-  }, 180_000);
-  afterAll(() => lab.close(), 120_000);
+  });
+  afterAll(() => lab.close());
 
   const outcomesOf = async (id: string) => (await queue.get(id))?.attempts.map(({ outcome }) => outcome);
 
@@ -109,9 +109,9 @@ describe('A job that misbehaves', { timeout: 180_000 }, () => {
   });
 });
 
-describe('A queue', { timeout: 300_000 }, () => {
+describe('A queue', () => {
   beforeEach(() => void (lab = new Lab({ spares: 0 })));
-  afterEach(() => lab.close(), 120_000);
+  afterEach(() => lab.close());
 
   it('that has begun on two nodes is reported by both when they meet', async () => {
     const jobs = moduleWith(lab, { work: {} });

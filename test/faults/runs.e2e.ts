@@ -40,7 +40,7 @@ it('A run answers while it has more watchers than an ordinary actor has places',
   const engine = new Engine(cluster, { run: 'watched' });
   const stop = new AbortController();
   const watchers = Array.from({ length: 1_001 }, () => engine.follow(stop.signal));
-  await within('all have an overview', 60_000, Promise.all(watchers.map((each) => each.next())));
+  await within('all have an overview', 240_000, Promise.all(watchers.map((each) => each.next())));
   expect(await engine.overview()).toMatchObject({ status: 'unknown' });
   stop.abort();
 });

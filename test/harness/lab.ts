@@ -152,7 +152,20 @@ export class Lab {
   async close(): Promise<void> {
     await Promise.all(this.#clusters.map(({ cluster }) => cluster.close()));
     // While the nodes can still answer them: a guardian that is not answered stays until the leases have run out.
-    await until('all guardians of this process have gone', () => guardiansOf(process.pid).length === 0);
+    const unguarded = until('all guardians of this process have gone', () => guardiansOf(process.pid).length === 0);
+    // Nodes that stayed would fail the later files of this process too.
+    await unguarded.finally(() => this.#endProcesses());
+    await Promise.all(this.proxies.map((proxy) => proxy.close()));
+    let left: string[] = [];
+    const gone = until('nothing is left', () => (left = leftovers(this)).length === 0);
+    await gone.catch((error: Error) => {
+      for (const { pid } of processesWith(this.mark)) process.kill(pid, 'SIGKILL');
+      throw new Error(`${error.message} There are: ${left.join('; ')}`);
+    });
+    rmSync(this.dir, { recursive: true });
+  }
+
+  async #endProcesses(): Promise<void> {
     for (const coordinator of this.coordinators) coordinator.signal('SIGKILL');
     for (const worker of this.workers) {
       for (const { pid, command } of childrenOf(worker.pid)) if (command.includes('reaper')) this.known.add(pid);
@@ -163,14 +176,6 @@ export class Lab {
     }
     await until('all nodes have ended', () => this.workers.every(({ ending }) => ending !== undefined));
     await Promise.all(this.coordinators.map(({ ended }) => ended));
-    await Promise.all(this.proxies.map((proxy) => proxy.close()));
-    let left: string[] = [];
-    const gone = until('nothing is left', () => (left = leftovers(this)).length === 0);
-    await gone.catch((error: Error) => {
-      for (const { pid } of processesWith(this.mark)) process.kill(pid, 'SIGKILL');
-      throw new Error(`${error.message} There are: ${left.join('; ')}`);
-    });
-    rmSync(this.dir, { recursive: true });
   }
 
   /** How many sockets there are at a port while nothing runs: one that listens, and both ends of each link. */

@@ -37,58 +37,54 @@ const files = {
 };
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
-  it(
-    'forgets what a step has made of a file that changed meanwhile, also after a kill, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it',
-    { timeout: 180_000 },
-    () => {
-      const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
-      onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
-      for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
-      for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
-      mkdirSync(join(cwd, 'node_modules'));
-      symlinkSync(join(root, 'node_modules/nx'), join(cwd, 'node_modules/nx'));
-      execFileSync('git', ['init', '--quiet'], { cwd });
-      const pack = (more = {}): { made: string; id: string; said: string } => {
-        // Nothing of the run that has started this test may reach that nx.
-        const env = { PATH: process.env['PATH'], MUSTER_BUILT: '1', ...more };
-        const script = `mkdir -p .nx; echo $$ > .nx/pid; exec '${process.execPath}' scripts/run.mjs pack`;
-        const { status, stderr } = spawnSync('/bin/sh', ['-c', script], {
-          cwd,
-          env,
-          encoding: 'utf8',
-        });
-        expect(status, stderr).toBe('KILL' in more ? null : 'EDIT' in more ? 1 : 0);
-        const read = (name: string): string => readFileSync(join(cwd, 'dist', name), 'utf8');
-        return { made: read('muster-1'), id: read('id'), said: stderr };
-      };
+  it('forgets what a step has made of a file that changed meanwhile, also after a kill, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it', () => {
+    const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
+    onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
+    for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
+    mkdirSync(join(cwd, 'node_modules'));
+    symlinkSync(join(root, 'node_modules/nx'), join(cwd, 'node_modules/nx'));
+    execFileSync('git', ['init', '--quiet'], { cwd });
+    const pack = (more = {}): { made: string; id: string; said: string } => {
+      // Nothing of the run that has started this test may reach that nx.
+      const env = { PATH: process.env['PATH'], MUSTER_BUILT: '1', ...more };
+      const script = `mkdir -p .nx; echo $$ > .nx/pid; exec '${process.execPath}' scripts/run.mjs pack`;
+      const { status, stderr } = spawnSync('/bin/sh', ['-c', script], {
+        cwd,
+        env,
+        encoding: 'utf8',
+      });
+      expect(status, stderr).toBe('KILL' in more ? null : 'EDIT' in more ? 1 : 0);
+      const read = (name: string): string => readFileSync(join(cwd, 'dist', name), 'utf8');
+      return { made: read('muster-1'), id: read('id'), said: stderr };
+    };
 
-      const disturbed = pack({ EDIT: 'second' });
-      writeFileSync(join(cwd, 'source.txt'), 'first');
-      const undone = pack();
-      expect([disturbed.made, undone.made]).toEqual(['second', 'first']);
-      expect(disturbed.said).toContain('source.txt changed while nx ran');
-      expect(pack()).toEqual(undone);
-      // Our script is killed before it can look, and nx goes on.
-      writeFileSync(join(cwd, 'source.txt'), 'before the kill');
-      expect(pack({ EDIT: 'an edit', KILL: '1' }).made).toBe('an edit');
-      writeFileSync(join(cwd, 'source.txt'), 'before the kill');
-      expect(pack().made).toBe('before the kill');
-      writeFileSync(join(cwd, 'source.txt'), 'moved back');
-      expect([pack({ EDIT: 'an edit', UNDO: '1' }).made, pack().made]).toEqual(['an edit', 'moved back']);
-      // As after git mv in a fresh clone, whose files have the same time.
-      const { atime, mtime } = statSync(join(cwd, 'source.txt'));
-      writeFileSync(join(cwd, 'source.txt'), 'third');
-      utimesSync(join(cwd, 'source.txt'), atime, mtime);
-      expect(pack().made).toBe('third');
-      for (const folder of ['.nx/cache', 'dist']) rmSync(join(cwd, folder), { recursive: true });
-      expect(pack().made).toBe('third');
-      execFileSync('git', ['add', 'source.txt'], { cwd });
-      writeFileSync(join(cwd, '.ignore'), 'source.txt');
-      pack();
-      writeFileSync(join(cwd, 'source.txt'), 'fourth');
-      expect(pack()).toMatchObject({ made: 'fourth', said: expect.stringContaining('source.txt is ignored') });
-    },
-  );
+    const disturbed = pack({ EDIT: 'second' });
+    writeFileSync(join(cwd, 'source.txt'), 'first');
+    const undone = pack();
+    expect([disturbed.made, undone.made]).toEqual(['second', 'first']);
+    expect(disturbed.said).toContain('source.txt changed while nx ran');
+    expect(pack()).toEqual(undone);
+    // Our script is killed before it can look, and nx goes on.
+    writeFileSync(join(cwd, 'source.txt'), 'before the kill');
+    expect(pack({ EDIT: 'an edit', KILL: '1' }).made).toBe('an edit');
+    writeFileSync(join(cwd, 'source.txt'), 'before the kill');
+    expect(pack().made).toBe('before the kill');
+    writeFileSync(join(cwd, 'source.txt'), 'moved back');
+    expect([pack({ EDIT: 'an edit', UNDO: '1' }).made, pack().made]).toEqual(['an edit', 'moved back']);
+    // As after git mv in a fresh clone, whose files have the same time.
+    const { atime, mtime } = statSync(join(cwd, 'source.txt'));
+    writeFileSync(join(cwd, 'source.txt'), 'third');
+    utimesSync(join(cwd, 'source.txt'), atime, mtime);
+    expect(pack().made).toBe('third');
+    for (const folder of ['.nx/cache', 'dist']) rmSync(join(cwd, folder), { recursive: true });
+    expect(pack().made).toBe('third');
+    execFileSync('git', ['add', 'source.txt'], { cwd });
+    writeFileSync(join(cwd, '.ignore'), 'source.txt');
+    pack();
+    writeFileSync(join(cwd, 'source.txt'), 'fourth');
+    expect(pack()).toMatchObject({ made: 'fourth', said: expect.stringContaining('source.txt is ignored') });
+  });
 });
 
 it('The installation is repeated if the lockfile changes while npm installs, or if there is a new package', () => {

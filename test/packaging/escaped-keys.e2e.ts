@@ -53,32 +53,24 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
     });
   });
 
-  it.skipIf(isMissing)(
-    `fail only their own job for a coordinator of ${release}`,
-    async () => {
-      const { connect } = (await import(pathToFileURL((await releasedBuild(release)).muster).href)) as typeof Muster;
-      const cluster = await connect(lab.options([address]));
-      await besideAnotherJob(cluster, async () => {
-        const refusal = { code: 'not_serializable', message: expect.stringContaining('upgrade muster') };
-        await expect(cluster.call('value')).rejects.toMatchObject(refusal);
-        await expect(cluster.call('progress')).rejects.toMatchObject(refusal);
-        await expect(cluster.stream('rows').toArray()).rejects.toMatchObject(refusal);
-        await expect(cluster.call('fails')).rejects.toThrow('its message');
-        expect(await cluster.call('logs')).toBe('logged');
-      });
-    },
-    180_000,
-  );
+  it.skipIf(isMissing)(`fail only their own job for a coordinator of ${release}`, async () => {
+    const { connect } = (await import(pathToFileURL((await releasedBuild(release)).muster).href)) as typeof Muster;
+    const cluster = await connect(lab.options([address], { constants: { connect: 30_000 } }));
+    await besideAnotherJob(cluster, async () => {
+      const refusal = { code: 'not_serializable', message: expect.stringContaining('upgrade muster') };
+      await expect(cluster.call('value')).rejects.toMatchObject(refusal);
+      await expect(cluster.call('progress')).rejects.toMatchObject(refusal);
+      await expect(cluster.stream('rows').toArray()).rejects.toMatchObject(refusal);
+      await expect(cluster.call('fails')).rejects.toThrow('its message');
+      expect(await cluster.call('logs')).toBe('logged');
+    });
+  });
 
-  it.skipIf(isMissing)(
-    `fail only their own request for a node of ${release}`,
-    async () => {
-      const { worker: command } = await releasedBuild(release);
-      const cluster = await lab.cluster([(await lab.node('c', { jobs, command })).address]);
-      await besideAnotherJob(cluster, async () => {
-        await expect(cluster.call('echo', row)).rejects.toMatchObject({ code: 'version_mismatch' });
-      });
-    },
-    180_000,
-  );
+  it.skipIf(isMissing)(`fail only their own request for a node of ${release}`, async () => {
+    const { worker: command } = await releasedBuild(release);
+    const cluster = await lab.cluster([(await lab.node('c', { jobs, command })).address]);
+    await besideAnotherJob(cluster, async () => {
+      await expect(cluster.call('echo', row)).rejects.toMatchObject({ code: 'version_mismatch' });
+    });
+  });
 });

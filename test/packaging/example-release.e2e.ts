@@ -44,5 +44,5 @@ describe('The example release', () => {
 
     expect(await command('run', 'dist/release.js', '--back-to', 'migrate')).toMatch(/^0 /);
     expect([versions(), readFileSync(database, 'utf8')]).toEqual([['1', '1', '1'], before]);
-  }, 240_000);
+  });
 });

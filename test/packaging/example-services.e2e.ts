@@ -88,7 +88,7 @@ describe('The example uploads', () => {
     expect(await ask('/uploads/nothing/progress')).toContain('never added');
     expect(JSON.parse(await ask('/uploads'))).toMatchObject({ failed: 1, schedules: [{ name: 'nightly' }] });
     await end(program);
-  }, 180_000);
+  });
 });
 
 const isSnapshot = (name: string): boolean => name.endsWith('.snapshot');

@@ -51,11 +51,11 @@ async function entriesOf(store: LogStore, name: string): Promise<string[]> {
   return found;
 }
 
-describe.skipIf(lacksRelease(release))(`What ${release} has stored`, { timeout: 120_000 }, () => {
+describe.skipIf(lacksRelease(release))(`What ${release} has stored`, () => {
   let folder: string;
   beforeAll(async () => {
     folder = await releasedPackages(release, ['metrics', 'rexi', 'store', 'log', 'stream']);
-  }, 180_000);
+  });
 
   async function buildsOf(kind: Kind): Promise<[old: Build, now: Build]> {
     const load = (path: string): Promise<Record<string, unknown>> => import(pathToFileURL(join(folder, path)).href);

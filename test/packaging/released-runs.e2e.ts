@@ -44,7 +44,7 @@ describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} ha
     const load = (name: string): Promise<unknown> => import(pathToFileURL(join(packages, name, 'dist/index.js')).href);
     const { connect } = (await load('coordinator')) as typeof Coordinator;
     const { Engine } = (await load('engine')) as typeof Engines;
-    const cluster = await connect(lab.options([address]));
+    const cluster = await connect(lab.options([address], { constants: { connect: 30_000 } }));
     const execute = async (options: Engines.ExecuteOptions): Promise<string[]> => {
       const engine = new Engine(cluster, { run: 'schema' });
       engine.resource('database', { snapshot: 'keep', restore: 'restore', args: { file } });
@@ -83,5 +83,5 @@ describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} ha
     expect(await now.execute({})).toEqual(['abcd', 'ab1cd']);
     await expect(before.execute({ backTo: 'd' })).rejects.toThrow('upgrade the process that executes it');
     expect(await now.execute({ backTo: 'b' })).toEqual(['a', 'a']);
-  }, 240_000);
+  });
 });

@@ -72,7 +72,7 @@ async function servicesOn(program: Program) {
   return { start, directory, warnings: () => warned.mock.calls.map(([text]) => String(text)) };
 }
 
-describe.skipIf(lacksRelease(release))(`With streams of ${release},`, { timeout: 120_000 }, () => {
+describe.skipIf(lacksRelease(release))(`With streams of ${release},`, () => {
   let old: Build;
   beforeAll(async () => {
     const folder = await releasedPackages(release, ['metrics', 'rexi', 'store', 'log', 'stream']);
@@ -84,7 +84,7 @@ describe.skipIf(lacksRelease(release))(`With streams of ${release},`, { timeout:
       nats: await load('stream/dist/nats/index.js'),
       redis: await load('stream/dist/redis/index.js'),
     };
-  }, 180_000);
+  });
 
   it.for(programs)('a topic that was left half read continues, and its values go: %s', async (program, { skip }) => {
     skip(lacks(program));

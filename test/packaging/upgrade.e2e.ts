@@ -13,5 +13,5 @@ describe.skipIf(isMissing)(`A cluster of ${release} and this build`, () => {
 
   it('answers services of both builds as the release did, while a node is upgraded and goes back', async () => {
     await expectUpgradeAndBack(lab, release, { rest: 2_000, between: 100 });
-  }, 180_000);
+  });
 });
