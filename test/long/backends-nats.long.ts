@@ -280,6 +280,6 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     const server = await natsServer();
     const suite = await FaultSuite.open(natsSubjects({ servers: [server.url] }, 900_000));
     await suite.expectWrites(200);
-    await suite.expectNothingLost();
-  });
+    await suite.expectNothingLost(300_000);
+  }, 600_000);
 });

@@ -94,11 +94,12 @@ export class FaultSuite {
     await this.expectNothingLost();
   }
 
-  expectNothingLost(): Promise<void> {
+  /** @param ms the time for one read of everything */
+  expectNothingLost(ms: number = bound): Promise<void> {
     return this.#each(async ({ name, subject, acknowledged }) => {
       let found = new Set<number>();
       const read = async (): Promise<void> => void (found = new Set(await subject.read(acknowledged)));
-      await eventually(`the ${name} does not read`, () => outcomeOf(`a read of the ${name}`, read()));
+      await eventually(`the ${name} does not read`, () => outcomeOf(`a read of the ${name}`, read(), ms));
       const lost = acknowledged.filter((n) => !found.has(n));
       expect(lost, `what the ${name} has lost`).toEqual([]);
     });
@@ -124,17 +125,17 @@ async function write(tried: Tried): Promise<Error | undefined> {
 }
 
 /** The error of a call, if any. @throws if it does not end */
-function outcomeOf(what: string, call: Promise<unknown>): Promise<Error | undefined> {
+function outcomeOf(what: string, call: Promise<unknown>, ms = bound): Promise<Error | undefined> {
   const outcome = call.then(
     () => undefined,
     (error: unknown) => error as Error,
   );
-  return ending(what, outcome);
+  return ending(what, outcome, ms);
 }
 
-function ending<T>(what: string, call: Promise<T>): Promise<T> {
+function ending<T>(what: string, call: Promise<T>, ms = bound): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`After ${bound} ms, ${what} has not ended.`)), bound);
+    const timer = setTimeout(() => reject(new Error(`After ${ms} ms, ${what} has not ended.`)), ms);
     void call.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
