@@ -1,10 +1,11 @@
-import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
-import { failureOf, until } from '../harness/wait.ts';
+import { childrenOf } from '../harness/machine.ts';
+import { failureOf, throughout, until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
@@ -40,3 +41,33 @@ it.skipIf(lacks('strace'))(
     expect(writes.filter((call) => !call.includes(join(dataDir, 'logs')))).toEqual([]);
   },
 );
+
+it('Executors that end while their disk stalls hold only one of the threads that connections and the log need too', async () => {
+  const thawed = join(lab.dir, 'thawed');
+  const thaw = (): void => writeFileSync(thawed, '');
+  onTestFinished(thaw);
+  const preload = `--import=${new URL('../fixtures/cluster/stalled-removal.mjs', import.meta.url).href}`;
+  const env = { ...lab.env, THAWED: thawed };
+  const node = await lab.node('b', {
+    args: ['--spares', '3', '--executors', '4'],
+    env,
+    within: (command, words) => [command, [preload, ...words]],
+  });
+  const scratchOf = (pid: number): string => realpathSync(`/proc/${pid}/cwd`);
+  const executors = await until('three executors work in their directories', () => {
+    const pids = childrenOf(node.pid).map(({ pid }) => pid);
+    const found = pids.filter(
+      (pid) => existsSync(`/proc/${pid}/cwd`) && /\/executors-[^/]+\/\d+$/.test(scratchOf(pid)),
+    );
+    return found.length >= 3 && found;
+  });
+  const scratch = executors.map(scratchOf);
+  for (const pid of executors) process.kill(pid, 'SIGKILL');
+
+  const removals = (): number => node.errors.split('a removal waits').length - 1;
+  await until('the node has seen them end', () => executors.every((pid) => !existsSync(`/proc/${pid}`)));
+  await until('a removal waits', () => removals() > 0);
+  await throughout('no other one begins', 500, () => removals() === 1);
+  thaw();
+  await until('all directories are gone', () => !scratch.some((dir) => existsSync(dir)));
+});

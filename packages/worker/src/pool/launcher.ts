@@ -64,6 +64,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #pairs: SocketPairs | undefined = processes.handsOnSockets ? new SocketPairs() : undefined;
   /** Directories of the imprints: that of each executor, and the one for new executors. */
   readonly #imprints: Map<number, string> = new Map();
+  #lastOnDisk: Promise<unknown> = Promise.resolve();
   #imprint = '';
   #ids = 0;
 
@@ -104,7 +105,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     // If this fails, the next time has more to remove.
     if (id % startsPerCache === 0) await rm(compiled, { recursive: true, force: true }).catch(() => undefined);
     const cwd = this.#dir(id);
-    await mkdir(cwd, { recursive: true });
+    await this.#inTurn(() => mkdir(cwd, { recursive: true }));
     const mark = `${this.#life.mark}-${id}`;
     const main = this.#modules.pathOf(executorModule);
     const spawned = await spawnExecutor({
@@ -169,7 +170,22 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#imprints.delete(id);
     // Whoever waits for the executor's end hears of it first.
     await new Promise<void>((resolve) => this.#around.clock.soon(resolve));
-    await Promise.all([removeGroups(prey, this.#around.clock), removeDirectory(this.#dir(id)), this.#drop(imprint)]);
+    await Promise.all([removeGroups(prey, this.#around.clock), this.#remove(this.#dir(id)), this.#drop(imprint)]);
+  }
+
+  /** Most jobs leave no files, and an empty directory goes in one step. */
+  #remove(dir: string): Promise<void> {
+    return this.#inTurn(() => rmdir(dir)).catch(() => rm(dir, { recursive: true, force: true, maxRetries: 10 }));
+  }
+
+  /**
+   * A disk that stalls holds each thread that changes it. So this is neither the main thread, which keeps the leases, nor more than
+   * one of Node's four others, which new connections and the log need.
+   */
+  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const done = this.#lastOnDisk.then(change);
+    this.#lastOnDisk = done.catch(() => undefined);
+    return done;
   }
 
   /** Removes an unused imprint. Executors that have loaded parts of it may still import others. */
@@ -188,11 +204,6 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   #dir(id: number): string {
     return join(this.#life.scratch, String(id));
   }
-}
-
-/** Most jobs leave no files, and an empty directory goes in one step. Not on this thread: a disk that stalls would cost the leases. */
-function removeDirectory(dir: string): Promise<void> {
-  return rmdir(dir).catch(() => rm(dir, { recursive: true, force: true, maxRetries: 10 }));
 }
 
 /** The URL of the jobs module. */
