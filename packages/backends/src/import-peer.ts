@@ -12,8 +12,14 @@ export async function importPeer<T>(user: string, name: string, load: () => Prom
     return await load();
   } catch (cause) {
     const { code = '', message } = cause as NodeJS.ErrnoException;
-    if (!missing.has(code) || !message.includes(name)) throw cause;
+    if (!missing.has(code) || !isAbout(name, message)) throw cause;
     const sentence = `The ${user} needs the package ${name}: npm install ${name}. Then start this process again.`;
     throw new ClusterError('bad_options', sentence, { cause });
   }
+}
+
+/** What the library itself lacks may have its name in it, as `pg-types` has, and so may the paths of the files that asked. */
+function isAbout(name: string, message: string): boolean {
+  const [lacking = ''] = message.split(/\n| imported from /);
+  return new RegExp(String.raw`(?<![\w-])${name}(?![\w-])`).test(lacking);
 }
