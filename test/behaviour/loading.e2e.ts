@@ -41,6 +41,17 @@ describe('a process that starts', () => {
     expect(JSON.parse(stdout)).toEqual(clients);
   });
 
+  it('serves as a node without the client of its log store, and says what to install', async () => {
+    const asModule = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
+    const hook = asModule(`export const resolve = (name, context, next) =>
+      next(name, name === 'pg' ? { ...context, parentURL: 'file:///nowhere.js' } : context);`);
+    const preload = asModule(`import { register } from 'node:module'; register(${JSON.stringify(hook)});`);
+    const logs = JSON.stringify({ kind: 'postgres', url: 'postgres://127.0.0.1:1' });
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, ['--import', preload, withLogs, logs]);
+    expect(JSON.parse(stdout)).toEqual([]);
+    expect(stderr).toContain('npm install pg');
+  });
+
   it('loads neither a node nor the maker of certificates if it is a command that needs none', async () => {
     const list = 'JSON.stringify([process.moduleLoadList, Object.keys(require.cache)])';
     const program = `import(process.argv[1]).then(() => console.log(${list}))`;

@@ -13,9 +13,6 @@ import type { NatsOptions } from './options.ts';
 import type { Padding } from './padding.ts';
 import { Requests, type Patience } from './requests.ts';
 
-const importTransport = () => import('@nats-io/transport-node');
-const importJetStream = () => import('@nats-io/jetstream');
-
 /** One connection of the client, from its login to its end. */
 interface Line {
   readonly client: Transport.NatsConnection;
@@ -109,8 +106,7 @@ export class NatsConnection {
   ): Promise<NatsConnection> {
     const { servers = ['nats://127.0.0.1:4222'], clock = systemClock } = options;
     const timeout = timeoutOf(options);
-    const transport = await importPeer(feature, '@nats-io/transport-node', importTransport);
-    const library = needsJetStream ? await importPeer(feature, '@nats-io/jetstream', importJetStream) : undefined;
+    const { transport, library } = await loadClient(feature, needsJetStream);
     const connection = new NatsConnection({ ...options, servers, timeout, clock, transport }, library);
     connection.hold(true);
     connection.#tick();
@@ -419,7 +415,14 @@ function contentOf(answer: Msg): { readonly seq?: number; readonly duplicate?: b
   }
 }
 
-/** Loads the client library ahead of the first connection. */
-export function loadClient(): Promise<unknown> {
-  return Promise.all([importTransport(), importJetStream()]);
+/** @throws like `importPeer` */
+export async function loadClient(
+  user: string,
+  needsJetStream: boolean = true,
+): Promise<{ transport: typeof Transport; library: typeof JetStream | undefined }> {
+  const transport = await importPeer(user, '@nats-io/transport-node', () => import('@nats-io/transport-node'));
+  const library = needsJetStream
+    ? await importPeer(user, '@nats-io/jetstream', () => import('@nats-io/jetstream'))
+    : undefined;
+  return { transport, library };
 }

@@ -8,8 +8,6 @@ import type { PostgresOptions } from './options.ts';
 import { PostgresSocket } from './socket.ts';
 import { reading, writing, type Request, type Row, type Table } from './sql.ts';
 
-const importClient = () => import('pg');
-
 /** The feature that uses a connection. */
 interface PostgresUser {
   /** In messages: `postgres connector`. */
@@ -82,8 +80,7 @@ export class PostgresConnection {
   static async open(options: PostgresOptions, user: PostgresUser): Promise<PostgresConnection> {
     const texts = { ca: aText, cert: aText, key: aText, servername: aText };
     checkOptions(options.tls ?? {}, texts, { of: 'tls', within: 'tls.' });
-    const { default: library } = await importPeer(user.kind, 'pg', importClient);
-    const connection = new PostgresConnection(options, user, library as never);
+    const connection = new PostgresConnection(options, user, (await loadClient(user.kind)) as never);
     try {
       await connection.#prepare();
       await connection.#warnIfUnsafe();
@@ -223,7 +220,7 @@ function warn(text: string): void {
   process.emitWarning(text, 'MusterWarning');
 }
 
-/** Loads the client library ahead of the first connection. */
-export function loadClient(): Promise<unknown> {
-  return importClient();
+/** @throws like `importPeer` */
+export async function loadClient(user: string): Promise<unknown> {
+  return (await importPeer(user, 'pg', () => import('pg'))).default;
 }

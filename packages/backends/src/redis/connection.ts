@@ -1,16 +1,14 @@
 import { backoffDelay, pause, Slots, systemClock, systemEntropy, type Clock, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
-import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
 import { timeoutOf } from '../timeout.ts';
+import { loadClient } from './client.ts';
 import { checkCombination, type RedisOptions } from './options.ts';
 import { isRefusal } from './refusals.ts';
 import { risksIn } from './safety.ts';
 import type { Script } from './script.ts';
 import { closed, Lane, notCluster, RedisServers } from './servers.ts';
 import type { Argument, RedisSocket } from './socket.ts';
-
-const importClient = () => import('@redis/client');
 
 /** The feature that uses a connection. */
 export interface RedisUser {
@@ -89,7 +87,7 @@ export class RedisConnection {
     checkCombination(options);
     const [timeout, replicas] = [timeoutOf(options), options.replicas ?? 0];
     const { kind, report = warn, clock = systemClock, linger = 0 } = user;
-    const library = await importPeer(kind, '@redis/client', importClient);
+    const library = await loadClient(kind);
     const blind = (why: string): void => report(`The ${kind} can miss a failover, because ${why}.`);
     const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger, blind }), new Lane()];
     await servers.open(lane).catch((error: unknown) => {
@@ -316,9 +314,4 @@ export class RedisConnection {
 function warn(text: string): void {
   // oxlint-disable-next-line no-restricted-globals -- the default way to report
   process.emitWarning(text, 'MusterWarning');
-}
-
-/** Loads the client library ahead of the first connection. */
-export function loadClient(): Promise<unknown> {
-  return importClient();
 }

@@ -1,4 +1,5 @@
-export { loadClient, RedisConnection } from './connection.ts';
+export { loadClient } from './client.ts';
+export { RedisConnection } from './connection.ts';
 export { redisRules } from './options.ts';
 export type { RedisOptions } from './options.ts';
 export { isRefusal } from './refusals.ts';

@@ -4,6 +4,7 @@ import type * as Redis from '@redis/client';
 import { BackendError } from '../backend-error.ts';
 import { reasonOf } from '../reason.ts';
 import { tlsMistakeIn } from '../tls.ts';
+import { createClient } from './client.ts';
 import type { RedisOptions } from './options.ts';
 import { Refusal } from './refusals.ts';
 
@@ -89,7 +90,7 @@ export class RedisSocket {
       // The client's timeout would create a signal per command, which takes as long as a small command.
       commandOptions: { timeout: undefined, typeMapping: { [BLOB_STRING]: Buffer, [MAP]: Array } },
     };
-    this.#client = library.createClient(settings);
+    this.#client = createClient(library, settings);
     this.#client.on('error', (error) => this.end(this.#translated(error)));
     this.#opening = this.#open();
     this.#opening.catch(() => {}); // Each request gets this error.

@@ -7,7 +7,7 @@ const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () 
   ['redis', () => import('@muster/log/redis')],
 ]);
 
-const clients = new Map<string, () => Promise<{ loadClient(): Promise<unknown> }>>([
+const clients = new Map<string, () => Promise<{ loadClient(user: string): Promise<unknown> }>>([
   ['nats', () => import('@muster/backends/nats')],
   ['postgres', () => import('@muster/backends/postgres')],
   ['redis', () => import('@muster/backends/redis')],
@@ -28,11 +28,8 @@ export function loadLogCode(kind: string): void {
 
 /**
  * Loads the client of a log store's server. That blocks the thread, for seconds if the node gets little of a processor, so it must be over
- * before a reaper or a lease counts the time. If this fails, opening the store says why.
+ * before a reaper or a lease counts the time. @throws ClusterError `bad_options` if it is not installed; the library's error
  */
 export async function loadLogClient(kind: string): Promise<void> {
-  await clients
-    .get(kind)?.()
-    .then(({ loadClient }) => loadClient())
-    .catch(() => undefined);
+  await (await clients.get(kind)?.())?.loadClient(`${kind} log`);
 }

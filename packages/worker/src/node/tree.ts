@@ -121,8 +121,8 @@ export class NodeTree {
   static async start(options: NodeOptions): Promise<NodeTree> {
     const tree = new NodeTree(options);
     if (options.tls !== undefined) await checkTls(options.tls, tree.identity);
+    await tree.#loadLogClient();
     await prepareFiles(options);
-    if (options.logs !== undefined) await loadLogClient(options.logs.kind);
     await tree.#start();
     return tree;
   }
@@ -187,6 +187,13 @@ export class NodeTree {
     if (this.agent.jobs.actors.owesSnapshots)
       await Promise.race([this.#closeAgent(), pause(this.constants.kill, { clock: this.#clock })]);
     await this.#supervisor.close();
+  }
+
+  /** A node can serve without it. Only durable actors and queues need it. */
+  async #loadLogClient(): Promise<void> {
+    await loadLogClient(this.#options.logs?.kind ?? '').catch(({ message }: Error) =>
+      this.#log.write('warn', `Durable actors and queues will fail. ${message}`),
+    );
   }
 
   async #start(): Promise<void> {

@@ -1,0 +1,22 @@
+import type * as Redis from '@redis/client';
+import { importPeer } from '../import-peer.ts';
+
+type Client = ReturnType<typeof Redis.createClient>;
+
+/** The library's `createClient` builds a class with all commands whenever the settings differ from the last, which blocks the thread for 0.1 s. */
+let create: ((settings: object) => Client) | undefined;
+
+function creatorOf(library: typeof Redis): (settings: object) => Client {
+  return (create ??= library.RedisClient.factory());
+}
+
+/** Loads the library, and does all that a first connection would block the thread for. @throws like `importPeer` */
+export async function loadClient(user: string): Promise<typeof Redis> {
+  const library = await importPeer(user, '@redis/client', () => import('@redis/client'));
+  creatorOf(library);
+  return library;
+}
+
+export function createClient(library: typeof Redis, settings: object): Client {
+  return creatorOf(library)(settings);
+}
