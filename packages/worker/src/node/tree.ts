@@ -192,7 +192,7 @@ export class NodeTree {
   /** A node can serve without it. Only durable actors and queues need it. */
   async #loadLogClient(): Promise<void> {
     await loadLogClient(this.#options.logs?.kind ?? '').catch(({ message }: Error) =>
-      this.#log.write('warn', `Durable actors and queues will fail. ${message}`),
+      this.#log.write('warn', `Durable actors and queues will fail. ${message}`, { code: 'MUSTER_ACTOR' }),
     );
   }
 

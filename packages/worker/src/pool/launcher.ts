@@ -1,4 +1,4 @@
-import { mkdir, rm, rmdir } from 'node:fs/promises';
+import { mkdir, rmdir } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -8,6 +8,7 @@ import type { TreeKiller } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Reaper } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
+import { removeStepByStep, removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../addon/write-addon.ts';
 import type { Make } from '../executor/executor.ts';
 import { ExecutorProcess } from './executor-process.ts';
@@ -103,7 +104,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const id = (this.#ids += 1);
     const compiled = join(this.#life.scratch, 'compiled');
     // If this fails, the next time has more to remove.
-    if (id % startsPerCache === 0) await rm(compiled, { recursive: true, force: true }).catch(() => undefined);
+    if (id % startsPerCache === 0) await this.#remove(compiled).catch(() => undefined);
     const cwd = this.#dir(id);
     await this.#inTurn(() => mkdir(cwd, { recursive: true }));
     const mark = `${this.#life.mark}-${id}`;
@@ -175,7 +176,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
 
   /** Most jobs leave no files, and an empty directory goes in one step. */
   #remove(dir: string): Promise<void> {
-    return this.#inTurn(() => rmdir(dir)).catch(() => rm(dir, { recursive: true, force: true, maxRetries: 10 }));
+    return this.#inTurn(() => rmdir(dir)).catch(() => removeStepByStep(dir, (call) => this.#inTurn(call)));
   }
 
   /**
@@ -192,13 +193,13 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   async #drop(imprint: string = ''): Promise<void> {
     if (imprint === '' || imprint === this.#imprint || [...this.#imprints.values()].includes(imprint)) return;
     // If this fails, it is removed with the scratch directory.
-    await rm(imprint, { recursive: true, force: true }).catch(() => undefined);
+    await this.#remove(imprint).catch(() => undefined);
   }
 
   async close(): Promise<void> {
     this.#pairs?.close();
     await this.#reaper.close();
-    await rm(this.#life.scratch, { recursive: true, force: true, maxRetries: 10 }).finally(this.#life.end);
+    await removeTree(this.#life.scratch).finally(this.#life.end);
   }
 
   #dir(id: number): string {

@@ -9,6 +9,7 @@ import { ignoresSignals } from '../executor/ignore-signals.ts';
 import type { Resident, TreeKiller } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import { markerName, reaperMarkerName } from '../reaper/markers.ts';
+import { removeTree } from '../reaper/remove-tree.ts';
 import { preloadsPackage } from './environment.ts';
 
 interface LifeTools {
@@ -157,8 +158,9 @@ async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, war
   over.abort();
   if (end === 'too long')
     return warn(`Processes of a previous node in ${scratch} do not end; the next start tries again.`);
-  // On Windows, a process that still ends keeps its working directory.
-  await rm(scratch, { recursive: true, force: true, maxRetries: 10 });
+  await removeTree(scratch).catch((error: Error) =>
+    warn(`The files of a previous node in ${scratch} cannot be removed: ${error.message}. Remove them by hand.`),
+  );
 }
 
 /** The reaper comes last, because it may be doing the same. */

@@ -3,7 +3,6 @@
  * The reaper: a small process next to each agent that kills the executors of an agent that died or stopped. It has its
  * own session, and ignores the signals with which a terminal or a service manager ends the agent.
  */
-import { rm } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '@muster/rexi';
@@ -13,6 +12,7 @@ import type { ReaperEffect, ReaperEvent, ReaperState } from './reaper-core.ts';
 import { interval, newReaper, reap } from './reaper-core.ts';
 import type { ToReaper } from './messages.ts';
 import { lines } from './messages.ts';
+import { removeTree } from './remove-tree.ts';
 
 const clock: Clock = {
   now: () => performance.now(),
@@ -44,7 +44,8 @@ function perform(effect: ReaperEffect): void {
 async function finish({ trees: charges, dirs, why }: Extract<ReaperEffect, { readonly do: 'reap' }>): Promise<void> {
   await Promise.all(charges.map(({ prey }) => treeKiller.kill(prey)));
   await Promise.all(charges.map(({ prey }) => removeGroups(prey, clock)));
-  await Promise.all(dirs.map((dir) => rm(dir, { recursive: true, force: true, maxRetries: 10 })));
+  // The next start of the node tries again, and says what stays.
+  await Promise.allSettled(dirs.map(removeTree));
   if (charges.length > 0) process.stderr.write(`The reaper killed ${charges.length} executors: ${why}.\n`);
   process.exit(0);
 }

@@ -1,0 +1,32 @@
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { removeStepByStep } from './remove-tree.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'muster-trees-'));
+afterAll(() => rmSync(root, { recursive: true }));
+
+describe('A removal step by step', () => {
+  it('has one call under way at a time, and needs no others to remove everything', async () => {
+    const dir = join(root, 'tree');
+    for (const folder of ['a/b', 'ü/c']) {
+      mkdirSync(join(dir, folder), { recursive: true });
+      for (const file of ['1', '2', 'é']) writeFileSync(join(dir, folder, file), '');
+    }
+    let [running, most, isGone] = [0, 0, false];
+    await removeStepByStep(dir, async (call) => {
+      most = Math.max(most, (running += 1));
+      return call().finally(() => ((running -= 1), (isGone = !existsSync(dir))));
+    });
+    expect({ most, isGone }).toEqual({ most: 1, isGone: true });
+  });
+
+  it('removes only the link if a job has put one in the place of its directory', async () => {
+    const [link, target] = [join(root, 'link'), join(root, 'target')];
+    mkdirSync(join(target, 'precious'), { recursive: true });
+    symlinkSync(target, link, 'junction');
+    await removeStepByStep(link, (call) => call());
+    expect([existsSync(link), readdirSync(target)]).toEqual([false, ['precious']]);
+  });
+});

@@ -1,0 +1,28 @@
+import { chmod, lstat, readdir, rm, rmdir, unlink } from 'node:fs/promises';
+import { sep } from 'node:path';
+
+/** Decides when a call of the file system is made. */
+type Schedule = <T>(call: () => Promise<T>) => Promise<T>;
+
+/** Removes what jobs have left, also read-only folders. It works on all entries at once, which is quick and keeps the process busy. */
+export async function removeTree(dir: string): Promise<void> {
+  await rm(dir, { recursive: true, force: true }).catch(() => removeStepByStep(dir, (call) => call()));
+}
+
+/** The same with one call at a time, for a process that has other work. Follows no link. */
+export async function removeStepByStep(dir: string, schedule: Schedule): Promise<void> {
+  /** Undefined: it has failed. */
+  const attempt = <T>(call: () => Promise<T>): Promise<T | undefined> => schedule(call).catch(() => undefined);
+  // Names are bytes, which need not be UTF-8.
+  const remove = async (path: Buffer): Promise<void> => {
+    if (await attempt(() => unlink(path).then(() => true))) return;
+    if ((await attempt(() => lstat(path)))?.isDirectory() !== true) return;
+    await attempt(() => chmod(path, 0o700));
+    for (const name of (await attempt(() => readdir(path, 'latin1'))) ?? [])
+      await remove(Buffer.concat([path, Buffer.from(sep + name, 'latin1')]));
+    await attempt(() => rmdir(path));
+  };
+  await remove(Buffer.from(dir));
+  // Says why something is left, or outlasts it: on Windows, a process that still ends keeps its working directory.
+  await rm(dir, { recursive: true, force: true, maxRetries: 10 });
+}
