@@ -258,8 +258,11 @@ describe('A run', () => {
 });
 
 it('A run goes on elsewhere when the node of a checkpoint is lost', async () => {
-  const nodes = await lab.nodes(['c', 'd'], { jobs });
+  const nodes = await Promise.all(['c', 'd'].map((id) => lab.node(id, { jobs, args: ['--label', `name=${id}`] })));
   const both = await lab.cluster(nodes.map(({ address }) => address));
+  // Calls go to the node that seems quicker, which may be the same for all.
+  const [call, turns] = [both.call.bind(both), ['c', 'd', 'c', 'd'].map((name) => ({ prefer: [{ name }] }))];
+  vi.spyOn(both, 'call').mockImplementation((job, args, options) => call(job, args, { ...options, ...turns.shift() }));
   const engine = new Engine(both, { run: 'lost' });
   const names = ['1', '2', '3', '4'];
   const go = join(lab.dir, 'lost');
