@@ -103,3 +103,13 @@ describe.each([
     expect(await answer).toBe('here');
   });
 });
+
+it('A draining node says that a log stays, also if its coordinator was done before the actors had ended', async () => {
+  const { clock, sessions, orders, ask } = processOn(new NodeDisk());
+  await ask('begin');
+  Object.assign(sessions[0] as Session, { supports: () => true });
+  await ask('roster', { leave: true });
+  const drained = orders.givenAway(new AbortController().signal).catch((error: Error) => error.message);
+  await clock.pass(2_000);
+  expect(await drained).toContain('stay on this node');
+});

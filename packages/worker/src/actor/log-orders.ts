@@ -218,11 +218,15 @@ export class LogOrders {
 
   /** Whether a connected coordinator will still move logs. It may be busy for a long time, or wait for another node. */
   #isAwaiting(): boolean {
+    return this.#movers().some((session) => !this.#finished.has(session));
+  }
+
+  /** The sessions whose coordinators move logs away, and say when they are done. */
+  #movers(): Session[] {
     const { sessions, kinds } = this.#options;
-    const willMove = (session: Session): boolean =>
-      session.supports('actor-homes') && session.lostBy === undefined && !this.#finished.has(session);
     // A coordinator asks nothing of a node without actors.
-    return kinds().size > 0 && sessions().some(willMove);
+    if (kinds().size === 0) return [];
+    return sessions().filter((session) => session.supports('actor-homes') && session.lostBy === undefined);
   }
 
   /** An earlier coordinator does not say when it is done. If the node ended before it hears of an arrival, it would keep a copy. */
@@ -258,7 +262,8 @@ export class LogOrders {
     if (own === undefined || logs.isGivenUp) return;
     const holds = (): boolean => (logs.lasts ? Boolean(logs.roster.own?.kinds.length) : own.actors().length > 0);
     this.#askedAt = clock.now();
-    const isExpected = this.#isAwaiting();
+    // A quick coordinator has finished already.
+    const isExpected = this.#movers().length > 0;
     const goesOn = (): boolean =>
       !deadline.aborted && (this.#isAwaiting() || clock.now() - this.#askedAt <= this.#patience());
     // The last pause lets the answer leave.
