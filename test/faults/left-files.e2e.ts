@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, describe, expect, it } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
 import type { NodeOptions } from '../harness/lab.ts';
@@ -14,13 +16,11 @@ mkdirSync(linked);
 writeFileSync(join(linked, 'precious'), '');
 
 /** Root may remove anything, unless it gives that right up. */
-const options: NodeOptions = {
-  jobs: jobsFile('leaves-files.mjs'),
-  within: (command, words) =>
-    process.getuid?.() === 0
-      ? ['setpriv', ['--bounding-set=-dac_override', '--inh-caps=-dac_override', command, ...words]]
-      : [command, [...words]],
-};
+const asOwner: NonNullable<NodeOptions['within']> = (command, words) =>
+  process.getuid?.() === 0
+    ? ['setpriv', ['--bounding-set=-dac_override', '--inh-caps=-dac_override', command, ...words]]
+    : [command, [...words]];
+const options = { jobs: jobsFile('leaves-files.mjs'), within: asOwner };
 
 async function unpackedAt(id: string) {
   const node = await lab.node(id, options);
@@ -43,6 +43,18 @@ describe('Read-only folders that a job has left are removed, and not what its li
     node.signal(signal);
     await until('the directory of all executors is gone', () => !existsSync(dirname(dir)));
     expect([readdirSync(linked), node.errors]).toEqual([['precious'], expect.not.stringContaining('EACCES')]);
+  });
+
+  it('when Cluster.local closes, also in the temporary data directory of its node', async () => {
+    const program = `import { Cluster } from 'muster';
+      const [jobs, linked] = process.argv.slice(1);
+      const cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
+      console.log((await cluster.call('unpack', { linked, isKept: true })).tree);
+      await cluster.close();`;
+    const command = asOwner(process.execPath, ['--input-type=module', '-e', program, options.jobs, linked]);
+    const { stdout } = await promisify(execFile)(...command, { env: lab.env, cwd: dirname(options.jobs) });
+    expect(stdout).toContain(lab.temporary);
+    expect([readdirSync(lab.temporary), readdirSync(linked)]).toEqual([[], ['precious']]);
   });
 
   it('when a node starts whose predecessor was killed with its reaper', async () => {

@@ -38,5 +38,6 @@ export type * from './executor/executor.ts';
 // The supervisor, usable on its own.
 export { startSupervisor, Supervisor } from './supervisor/supervisor.ts';
 export type { SupervisorOptions } from './supervisor/supervisor.ts';
+export { removeTree } from './reaper/remove-tree.ts';
 export { supervisorChild } from './supervisor/nested.ts';
 export type * from './supervisor/spec.ts';

@@ -2,7 +2,8 @@ import { printable } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
 import { logLevels } from '@muster/rexi';
 import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { removeTree } from '@muster/worker';
+import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -85,7 +86,7 @@ export class LocalNodes {
     await closing;
     await Promise.race([this.#loading?.catch(() => undefined), sleep(lastStartMs, undefined, { ref: false })]);
     await this.#closeNodes();
-    if (this.#temporary !== undefined) await rm(this.#temporary, { recursive: true, force: true, maxRetries: 5 });
+    if (this.#temporary !== undefined) await removeTree(this.#temporary);
   }
 
   /** A node that came up later would start actors from their old snapshots, and overwrite the last ones. */

@@ -5,9 +5,10 @@ import { connectWhen, LogKeepers } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import { constants as tableOf, expectNode } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
+import { removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -205,7 +206,7 @@ class LocalNodes {
   async #stop(): Promise<void> {
     await this.leaveQueues();
     await Promise.all(this.#nodes.map((node) => node.stop()));
-    await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 });
+    await removeTree(this.#dir);
   }
 }
 

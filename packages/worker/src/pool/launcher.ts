@@ -8,7 +8,7 @@ import type { TreeKiller } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Reaper } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
-import { removeStepByStep, removeTree } from '../reaper/remove-tree.ts';
+import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../addon/write-addon.ts';
 import type { Make } from '../executor/executor.ts';
 import { ExecutorProcess } from './executor-process.ts';
@@ -176,7 +176,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
 
   /** Most jobs leave no files, and an empty directory goes in one step. */
   #remove(dir: string): Promise<void> {
-    return this.#inTurn(() => rmdir(dir)).catch(() => removeStepByStep(dir, (call) => this.#inTurn(call)));
+    return this.#inTurn(() => rmdir(dir)).catch(() => removeTree(dir, (call) => this.#inTurn(call)));
   }
 
   /**

@@ -3,6 +3,7 @@
  * The reaper: a small process next to each agent that kills the executors of an agent that died or stopped. It has its
  * own session, and ignores the signals with which a terminal or a service manager ends the agent.
  */
+import { rm } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '@muster/rexi';
@@ -44,8 +45,8 @@ function perform(effect: ReaperEffect): void {
 async function finish({ trees: charges, dirs, why }: Extract<ReaperEffect, { readonly do: 'reap' }>): Promise<void> {
   await Promise.all(charges.map(({ prey }) => treeKiller.kill(prey)));
   await Promise.all(charges.map(({ prey }) => removeGroups(prey, clock)));
-  // The next start of the node tries again, and says what stays.
-  await Promise.allSettled(dirs.map(removeTree));
+  // The quick way first, since nothing else is left to do. The next start of the node tries again, and says what stays.
+  await Promise.allSettled(dirs.map((dir) => rm(dir, { recursive: true, force: true }).catch(() => removeTree(dir))));
   if (charges.length > 0) process.stderr.write(`The reaper killed ${charges.length} executors: ${why}.\n`);
   process.exit(0);
 }

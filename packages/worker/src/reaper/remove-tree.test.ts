@@ -2,12 +2,12 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { removeStepByStep } from './remove-tree.ts';
+import { removeTree } from './remove-tree.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-trees-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
-describe('A removal step by step', () => {
+describe('The removal of a tree', () => {
   it('has one call under way at a time, and needs no others to remove everything', async () => {
     const dir = join(root, 'tree');
     for (const folder of ['a/b', 'ü/c']) {
@@ -15,7 +15,7 @@ describe('A removal step by step', () => {
       for (const file of ['1', '2', 'é']) writeFileSync(join(dir, folder, file), '');
     }
     let [running, most, isGone] = [0, 0, false];
-    await removeStepByStep(dir, async (call) => {
+    await removeTree(dir, async (call) => {
       most = Math.max(most, (running += 1));
       return call().finally(() => ((running -= 1), (isGone = !existsSync(dir))));
     });
@@ -26,7 +26,7 @@ describe('A removal step by step', () => {
     const [link, target] = [join(root, 'link'), join(root, 'target')];
     mkdirSync(join(target, 'precious'), { recursive: true });
     symlinkSync(target, link, 'junction');
-    await removeStepByStep(link, (call) => call());
+    await removeTree(link);
     expect([existsSync(link), readdirSync(target)]).toEqual([false, ['precious']]);
   });
 });

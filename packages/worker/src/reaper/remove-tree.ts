@@ -4,13 +4,11 @@ import { sep } from 'node:path';
 /** Decides when a call of the file system is made. */
 type Schedule = <T>(call: () => Promise<T>) => Promise<T>;
 
-/** Removes what jobs have left, also read-only folders. It works on all entries at once, which is quick and keeps the process busy. */
-export async function removeTree(dir: string): Promise<void> {
-  await rm(dir, { recursive: true, force: true }).catch(() => removeStepByStep(dir, (call) => call()));
-}
-
-/** The same with one call at a time, for a process that has other work. Follows no link. */
-export async function removeStepByStep(dir: string, schedule: Schedule): Promise<void> {
+/**
+ * Removes what jobs have left, also read-only folders. Follows no link. It makes one call at a time: Node's `rm` begins with all
+ * entries at once, which blocks its process for seconds if there are very many.
+ */
+export async function removeTree(dir: string, schedule: Schedule = (call) => call()): Promise<void> {
   /** Undefined: it has failed. */
   const attempt = <T>(call: () => Promise<T>): Promise<T | undefined> => schedule(call).catch(() => undefined);
   // Names are bytes, which need not be UTF-8.
