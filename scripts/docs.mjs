@@ -5,7 +5,7 @@ import { codes, defaults } from '../packages/rexi/dist/index.js';
 import { catalogue, durationBounds, sources } from '../packages/metrics/dist/index.js';
 import { queueCodes } from '../packages/queue/dist/errors.js';
 import { storeCodes } from '../packages/store/dist/index.js';
-import { commands, usage as musterUsage } from '../packages/muster/dist/commands/main.js';
+import { commands, usage as musterUsage } from '../packages/muster/dist/cli/main.js';
 import { usage } from '../packages/worker/dist/bin/options.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));

@@ -9,7 +9,7 @@ import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
-import { runs } from '../../packages/muster/src/runs/runs.ts';
+import { runs } from '../../packages/muster/src/cli/runs/runs.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));

@@ -8,7 +8,7 @@ import { StreamConsumer, StreamProducer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { expect, it, onTestFinished } from 'vitest';
-import { main } from '../../packages/muster/dist/commands/main.js';
+import { main } from '../../packages/muster/dist/cli/main.js';
 import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { root } from '../harness/pages.ts';
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Terminal } from '../../packages/muster/dist/commands/command.js';
-import { main } from '../../packages/muster/dist/commands/main.js';
+import type { Terminal } from '../../packages/muster/dist/cli/command.js';
+import { main } from '../../packages/muster/dist/cli/main.js';
 import { within } from './wait.ts';
 
 /** What a command has printed, and how it has ended. */

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commands, usage } from '../../packages/muster/dist/commands/main.js';
+import { commands, usage } from '../../packages/muster/dist/cli/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { freePort, lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { usage as workerUsage } from '../../packages/worker/dist/bin/options.js';

@@ -5,7 +5,7 @@ import { isatty } from 'node:tty';
 import { readPipes } from '@muster/base/os';
 import { releaseSignal, reserveSignal } from '@muster/base/processes';
 import { ownBuild } from '@muster/rexi';
-import { main } from '../commands/main.ts';
+import { main } from '../cli/main.ts';
 
 readPipes(process.argv);
 

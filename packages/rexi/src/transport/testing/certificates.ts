@@ -1,4 +1,4 @@
-import { Authority, type CertifiedRole, type Holder, type Issued } from '../../../../muster/src/certs/authority.ts';
+import { Authority, type CertifiedRole, type Holder, type Issued } from '../../../../muster/src/cli/certs/authority.ts';
 import type { TlsOptions } from '../tls-source.ts';
 import { certifiedRole } from '../../handshake/certificate.ts';
 import type { Role } from '../../seams.ts';

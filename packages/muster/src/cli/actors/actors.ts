@@ -1,6 +1,6 @@
 import { badUsage } from '@muster/base/cli';
-import { read } from '../commands/arguments.ts';
-import type { Command } from '../commands/command.ts';
+import { read } from '../arguments.ts';
+import type { Command } from '../command.ts';
 import type { Action } from './action.ts';
 import { exportLogs, importLogs, list, show } from './contents.ts';
 import { accept, giveUp, nodes } from './keepers.ts';

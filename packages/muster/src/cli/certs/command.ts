@@ -6,7 +6,7 @@ import { makeDirectory, readSecretFile } from '@muster/rexi';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Authority, Issued, Validity } from './authority.ts';
-import type { Command } from '../commands/command.ts';
+import type { Command } from '../command.ts';
 import type { CertsOptions } from './options.ts';
 import { readOptions, usage } from './options.ts';
 

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { Terminal } from '../commands/command.ts';
+import type { Terminal } from '../command.ts';
 
 /** `src/jobs.ts(3,5): error TS2322: …` */
 const errorPattern = /^(.+?)\((\d+),(\d+)\): (error .*)$/;

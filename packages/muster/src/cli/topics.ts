@@ -3,9 +3,9 @@ import { badUsage } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
 import { pathToFileURL } from 'node:url';
-import { read, type Arguments } from '../commands/arguments.ts';
-import type { Command, Terminal } from '../commands/command.ts';
-import { printJson } from '../commands/looking.ts';
+import { read, type Arguments } from './arguments.ts';
+import type { Command, Terminal } from './command.ts';
+import { printJson } from './looking.ts';
 
 interface Action {
   /** The words that follow its name. */

@@ -5,9 +5,9 @@ import type { BatchError, StorageConfig } from '@muster/batch';
 import type * as Operator from '@muster/batch/operator';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { read, type Arguments } from '../commands/arguments.ts';
-import type { Command, Terminal } from '../commands/command.ts';
-import { clusterOf, printJson } from '../commands/looking.ts';
+import { read, type Arguments } from '../arguments.ts';
+import type { Command, Terminal } from '../command.ts';
+import { clusterOf, printJson } from '../looking.ts';
 import { asideLines, batchLines } from './lines.ts';
 
 /** What to print: as JSON, and for people. */

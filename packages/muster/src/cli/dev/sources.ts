@@ -1,7 +1,7 @@
 /** Finds out which files a jobs module consists of, and when they change. */
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join, resolve, sep } from 'node:path';
-import type { Terminal } from '../commands/command.ts';
+import type { Terminal } from '../command.ts';
 
 /** What may stand before a name that is relative to the file: `new URL(` and `join(__dirname,`. */
 const beside = String.raw`new URL\(\s*|[\w.]+\(\s*__dirname,\s*`;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { certs as command } from './command.ts';
-import type { Terminal } from '../commands/command.ts';
+import type { Terminal } from '../command.ts';
 import { readOptions } from './options.ts';
 
 const day = 86_400_000;

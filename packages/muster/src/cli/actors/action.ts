@@ -1,7 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
-import type { Arguments, Options } from '../commands/arguments.ts';
-import type { Terminal } from '../commands/command.ts';
-import { clusterOf as connected } from '../commands/looking.ts';
+import type { Arguments, Options } from '../arguments.ts';
+import type { Terminal } from '../command.ts';
+import { clusterOf as connected } from '../looking.ts';
 
 /** One of the things that `muster actors` does. */
 export interface Action {

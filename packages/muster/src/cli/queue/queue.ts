@@ -4,9 +4,9 @@ import { many, printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import type { JobState, JobSummary } from '@muster/queue';
 import { queuesAt, type Queue } from '@muster/queue/client';
-import { jsonArguments, read, type Arguments } from '../commands/arguments.ts';
-import type { Command, Terminal } from '../commands/command.ts';
-import { clusterOf, printJson } from '../commands/looking.ts';
+import { jsonArguments, read, type Arguments } from '../arguments.ts';
+import type { Command, Terminal } from '../command.ts';
+import { clusterOf, printJson } from '../looking.ts';
 import { jobLines, listLines, plain, queueLines, states, statsLines, type NamedStats } from './lines.ts';
 
 /** What to print: as JSON, and for people. */

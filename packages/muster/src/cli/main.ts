@@ -1,10 +1,10 @@
 import { ClusterError } from '@muster/base';
-import { actors } from '../actors/actors.ts';
-import { batches } from '../batches/batches.ts';
-import { certs } from '../certs/command.ts';
+import { actors } from './actors/actors.ts';
+import { batches } from './batches/batches.ts';
+import { certs } from './certs/command.ts';
 import { call } from './call.ts';
 import type { Command, Terminal } from './command.ts';
-import { dev } from '../dev/dev.ts';
+import { dev } from './dev/dev.ts';
 import { dashboard } from './dashboard.ts';
 import { drain } from './drain.ts';
 import { errors } from './errors.ts';
@@ -13,12 +13,12 @@ import { kill } from './kill.ts';
 import { config, nodes, sessions } from './lists.ts';
 import { logLevel } from './log-level.ts';
 import { ps } from './ps.ts';
-import { queue } from '../queue/queue.ts';
-import { run } from '../runs/run.ts';
-import { runs } from '../runs/runs.ts';
+import { queue } from './queue/queue.ts';
+import { run } from './runs/run.ts';
+import { runs } from './runs/runs.ts';
 import { reload } from './reload.ts';
 import { shards } from './shards.ts';
-import { topics } from '../topics/topics.ts';
+import { topics } from './topics.ts';
 import { watch } from './watch.ts';
 
 /** All commands, in the order in which the help lists them. */

@@ -2,7 +2,7 @@
 import { badUsage } from '@muster/base/cli';
 import { printable, table } from '@muster/base/text';
 import { LogKeepers } from '@muster/coordinator';
-import { printJson } from '../commands/looking.ts';
+import { printJson } from '../looking.ts';
 import type { Action } from './action.ts';
 import { clusterOf, clusterOptions } from './action.ts';
 

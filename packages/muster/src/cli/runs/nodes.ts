@@ -10,10 +10,10 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Arguments, Options } from '../commands/arguments.ts';
-import type { Terminal } from '../commands/command.ts';
-import { clusterOf, followStoredMap, secretHelp } from '../commands/looking.ts';
-import { startNode } from '../start-node.ts';
+import type { Arguments, Options } from '../arguments.ts';
+import type { Terminal } from '../command.ts';
+import { clusterOf, followStoredMap, secretHelp } from '../looking.ts';
+import { startNode } from '../../start-node.ts';
 
 export const nodesOptions: Options = {
   ...{ nodes: 'text', secret: 'text', data: 'text', help: 'switch' },

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
-import type { Terminal } from '../commands/command.ts';
+import type { Terminal } from '../command.ts';
 import { actors } from './actors.ts';
 import * as move from './move.ts';
 

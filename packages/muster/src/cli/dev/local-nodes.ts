@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { sharedSnapshots } from '../local/kept-directory.ts';
-import { markEndIn } from '../local/marks.ts';
-import { startNode } from '../start-node.ts';
+import { sharedSnapshots } from '../../local/kept-directory.ts';
+import { markEndIn } from '../../local/marks.ts';
+import { startNode } from '../../start-node.ts';
 import type { Failure } from './messages.ts';
 import { jobError, warning } from './messages.ts';
 

@@ -15,10 +15,10 @@ import type {
 import { existsSync, realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
-import type { Arguments, Options } from '../commands/arguments.ts';
-import { read } from '../commands/arguments.ts';
-import type { Command, Terminal } from '../commands/command.ts';
-import { located } from '../commands/whereabouts.ts';
+import type { Arguments, Options } from '../arguments.ts';
+import { read } from '../arguments.ts';
+import type { Command, Terminal } from '../command.ts';
+import { located } from '../whereabouts.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { Drawing, lineOf, treeLines } from './tree.ts';
 
