@@ -75,19 +75,12 @@ const mayImport = {
     server: [],
   },
   muster: {
-    certs: ['type commands'], // upward: commands
-    commands: ['actors', 'batches', 'certs', 'dev', 'queue', 'runs', 'topics'], // upward: actors, batches, dev, queue, runs, topics
     http: [],
     reduce: [],
     runner: [],
-    bin: ['commands'],
-    local: ['bin'],
-    actors: ['commands'],
-    batches: ['commands'],
-    dev: ['commands', 'local'],
-    queue: ['commands'],
-    runs: ['commands'],
-    topics: ['commands'],
+    local: [],
+    cli: ['local'],
+    bin: ['cli'],
   },
   queue: {
     state: [],

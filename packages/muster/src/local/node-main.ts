@@ -57,5 +57,5 @@ process.on('message', (order: 'end' | { readonly do?: string }) => {
 });
 if (process.connected) {
   process.on('disconnect', () => void end());
-  await import('../bin/muster-worker.ts');
+  await import(new URL('./bin/muster-worker.js', import.meta.resolve('@muster/worker')).href);
 } else await end();
