@@ -36,7 +36,7 @@ function* built(value) {
 const byPlace = /new URL\('(\.[^']+)\.js', import\.meta\.url\)/g;
 
 /** Where a module uses its own place; messages may name it as well. */
-const used = /(new URL\("[^"]+", |\b(?:fileURLToPath|createRequire|take)\()import\.meta\.url\)/g;
+const used = /(new URL\("[^"]+", |\b(?:fileURLToPath|createRequire|take)\()import\.meta\.url([,)])/g;
 
 /** Modules that others start by their place. */
 function* started() {
@@ -64,7 +64,7 @@ const places = {
     const there = (_, place) => `"${posix.relative(posix.dirname(fileName), place)}"`;
     const placed = code.replace(/"place:([^"]+)"/g, there);
     // A CommonJS bundle of a service has no import.meta.url. It may load this all the same, and has to do without other files.
-    return { code: placed.replace(used, '$1import.meta.url ?? "file:///")'), map: null };
+    return { code: placed.replace(used, '$1import.meta.url ?? "file:///"$2'), map: null };
   },
 };
 

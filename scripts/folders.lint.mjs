@@ -11,6 +11,7 @@ const mayImport = {
   },
   base: {
     os: [],
+    files: ['os'],
   },
   batch: {
     arrow: ['columns'],
@@ -94,15 +95,14 @@ const mayImport = {
     deprecated: [],
     failpoint: [],
     handshake: [],
-    map: [],
-    reduction: ['type value'],
-    build: ['transport'], // upward: transport
     value: [],
+    parts: ['value'],
+    query: ['type value'],
     message: ['value'],
     nested: ['value'],
     channel: ['message'],
     'reverse-dial': ['handshake', 'transport'], // upward: transport
-    transport: ['build', 'handshake', 'reverse-dial'],
+    transport: ['handshake', 'reverse-dial'],
   },
   store: {
     backend: ['connectors'], // upward: connectors

@@ -1,11 +1,14 @@
-// Executors load this entry, as one file. What only commands need has entries of its own: `cli` and `text`.
+// Executors load this entry, as one file. What they do not need has entries of its own, such as `cli`, `files` and `text`.
 export { onAbort } from './abort.ts';
+export { CallerContext } from './caller-context.ts';
 export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
+export { fitting } from './fitting.ts';
 export { Heap } from './heap.ts';
 export { explained, hideRetryable, MusterError } from './muster-error.ts';
 export { encodeName, hasLoneSurrogate } from './names.ts';
 export { ofBuild, onOtherBuild } from './one-build.ts';
+export { readMemory } from './read-memory.ts';
 export { backoffDelay, pause, retry } from './retry.ts';
 export type { BackoffPolicy, RetryOptions } from './retry.ts';
 export {
@@ -25,5 +28,7 @@ export {
 } from './rules.ts';
 export type { Rule, Rules } from './rules.ts';
 export type { Clock, Entropy, Keys, Timer } from './seams.ts';
+export { SerialMap } from './serial-map.ts';
 export { Slots } from './slots.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
+export { TurnoverMap } from './turnover-map.ts';

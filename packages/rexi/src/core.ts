@@ -19,25 +19,25 @@ export {
   shown,
   systemClock,
   systemEntropy,
+  CallerContext,
+  fitting,
+  readMemory,
+  SerialMap,
+  TurnoverMap,
 } from '@muster/base';
-export * from './caller-context.ts';
 export * from './close-code.ts';
 export * from './constants.ts';
 export * from './ended-by.ts';
-export { fitting } from './fitting.ts';
 export * from './formats.ts';
 export * from './message/layout.ts';
 export * from './nested/error-hook.ts';
 export * from './nested/job-waits.ts';
-export * from './read-memory.ts';
-export * from './reduction/groups.ts';
+export * from './query/reduction/groups.ts';
 export * from './job-name.ts';
-export { isBatchPart } from './batch-part.ts';
-export { mapRules, noticesOf } from './map/map-options.ts';
-export { MapStream } from './map/map-stream.ts';
+export { isBatchPart } from './parts/batch-part.ts';
+export { mapRules, noticesOf } from './query/map/map-options.ts';
+export { MapStream } from './query/map/map-stream.ts';
 export * from './row-reader.ts';
-export * from './serial-map.ts';
-export * from './turnover-map.ts';
 export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
@@ -46,4 +46,4 @@ export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
 export { valueLimits } from './value/limits.ts';
 export * from './verbs.ts';
-export { isQueuedPart, queuedOf } from './queued-part.ts';
+export { isQueuedPart, queuedOf } from './parts/queued-part.ts';

@@ -26,14 +26,14 @@ export type { Build, Capability } from './capabilities.ts';
 export { holdProcess, systemClock, systemEntropy } from '@muster/base';
 export { onAbort } from '@muster/base';
 export { placeOf, rendezvous, ringSize } from './key-hash.ts';
-export { CallerContext } from './caller-context.ts';
-export { makeDirectory } from './make-directory.ts';
-export { readMemory } from './read-memory.ts';
-export { expectNode, ownFile } from './build/bundled.ts';
-export { KeptBuild } from './build/kept-build.ts';
+export { CallerContext } from '@muster/base';
+export { makeDirectory } from '@muster/base/files';
+export { readMemory } from '@muster/base';
+export { expectNode, ownFile } from '@muster/base/files';
+export { KeptBuild } from '@muster/base/files';
 export { formatsWritten, storedVersion } from './formats.ts';
-export { SerialMap } from './serial-map.ts';
-export { TurnoverMap } from './turnover-map.ts';
+export { SerialMap } from '@muster/base';
+export { TurnoverMap } from '@muster/base';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
@@ -49,12 +49,12 @@ export type { Caller } from './verbs.ts';
 export { childVerbs } from './nested/child-messages.ts';
 export type { ChildActor, ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ChildVerb } from './nested/child-messages.ts';
 export { endedBy } from './ended-by.ts';
-export { batchPart, isBatchPart } from './batch-part.ts';
-export type { BatchReply, ItemExit } from './batch-part.ts';
-export { mapRules, noticesOf } from './map/map-options.ts';
-export type { MapManner } from './map/map-options.ts';
-export { MapStream } from './map/map-stream.ts';
-export type { MapPort, Settled } from './map/mapping.ts';
+export { batchPart, isBatchPart } from './parts/batch-part.ts';
+export type { BatchReply, ItemExit } from './parts/batch-part.ts';
+export { mapRules, noticesOf } from './query/map/map-options.ts';
+export type { MapManner } from './query/map/map-options.ts';
+export { MapStream } from './query/map/map-stream.ts';
+export type { MapPort, Settled } from './query/map/mapping.ts';
 export { RowReader } from './row-reader.ts';
 export type { RowSource } from './row-reader.ts';
 export { jobWaits, onJobWaits } from './nested/job-waits.ts';
@@ -96,9 +96,9 @@ export type {
   ObjectOwnerFacts,
   PartFacts,
 } from './message/observations.ts';
-export { fitting } from './fitting.ts';
-export { plainCopy } from './reduction/keep.ts';
-export { defaultMaxGroups, Groups } from './reduction/combined.ts';
+export { fitting } from '@muster/base';
+export { plainCopy } from './query/reduction/keep.ts';
+export { defaultMaxGroups, Groups } from './query/reduction/combined.ts';
 export {
   comparatorOf,
   hasNullsFirst,
@@ -107,14 +107,14 @@ export {
   kindOf,
   listComparatorOf,
   numberIn,
-} from './reduction/order.ts';
-export type { Collation, SortField, Sorting } from './reduction/order.ts';
-export { Reducer } from './reduction/reducer.ts';
-export { mergedRuns } from './reduction/runs.ts';
-export { isRelation, orderOf } from './reduction/selection.ts';
-export type { Finished, Selection } from './reduction/selection.ts';
-export { buckets, groupsIn, Slicer } from './reduction/shuffle.ts';
-export type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow, ShuffleOrder } from './reduction/shuffle.ts';
+} from './query/reduction/order.ts';
+export type { Collation, SortField, Sorting } from './query/reduction/order.ts';
+export { Reducer } from './query/reduction/reducer.ts';
+export { mergedRuns } from './query/reduction/runs.ts';
+export { isRelation, orderOf } from './query/reduction/selection.ts';
+export type { Finished, Selection } from './query/reduction/selection.ts';
+export { buckets, groupsIn, Slicer } from './query/reduction/shuffle.ts';
+export type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow, ShuffleOrder } from './query/reduction/shuffle.ts';
 export { layouts } from './message/layouts.ts';
 export {
   bytes,
@@ -167,7 +167,7 @@ export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
 export { subprotocol } from './handshake/transcript.ts';
 export { pinOf } from './handshake/certificate.ts';
-export { checkTls, prepareTransport, wsTransport } from './transport/ws.ts';
+export { checkTls, loadDialling, prepareTransport, wsTransport } from './transport/ws.ts';
 export type { TlsOptions } from './transport/tls-source.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';
@@ -175,14 +175,14 @@ export type { WsLimits } from './transport/ws-limits.ts';
 export { writeAtOnce } from './transport/fast/write-at-once.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
-export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';
-export { privateDirectory } from './private-directory.ts';
+export { ownUser, privacyOf, readSecretFile, warnOnce } from '@muster/base/files';
+export { privateDirectory } from '@muster/base/files';
 export { changeRoster, digestOfRoster, isRoster, mergeRosters } from './roster.ts';
 export type { Roster, RosterEntry } from './roster.ts';
-export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './queued-part.ts';
-export type { Queued, QueuedPart } from './queued-part.ts';
-export { mayBeStoredPart, shardKey, shardMoved, shardPartOf, storedPart } from './stored-shards.ts';
-export type { Holdings, ShardOrder, ShardPart, StoredMap } from './stored-shards.ts';
+export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './parts/queued-part.ts';
+export type { Queued, QueuedPart } from './parts/queued-part.ts';
+export { mayBeStoredPart, shardKey, shardMoved, shardPartOf, storedPart } from './parts/stored-shards.ts';
+export type { Holdings, ShardOrder, ShardPart, StoredMap } from './parts/stored-shards.ts';
 export { workHandler } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';
 export { isFoundBy } from './failure-search.ts';

@@ -1,6 +1,6 @@
 import type { ErrorCode } from '@muster/base';
 import { valueExpected } from './job-name.ts';
-import { shardMoved } from './stored-shards.ts';
+import { shardMoved } from './parts/stored-shards.ts';
 
 /** How an attempt has ended, as far as it is known. */
 export interface AttemptEnd {

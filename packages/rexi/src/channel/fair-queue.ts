@@ -1,4 +1,4 @@
-import { TurnoverMap } from '../turnover-map.ts';
+import { TurnoverMap } from '@muster/base';
 import { Queue } from './queue.ts';
 
 /** What waits in a fair queue. It belongs to one flow. */

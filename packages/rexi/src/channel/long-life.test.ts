@@ -6,7 +6,7 @@ import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import { writeMessage } from '../message/testing/spoken.ts';
 import { formatRef } from '../ref.ts';
-import { SerialMap } from '../serial-map.ts';
+import { SerialMap } from '@muster/base';
 import { Life } from '../testing/life.ts';
 import { FrameBuffers } from '../transport/fast/frame-buffers.ts';
 import { WsReader } from '../transport/fast/ws-reader.ts';

@@ -1,4 +1,4 @@
-import { readMemory } from '../read-memory.ts';
+import { readMemory } from '@muster/base';
 
 let memory: Buffer | undefined;
 

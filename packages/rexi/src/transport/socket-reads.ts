@@ -1,6 +1,6 @@
 import type { OnReadOpts, Socket } from 'node:net';
 import { spoil } from '#chance';
-import { readMemory } from '../read-memory.ts';
+import { readMemory } from '@muster/base';
 
 /** All sockets read into this memory, since each chunk is handled before the next one is read. */
 const memory = readMemory(262_144);

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { ClusterError } from '@muster/base';
 import { expectPassed, pipeText } from '@muster/base/os';
-import { readSecretFile } from '../privacy.ts';
+import { readSecretFile } from '@muster/base/files';
 import { certificateFlaw, certifiedRole, ownerOf, type Certificate } from '../handshake/certificate.ts';
 import type { Role } from '../seams.ts';
 

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import { withRequire } from '../build/bundled.ts';
+import { withRequire } from '@muster/base/files';
 import { unixName } from '../handshake/authority.ts';
 import type { Clock, Entropy, Role, Transport } from '../seams.ts';
 import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { debuglog } from 'node:util';
 import type { Clock } from '@muster/rexi';
-import { KeptBuild } from '@muster/rexi';
+import { KeptBuild, loadDialling } from '@muster/rexi';
 import { keptFolder } from '../imprint/own-build.ts';
 
 /** Delay before a node copies its build, in ms, because other things are more urgent at its start. */
@@ -32,7 +32,7 @@ export class OwnModules {
   }
 
   async #keep(): Promise<void> {
-    this.#kept = await KeptBuild.take(import.meta.url);
+    this.#kept = await KeptBuild.take(import.meta.url, loadDialling);
     debuglog('muster')(this.#kept === undefined ? 'The node cannot keep its build.' : 'The node keeps its build.');
   }
 

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ValueCodec } from '../value/value-codec.ts';
+import { ValueCodec } from '../../value/value-codec.ts';
 import { GroupTable } from './groups.ts';
 import type { Measure, Partial, Stats } from './measures.ts';
 import { combinerOf, count, distinct, max, min, own, resultOf, stats, sum, top } from './measures.ts';

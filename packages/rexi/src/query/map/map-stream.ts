@@ -1,4 +1,4 @@
-import { RowReader } from '../row-reader.ts';
+import { RowReader } from '../../row-reader.ts';
 import type { MappingOptions, MapPort, MapStats } from './mapping.ts';
 import { Mapping } from './mapping.ts';
 

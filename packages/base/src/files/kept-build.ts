@@ -1,10 +1,8 @@
 import { lstatSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync, type Stats } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
-// oxlint-disable-next-line no-restricted-imports -- it waits for no time: the node gets a turn between two packages
 import { setImmediate as turn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { loadDialling } from '../transport/ws.ts';
 
 /** Packages that jobs may import. They must be the same ones that their executor runs. */
 const sharedPackages = [
@@ -45,10 +43,10 @@ export class KeptBuild {
   }
 
   /**
-   * Reads the packages that a module needs, and loads what this process may still need from them. Undefined: this is
+   * Reads the packages that a module needs. `loadRest` loads what this process may still need from them. Undefined: this is
    * impossible, or the installed build has already changed.
    */
-  static async take(module: string): Promise<KeptBuild | undefined> {
+  static async take(module: string, loadRest?: () => Promise<void>): Promise<KeptBuild | undefined> {
     try {
       const files = new Map<string, KeptFile>();
       const packages = await packagesFrom(fileURLToPath(module));
@@ -56,7 +54,7 @@ export class KeptBuild {
         await turn();
         keepAll(dir, name, files);
       }
-      await loadDialling();
+      await loadRest?.();
       const [others = ''] = [...packages].filter(([name]) => !isOurs(name)).map(([name, dir]) => parentOf(name, dir));
       return new KeptBuild(files, others);
     } catch {

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import type { ValueCodec } from '../value/value-codec.ts';
+import type { ValueCodec } from '../../value/value-codec.ts';
 import { Groups } from './combined.ts';
 import { mergedRuns } from './runs.ts';
 import type { Finished, GroupField } from './selection.ts';

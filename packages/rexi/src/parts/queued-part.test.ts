@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ValueCodec } from './index.ts';
+import { ValueCodec } from '../index.ts';
 import type { QueuedPart } from './queued-part.ts';
 import { isQueuedPart, queuedOf, queuedPart, runsAlone } from './queued-part.ts';
 

@@ -6,7 +6,7 @@
  *     reducer ── pages of finished groups ──> coordinator
  */
 import { ClusterError } from '@muster/base';
-import type { ValueCodec } from '../value/value-codec.ts';
+import type { ValueCodec } from '../../value/value-codec.ts';
 import { isPart } from './combined.ts';
 import type { GroupKey, GroupPart } from './groups.ts';
 import { idOf } from './groups.ts';

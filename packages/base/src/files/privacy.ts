@@ -1,7 +1,7 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
-import { expectPassed, os, readGiven } from '@muster/base/os';
+import { expectPassed, os, readGiven } from '../os/index.ts';
 import { chmodSync, statSync, type Stats } from 'node:fs';
-import { ClusterError } from '@muster/base';
+import { ClusterError } from '../cluster-error.ts';
 
 /**
  * Who can read a file or enter a directory:

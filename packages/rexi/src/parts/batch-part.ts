@@ -1,4 +1,4 @@
-import { HEADER } from './value/wire.ts';
+import { HEADER } from '../value/wire.ts';
 
 /*
  * A batch is one cast of a function that runs it for several items (PROTOCOL.md, section 4.9). Its arguments are the list of the packed

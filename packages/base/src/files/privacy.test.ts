@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { os } from '@muster/base/os';
+import { os } from '../os/index.ts';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { privacyOf, readSecretFile } from './privacy.ts';
 

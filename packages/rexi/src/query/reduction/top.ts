@@ -1,4 +1,4 @@
-import { fitting } from '../fitting.ts';
+import { fitting } from '@muster/base';
 import type { Ordered } from './order.ts';
 import { compareNumeric, compareOrdered } from './order.ts';
 

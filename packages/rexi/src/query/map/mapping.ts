@@ -1,6 +1,6 @@
 import type { Clock, ErrorCode } from '@muster/base';
 import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
-import type { RowSource } from '../row-reader.ts';
+import type { RowSource } from '../../row-reader.ts';
 import { Items } from './items.ts';
 import { Line } from './line.ts';
 import type { MapManner } from './map-options.ts';

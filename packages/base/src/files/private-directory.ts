@@ -1,5 +1,5 @@
 import { lstat } from 'node:fs/promises';
-import { ClusterError } from '@muster/base';
+import { ClusterError } from '../cluster-error.ts';
 import { makeDirectory } from './make-directory.ts';
 import { isOfFsGroup, ownUser, privacyOf, warnOfOthers, warnOnce } from './privacy.ts';
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ClusterError } from '@muster/base';
+import { ClusterError } from '../cluster-error.ts';
 
 /**
  * The path of a file of this build that runs in a process of its own.

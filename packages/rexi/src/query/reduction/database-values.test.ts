@@ -1,7 +1,7 @@
 // fast-check prints the seed of a property that fails.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ValueCodec } from '../value/value-codec.ts';
+import { ValueCodec } from '../../value/value-codec.ts';
 import type { GroupPart } from './groups.ts';
 import { GroupTable, textOf } from './groups.ts';
 import type { Measure, Partial } from './measures.ts';

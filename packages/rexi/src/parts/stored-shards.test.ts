@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ValueCodec } from './index.ts';
+import { ValueCodec } from '../index.ts';
 import { mayBeStoredPart, shardKey, shardPartOf, storedPart } from './stored-shards.ts';
 
 const codec = new ValueCodec();
