@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
+import { warn } from '../warn.ts';
 import { expectPassed, os, readGiven } from '../os/index.ts';
 import { chmodSync, statSync, type Stats } from 'node:fs';
 import { ClusterError } from '../cluster-error.ts';
@@ -70,7 +71,7 @@ const warned: Set<string> = new Set();
 export function warnOnce(path: string, text: string, code: string = 'MUSTER_PRIVACY'): void {
   if (warned.has(path)) return;
   warned.add(path);
-  process.emitWarning(text, { code });
+  warn(text, { code });
 }
 
 /** Warns of a path that is not private. `text` is for systems whose modes tell. */
