@@ -142,21 +142,21 @@ const mayImport = {
   },
   worker: {
     imprint: [],
-    init: [],
     log: [],
+    nested: [],
     reaper: [],
-    addon: ['reaper'],
     supervisor: [],
+    wire: [],
+    native: ['reaper'],
     watchdog: ['reaper'],
-    wire: ['type executor'], // upward: executor
-    actor: ['type executor', 'type job', 'log', 'type node', 'supervisor', 'wire'], // upward: job, executor, node
-    nested: ['type executor'], // upward: executor
-    job: ['actor', 'type executor', 'type imprint'], // upward: executor
-    executor: ['actor', 'addon', 'imprint', 'job', 'nested', 'reaper', 'watchdog', 'wire'],
-    pool: ['addon', 'executor', 'imprint', 'job', 'log', 'reaper', 'wire'],
-    inline: ['executor', 'imprint', 'job', 'pool', 'wire'],
-    node: ['actor', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
-    bin: ['actor', 'addon', 'init', 'job', 'log', 'node', 'pool', 'reaper'],
+    contract: ['type reaper', 'type supervisor', 'wire'],
+    job: ['contract', 'type imprint', 'wire'],
+    actor: ['contract', 'job', 'log', 'type node', 'supervisor', 'wire'], // upward: node
+    executor: ['actor', 'contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'],
+    pool: ['contract', 'executor', 'imprint', 'job', 'log', 'native', 'reaper', 'wire'],
+    inline: ['contract', 'executor', 'imprint', 'job', 'pool', 'wire'],
+    node: ['actor', 'contract', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
+    bin: ['actor', 'contract', 'job', 'log', 'native', 'node', 'pool', 'reaper'],
   },
 };
 

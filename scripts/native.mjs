@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-const src = join(import.meta.dirname, '../packages/worker/src');
+const src = join(import.meta.dirname, '../packages/worker/src/native');
 const linux = { x64: ['gcc', '-fcf-protection=none'], arm64: ['aarch64-linux-gnu-gcc'] };
 const common = [
   ...['-Os', '-Wall', '-Wextra', '-Werror', '-ffreestanding', '-fno-stack-protector'],
@@ -15,16 +15,14 @@ const common = [
 ];
 const elf = '-Wl,--build-id=none,-z,noseparate-code,-z,noexecstack';
 const sources = [
-  { folder: 'init', files: ['init.c'], name: 'programs', flags: [elf, '-fno-pie', '-static', '-no-pie', '-n'] },
+  { files: ['init.c'], name: 'programs', flags: [elf, '-fno-pie', '-static', '-no-pie', '-n'] },
   {
-    folder: 'addon',
     files: ['addon.c', 'watchdog.c'],
     name: 'addons',
     // Only functions that every C library has. With `now`, a missing one fails the loading, and not the first call.
     flags: [elf, '-std=gnu11', '-U_FORTIFY_SOURCE', '-fPIC', '-shared', '-Wl,-z,now,-z,norelro'],
   },
   {
-    folder: 'addon',
     files: ['job-objects.c'],
     name: 'jobObjects',
     module: 'job-objects',
@@ -36,10 +34,10 @@ const sources = [
 ];
 
 const built = mkdtempSync(join(tmpdir(), 'muster-native-'));
-for (const { folder, files, name, module: base = name, compilers = linux, flags, libraries = [] } of sources) {
+for (const { files, name, module: base = name, compilers = linux, flags, libraries = [] } of sources) {
   const lines = Object.entries(compilers).map(([processor, [compiler, ...own]]) => {
     const output = join(built, `${base}-${processor}.bin`); // Without an extension, one compiler adds its own.
-    const paths = files.map((file) => join(src, folder, file));
+    const paths = files.map((file) => join(src, file));
     execFileSync(compiler, [...own, ...common, ...flags, '-o', output, ...paths, ...libraries], { stdio: 'inherit' });
     return `  ${processor}: '${readFileSync(output, 'base64')}',`;
   });
@@ -51,7 +49,7 @@ for (const { folder, files, name, module: base = name, compilers = linux, flags,
     '};',
     '',
   ];
-  const module = join(src, folder, `${base}.ts`);
+  const module = join(src, `${base}.ts`);
   if (!process.argv.includes('--check')) writeFileSync(module, text.join('\n'));
   else if (readFileSync(module, 'utf8') !== text.join('\n')) {
     console.error(`${module} is not what ${files.join(' and ')} compile to: run node scripts/native.mjs.`);

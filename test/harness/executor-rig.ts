@@ -14,7 +14,7 @@ import type {
   Isolation,
   Task,
   Totals,
-} from '../../packages/worker/dist/executor/executor.js';
+} from '../../packages/worker/dist/contract/executor.js';
 import type { PoolOptions } from '../../packages/worker/dist/pool/pool-options.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
 import { countWait } from './assertion-count.ts';

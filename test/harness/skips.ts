@@ -67,7 +67,7 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ['store/src/connectors/file.test', 'creates its directory again', windows, modes],
   ['store/src/connectors/file.test', 'follows no link', windows, 'only administrators can link to files'],
   ['store/src/connectors/file.test', 'few open files', both, proc],
-  ['worker/src/actor/snapshots.test', 'a directory that the system does not', both, proc],
+  ['worker/src/actor/snapshots/snapshots.test', 'a directory that the system does not', both, proc],
   ['worker/src/executor/direct-sink.test', '', windows, 'Windows has no mkfifo, and executors have no such sink there'],
   ['worker/src/executor/leftovers/surroundings.test', 'other rights', windows, modes],
   ['worker/src/executor/leftovers/surroundings.test', 'chooses the user', windows, 'Windows has no seteuid'],

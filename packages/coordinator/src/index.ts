@@ -79,7 +79,7 @@ export type {
 export type { OperateOptions, OperateSeams, OperatingRole } from './operator/options.ts';
 
 // For `muster actors`.
-export { LogKeepers } from './actor/log-keepers.ts';
+export { LogKeepers } from './actor/placement/log-keepers.ts';
 
 // For the runner of queues.
 export { Errands, warnWithoutMap } from './children/errand.ts';

@@ -4,7 +4,7 @@ import { actor } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
 import { NodeDisk } from '@muster/worker/testing';
 import { onTestFinished } from 'vitest';
-import { LogKeepers } from '../src/actor/log-keepers.ts';
+import { LogKeepers } from '../src/actor/placement/log-keepers.ts';
 import type { Cluster } from '../src/api/cluster.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { told } from './durable-scene.ts';

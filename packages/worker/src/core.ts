@@ -1,6 +1,6 @@
 // What a service needs of this package until it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
 export { readSecret } from './bin/secret.ts';
-export { initOfChildren } from './init/init.ts';
+export { initOfChildren } from './native/init.ts';
 export { removeTree } from './reaper/remove-tree.ts';
 export { supervisorChild } from './supervisor/nested.ts';
 export { startSupervisor, Supervisor } from './supervisor/supervisor.ts';

@@ -18,13 +18,13 @@ export { Locals } from './executor/locals.ts';
 export { loadJobs } from './job/load.ts';
 
 // For `muster actors`.
-export { entriesOf, explain, StoredActors } from './actor/log-archive.ts';
-export { moveLogs } from './actor/move-logs.ts';
+export { entriesOf, explain, StoredActors } from './actor/archive/log-archive.ts';
+export { moveLogs } from './actor/archive/move-logs.ts';
 
 // For processes that start nodes as their children.
 export { ownerOf } from './pool/life.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
-export { initOfChildren } from './init/init.ts';
+export { initOfChildren } from './native/init.ts';
 
 // The layer below the agent, for tests and simulation.
 export { Agent } from './node/agent.ts';
@@ -33,7 +33,7 @@ export { Lanes } from './node/lanes/lanes.ts';
 export { Objects } from './node/objects.ts';
 export type { ObjectsOptions } from './node/objects.ts';
 export { Sessions } from './node/sessions.ts';
-export type * from './executor/executor.ts';
+export type * from './contract/executor.ts';
 
 // The supervisor, usable on its own.
 export { startSupervisor, Supervisor } from './supervisor/supervisor.ts';

@@ -1,10 +1,10 @@
 // The exports that a jobs module needs. Executors that load nothing else start faster.
-export { actor } from './actor/actor.ts';
-export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './actor/actor.ts';
-export type { ActorManner } from './actor/rules.ts';
+export { actor } from './job/actor.ts';
+export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './job/actor.ts';
+export type { ActorManner } from './contract/actor-rules.ts';
 export { job } from './job/job.ts';
 export type { JobContext } from './job/context.ts';
 // All of it, so that `muster/jobs` can extend it.
 export type * from './job/cluster.ts';
-export type { JobLimits } from './job/limits.ts';
+export type { JobLimits } from './contract/limits.ts';
 export { partials } from './job/partials.ts';

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import { virtualClock } from '../../rexi/src/testing/virtual-clock.ts';
 import type { VirtualClock } from '../../rexi/src/testing/virtual-clock.ts';
-import type { Isolation, JobEntry, Make, Usage, AcquireOptions } from '../src/executor/executor.ts';
+import type { Isolation, JobEntry, Make, Usage, AcquireOptions } from '../src/contract/executor.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from '../src/pool/pool-slot.ts';

@@ -7,7 +7,7 @@ import { median, repeat } from '../harness/figures.mjs';
 import { startPool } from '../../../packages/worker/dist/pool/pool.js';
 import { openInline } from '../../../packages/worker/dist/inline/open-inline.js';
 
-/** @typedef {import('../../../packages/worker/dist/executor/executor.js').Executor} Executor */
+/** @typedef {import('../../../packages/worker/dist/contract/executor.js').Executor} Executor */
 /** @typedef {'inline' | 'shared' | 'exclusive'} Isolation */
 
 const codec = new ValueCodec();

@@ -14,7 +14,7 @@ import {
 import { anyValue } from '../../../packages/rexi/src/value/testing/arbitraries.ts';
 import { Malformed, naiveDecode, naiveParse } from '../../../packages/rexi/src/value/testing/naive-decoder.ts';
 import { readAddress } from '../../../packages/worker/src/actor/address.ts';
-import { readExit } from '../../../packages/worker/src/actor/orders.ts';
+import { readExit } from '../../../packages/worker/src/contract/orders.ts';
 import { attempt, rejected, same, samples, type Targets } from '../target.ts';
 
 /** One codec for the whole run, because its tables are under test too. */

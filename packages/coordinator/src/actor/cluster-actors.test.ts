@@ -5,7 +5,7 @@ import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
 import { ClusterActors } from './cluster-actors.ts';
-import { Homes } from './homes.ts';
+import { Homes } from './placement/homes.ts';
 import type { PlainActor } from './typed-actor.ts';
 
 interface Asked {

@@ -4,16 +4,16 @@ import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
-import type { ActorHost, ActorName } from './actor-place.ts';
-import { keysOf } from './actor-keys.ts';
-import { actorPart, checkActorName, formerHomes, hasKind, homeOf, withKey } from './actor-place.ts';
-import { Holders } from './holders.ts';
-import { Homes } from './homes.ts';
+import type { ActorHost, ActorName } from './placement/actor-place.ts';
+import { keysOf } from './placement/actor-keys.ts';
+import { actorPart, checkActorName, formerHomes, hasKind, homeOf, withKey } from './placement/actor-place.ts';
+import { Holders } from './placement/holders.ts';
+import { Homes } from './placement/homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
 import { linkOf } from './link.ts';
-import type { LogAnswer } from './log-answer.ts';
+import type { LogAnswer } from './placement/log-answer.ts';
 import { monitorOf } from './monitor.ts';
-import type { Rosters, RostersOptions } from './rosters.ts';
+import type { Rosters, RostersOptions } from './placement/rosters.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
 export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience'> {

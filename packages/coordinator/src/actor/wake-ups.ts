@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@muster/base';
 import { Slots } from '@muster/base';
-import type { ActorHost, ActorName } from './actor-place.ts';
+import type { ActorHost, ActorName } from './placement/actor-place.ts';
 
 export interface WakeUpsOptions {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { rowsName } from '@muster/rexi';
-import { rostersOf } from '../actor/log-keepers.ts';
+import { rostersOf } from '../actor/placement/log-keepers.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';

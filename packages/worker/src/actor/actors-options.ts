@@ -1,11 +1,11 @@
 import type { Clock, ClusterError } from '@muster/rexi';
-import type { Executors } from '../executor/executor.ts';
+import type { Executors } from '../contract/executor.ts';
 import type { Job } from '../node/jobs/job.ts';
 import type { Session } from '../node/sessions.ts';
-import type { ActorPhase } from './actor-core.ts';
-import type { ActorLogs } from './actor-logs.ts';
-import type { ActorDown } from './orders.ts';
-import type { Snapshots } from './snapshots.ts';
+import type { ActorPhase } from './life/actor-core.ts';
+import type { ActorLogs } from './journal/actor-logs.ts';
+import type { ActorDown } from '../contract/orders.ts';
+import type { Snapshots } from './snapshots/snapshots.ts';
 
 export interface ActorsOptions {
   readonly clock: Clock;

@@ -1,11 +1,11 @@
 import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { JobsBench, newSession } from '../../test/jobs-bench.ts';
-import type { JobEntry } from '../executor/executor.ts';
+import type { JobEntry } from '../contract/executor.ts';
 import type { Script } from '../testing/script.ts';
-import { memorySnapshots } from './snapshots.ts';
-import type { ActorManner } from './rules.ts';
-import { rulesOf } from './rules.ts';
+import { memorySnapshots } from './snapshots/snapshots.ts';
+import type { ActorManner } from '../contract/actor-rules.ts';
+import { rulesOf } from '../contract/actor-rules.ts';
 
 const codec = new ValueCodec();
 

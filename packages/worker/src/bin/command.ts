@@ -6,7 +6,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { WorkerNode } from '../node/start.ts';
 import { describeNode } from '../node/describe.ts';
 import { describeSystem } from '../node/system.ts';
-import { loadJobObjects } from '../addon/write-addon.ts';
+import { loadJobObjects } from '../native/write-addon.ts';
 import { startNode } from '../node/start.ts';
 import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';

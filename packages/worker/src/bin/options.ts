@@ -4,8 +4,8 @@ import { badUsage, badValue, flag, parseCommandLine, parseSize, storePath, text,
 import { isReadOnly, notPassed, wasPassed } from '@muster/base/os';
 import { splitOptions } from './environment.ts';
 import { isLogLevel } from '../log/log.ts';
-import type { JobLimits, LimitName } from '../job/limits.ts';
-import { checkLimits, limitKinds } from '../job/limits.ts';
+import type { JobLimits, LimitName } from '../contract/limits.ts';
+import { checkLimits, limitKinds } from '../contract/limits.ts';
 import type { LaneOptions } from '../node/lanes/lanes.ts';
 import type { HealthAddress } from '../node/health/health-server.ts';
 import type { Labels } from '../node/labels.ts';

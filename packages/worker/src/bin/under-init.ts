@@ -2,7 +2,7 @@ import { descriptorIn, wasPassed } from '@muster/base/os';
 import { spawn } from 'node:child_process';
 import { constants, tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
-import { writeInit } from '../init/init.ts';
+import { writeInit } from '../native/init.ts';
 import type { Signals } from './signals.ts';
 
 /**

@@ -1,10 +1,10 @@
 import type { Clock, ValueCodec } from '@muster/rexi';
 import type { Store } from '@muster/store';
-import type { MessageContext } from '../actor/actor.ts';
+import type { MessageContext } from '../job/actor.ts';
 import type { LoadedJob } from '../job/load.ts';
 import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';
-import type { Notices } from './notices.ts';
+import type { Notices } from './tasks/notices.ts';
 import type { Turn } from './turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import type { Report } from '../wire/report.ts';

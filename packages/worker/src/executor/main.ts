@@ -3,7 +3,7 @@
  * thread, it starts while this one loads what else there is.
  */
 import { existsSync } from 'node:fs';
-import { loadAddon } from '../addon/load-addon.ts';
+import { loadAddon } from '../native/load-addon.ts';
 import { useCompiled } from './compile-cache.ts';
 import { ignoreSignals } from './ignore-signals.ts';
 import { startWatchdog } from '../watchdog/watchdog.ts';

@@ -5,7 +5,7 @@ import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import type { RuntimeOptions } from './runtime.ts';
 import { Runtime } from './runtime.ts';
-import { runOf } from '../wire/dispatch.ts';
+import { runOf } from '../contract/dispatch.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import { agentCodec, executorCodec } from '../wire/message-codec.ts';
 

@@ -1,4 +1,4 @@
-import type { RunningTask } from '../executor/running-task.ts';
+import type { RunningTask } from '../executor/tasks/running-task.ts';
 import type { RuntimeOptions } from '../executor/runtime.ts';
 import { Runtime } from '../executor/runtime.ts';
 import { noJob } from '../executor/job-contexts.ts';

@@ -1,9 +1,9 @@
 import type { Clock, HoldFacts } from '@muster/rexi';
 import { SerialMap } from '@muster/rexi';
 import { outside } from '../executor/job-contexts.ts';
-import type { Executor, ExecutorEvents, Task, Totals } from '../executor/executor.ts';
+import type { Executor, ExecutorEvents, Task, Totals } from '../contract/executor.ts';
 import { jobOver } from '../wire/refusal.ts';
-import { isEnd, runOf, dispatch } from '../wire/dispatch.ts';
+import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
 import { Turn } from '../executor/turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import type { LoadedJob } from '../job/load.ts';

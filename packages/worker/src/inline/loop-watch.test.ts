@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '@muster/rexi';
-import type { Task } from '../executor/executor.ts';
+import type { Task } from '../contract/executor.ts';
 import { LoopWatch } from './loop-watch.ts';
 
 const nothing = new Uint8Array();

@@ -1,5 +1,5 @@
 import type { Clock, HoldFacts, Timer } from '@muster/rexi';
-import type { Task } from '../executor/executor.ts';
+import type { Task } from '../contract/executor.ts';
 
 /** A blocked event loop, and the jobs that may have caused it. */
 export interface Hold {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Clock } from '@muster/rexi';
-import type { Executors, Task } from '../executor/executor.ts';
+import type { Executors, Task } from '../contract/executor.ts';
 import { urlOf } from '../pool/launcher.ts';
 import { importModule } from '../imprint/typescript.ts';
 import { loadJobs } from '../job/load.ts';

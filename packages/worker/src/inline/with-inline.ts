@@ -1,5 +1,5 @@
 import type { HoldFacts } from '@muster/rexi';
-import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
+import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../contract/executor.ts';
 import type { InlineExecutor } from './inline-executor.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { ObjectRef } from '@muster/store';
-import type { Isolation } from '../executor/executor.ts';
+import type { Isolation } from '../contract/executor.ts';
 import type { JobContext } from './context.ts';
-import type { JobLimits } from './limits.ts';
+import type { JobLimits } from '../contract/limits.ts';
 import type { StandardSchema } from './standard-schema.ts';
 
 /** Marks what `job()` returns. A registered symbol, so that two copies of this package understand each other. */

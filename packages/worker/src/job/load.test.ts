@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { actor } from '../actor/actor.ts';
+import { actor } from './actor.ts';
 import { job } from './job.ts';
-import type { JobLimits } from './limits.ts';
+import type { JobLimits } from '../contract/limits.ts';
 import { loadJobs } from './load.ts';
 
 async function bare(): Promise<number> {

@@ -14,7 +14,7 @@ import type {
 } from '@muster/rexi';
 import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError, tooOld } from '@muster/rexi';
 import { Registry } from '@muster/metrics';
-import type { Executors } from '../executor/executor.ts';
+import type { Executors } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
 import { Asks, isAsk } from './jobs/asks.ts';

@@ -2,8 +2,8 @@ import { ClusterError, looksLikeRoleKey, makeDirectory } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { logKinds } from '../actor/log-code.ts';
-import { checkLimits } from '../job/limits.ts';
+import { logKinds } from '../actor/journal/log-code.ts';
+import { checkLimits } from '../contract/limits.ts';
 import { flawOf } from './labels.ts';
 import type { NodeOptions } from './options.ts';
 

@@ -1,4 +1,4 @@
-import type { Task } from '../executor/executor.ts';
+import type { Task } from '../contract/executor.ts';
 import type { Hold } from '../inline/loop-watch.ts';
 import type { Log } from '../log/log.ts';
 import type { Exits } from './jobs/exits.ts';

@@ -1,9 +1,9 @@
 import type { LogStoreConfig } from '@muster/log';
-import type { SnapshotStore } from '../actor/store-snapshots.ts';
+import type { SnapshotStore } from '../actor/snapshots/store-snapshots.ts';
 import type { Clock, Constants, Entropy, TlsOptions, Transport } from '@muster/rexi';
-import type { Executors } from '../executor/executor.ts';
+import type { Executors } from '../contract/executor.ts';
 import type { PoolOptions } from '../pool/pool-options.ts';
-import type { JobLimits } from '../job/limits.ts';
+import type { JobLimits } from '../contract/limits.ts';
 import type { Log } from '../log/log.ts';
 import type { HealthAddress } from './health/health-server.ts';
 import type { Labels } from './labels.ts';

@@ -9,7 +9,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { JobEntry } from '../executor/executor.ts';
+import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import { secretBytes } from './check-options.ts';
 import type { NodeOptions } from './options.ts';

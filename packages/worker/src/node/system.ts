@@ -1,5 +1,5 @@
 import { os } from '@muster/base/os';
-import { sampled } from '../job/limits.ts';
+import { sampled } from '../contract/limits.ts';
 import { processes } from '../reaper/processes.ts';
 import { unenforced } from './jobs/limits.ts';
 

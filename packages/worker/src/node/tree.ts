@@ -14,7 +14,7 @@ import {
 } from '@muster/rexi';
 import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import { observeProcess, serveMetrics } from '@muster/metrics/server';
-import type { Executors } from '../executor/executor.ts';
+import type { Executors } from '../contract/executor.ts';
 import { toErrorStream } from '../pool/error-stream.ts';
 import { startPool } from '../pool/pool.ts';
 import { capacity } from '../pool/capacity.ts';
@@ -28,12 +28,12 @@ import type { ChildInfo, ChildSpec, Running, SupervisorEnd, SupervisorRules } fr
 import type { Supervisor } from '../supervisor/supervisor.ts';
 import { errorOf, startSupervisor } from '../supervisor/supervisor.ts';
 import { StoreError } from '@muster/store';
-import { ActorLogs } from '../actor/actor-logs.ts';
-import { loadLogClient, loadLogCode } from '../actor/log-code.ts';
-import { fileMemory } from '../actor/store-memory.ts';
-import type { Snapshots } from '../actor/snapshots.ts';
-import { fileSnapshots } from '../actor/snapshots.ts';
-import { StoreSnapshots } from '../actor/store-snapshots.ts';
+import { ActorLogs } from '../actor/journal/actor-logs.ts';
+import { loadLogClient, loadLogCode } from '../actor/journal/log-code.ts';
+import { fileMemory } from '../actor/journal/store-memory.ts';
+import type { Snapshots } from '../actor/snapshots/snapshots.ts';
+import { fileSnapshots } from '../actor/snapshots/snapshots.ts';
+import { StoreSnapshots } from '../actor/snapshots/store-snapshots.ts';
 import { Agent } from './agent.ts';
 import { ofOption, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
 import { DialledServices } from './dialled-services.ts';

@@ -7,7 +7,7 @@ import { Duplex } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
 import { JobsBench } from '../../test/jobs-bench.ts';
-import type { Executors, JobEntry } from '../executor/executor.ts';
+import type { Executors, JobEntry } from '../contract/executor.ts';
 import { ExecutorProcess } from '../pool/executor-process.ts';
 import { Outbox } from '../wire/outbox.ts';
 import type { ExecutorListener } from '../pool/pool-slot.ts';

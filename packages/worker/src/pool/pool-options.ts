@@ -1,6 +1,6 @@
 import type { Registry } from '@muster/metrics';
 import type { Clock } from '@muster/rexi';
-import type { Make } from '../executor/executor.ts';
+import type { Make } from '../contract/executor.ts';
 import { capacity } from './capacity.ts';
 import type { LaunchOptions } from './launcher.ts';
 import type { Limits } from './slots.ts';

@@ -1,4 +1,4 @@
-import type { Executor, Isolation, JobEntry, Make, ExecutorProcess } from '../executor/executor.ts';
+import type { Executor, Isolation, JobEntry, Make, ExecutorProcess } from '../contract/executor.ts';
 import type { Slot } from './slots.ts';
 import type { Verdict } from '../wire/messages.ts';
 import type { ExecutorState } from '@muster/rexi';

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { FakeExecutor } from '../../test/pool-bench.ts';
 import { PoolBench } from '../../test/pool-bench.ts';
 import { keyOf } from './starts.ts';
-import type { Isolation, Make } from '../executor/executor.ts';
+import type { Isolation, Make } from '../contract/executor.ts';
 
 const limits = { executors: 5, shared: 2 };
 const spares = 2;

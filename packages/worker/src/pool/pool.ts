@@ -1,6 +1,6 @@
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
-import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
+import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../contract/executor.ts';
 import { changedMeanwhile } from '../imprint/imprint.ts';
 import { Demand } from './demand.ts';
 import { Launcher } from './launcher.ts';

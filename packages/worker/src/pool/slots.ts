@@ -1,4 +1,4 @@
-import type { Isolation } from '../executor/executor.ts';
+import type { Isolation } from '../contract/executor.ts';
 import type { Verdict } from '../wire/messages.ts';
 
 /**

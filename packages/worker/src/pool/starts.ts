@@ -3,7 +3,7 @@ import { capacity } from './capacity.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from './pool-slot.ts';
 import { PoolSlot } from './pool-slot.ts';
 import { Restarts } from './restarts.ts';
-import type { Make } from '../executor/executor.ts';
+import type { Make } from '../contract/executor.ts';
 
 /** The first executor that loads a new version of the jobs module. */
 export class Trial {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { PoolBench } from '../../test/pool-bench.ts';
 import type { FakeExecutor } from '../../test/pool-bench.ts';
-import type { Suspension } from '../executor/executor.ts';
+import type { Suspension } from '../contract/executor.ts';
 
 const one = { limits: { executors: 1, shared: 1 }, spares: 0 };
 const function_ = { parks: false };

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/rexi';
-import type { Suspension } from '../executor/executor.ts';
+import type { Suspension } from '../contract/executor.ts';
 import type { PoolSlot } from './pool-slot.ts';
 import type { Limits } from './slots.ts';
 import { isSuspended, mayResume } from './slots.ts';

@@ -1,5 +1,5 @@
 import { Turns } from './turns.ts';
-import type { Executor } from '../executor/executor.ts';
+import type { Executor } from '../contract/executor.ts';
 import type { ExecutorRequest } from './slots.ts';
 
 interface Waiter {

@@ -12,10 +12,10 @@ export type { MemoryNodeOptions } from './memory-node.ts';
 
 // The parts of a node around its agent.
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
-export { ActorLogs } from '../actor/actor-logs.ts';
-export { entryKinds, readEntry } from '../actor/journal-entry.ts';
-export { memorySnapshots } from '../actor/snapshots.ts';
-export { rulesOf } from '../actor/rules.ts';
+export { ActorLogs } from '../actor/journal/actor-logs.ts';
+export { entryKinds, readEntry } from '../actor/journal/journal-entry.ts';
+export { memorySnapshots } from '../actor/snapshots/snapshots.ts';
+export { rulesOf } from '../contract/actor-rules.ts';
 
 // The decisions of a reaper, for simulations.
 export { interval, newReaper, reap } from '../reaper/reaper-core.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import type { Executor, Executors, Isolation, AcquireOptions } from '../executor/executor.ts';
+import type { Executor, Executors, Isolation, AcquireOptions } from '../contract/executor.ts';
 import { InlineExecutor } from '../inline/inline-executor.ts';
 import { WithInline } from '../inline/with-inline.ts';
 import { loadJobs } from '../job/load.ts';

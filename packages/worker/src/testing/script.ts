@@ -1,6 +1,6 @@
 import type { StoreOperation } from '../executor/agent-connector.ts';
-import type { ActorRole, Failure, Isolation } from '../executor/executor.ts';
-import type { JobLimits } from '../job/limits.ts';
+import type { ActorRole, Failure, Isolation } from '../contract/executor.ts';
+import type { JobLimits } from '../contract/limits.ts';
 import type { AskOperation } from '../nested/child-call.ts';
 
 /** One step of a scripted job. */

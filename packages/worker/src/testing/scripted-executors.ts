@@ -12,7 +12,7 @@ import type {
   Totals,
   Usage,
   AcquireOptions,
-} from '../executor/executor.ts';
+} from '../contract/executor.ts';
 import type { Script, StoreAnswer } from './script.ts';
 import type { ScriptedRunOptions } from './scripted-run.ts';
 import { ScriptedRun } from './scripted-run.ts';

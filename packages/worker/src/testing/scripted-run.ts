@@ -1,8 +1,8 @@
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import { entryKinds, readPage } from '../actor/journal-entry.ts';
-import type { ExecutorEvents, Task, Totals } from '../executor/executor.ts';
-import { Notices } from '../executor/notices.ts';
+import { entryKinds, readPage } from '../actor/journal/journal-entry.ts';
+import type { ExecutorEvents, Task, Totals } from '../contract/executor.ts';
+import { Notices } from '../executor/tasks/notices.ts';
 import { isObjectRef, ObjectRef } from '@muster/store';
 import type { Script, Step, StoreAnswer } from './script.ts';
 

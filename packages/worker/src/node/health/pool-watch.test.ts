@@ -1,6 +1,6 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import type { Executors } from '../../executor/executor.ts';
+import type { Executors } from '../../contract/executor.ts';
 import { PoolWatch } from './pool-watch.ts';
 
 describe('a node in which no executor can be started', () => {

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { Executors } from '../../executor/executor.ts';
+import type { Executors } from '../../contract/executor.ts';
 
 /** A node without a working executor fails after this time, in ms. */
 export const hopelessFor = 60_000;

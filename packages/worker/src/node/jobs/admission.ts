@@ -1,7 +1,7 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
 import { ClusterError, formatRef, isQueuedPart, shardMoved, traceOf } from '@muster/rexi';
 import { joinsActor } from '../../actor/address.ts';
-import type { JobEntry } from '../../executor/executor.ts';
+import type { JobEntry } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';
 import type { Job } from './job.ts';

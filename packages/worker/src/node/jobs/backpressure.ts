@@ -1,5 +1,5 @@
 import type { Constants } from '@muster/rexi';
-import type { Executor } from '../../executor/executor.ts';
+import type { Executor } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { JobTable } from './job-table.ts';
 import type { Job } from './job.ts';

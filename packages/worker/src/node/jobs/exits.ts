@@ -1,6 +1,6 @@
 import type { AttemptEnd, Clock, FailureFacts, QueuedPart } from '@muster/rexi';
 import { ClusterError, isBatchPart, isQueuedPart, queuedOf, rowsName, shownName, verdictOf } from '@muster/rexi';
-import type { Executors, Failure, Task } from '../../executor/executor.ts';
+import type { Executors, Failure, Task } from '../../contract/executor.ts';
 import type { Report } from '../../wire/report.ts';
 import { shownLines } from '../../wire/report.ts';
 import { argsText, clipped, decoded, errorTexts, lineText } from '../failure-texts.ts';

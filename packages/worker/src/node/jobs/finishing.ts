@@ -1,5 +1,5 @@
-import { hasSnapshots } from '../../actor/rules.ts';
-import type { Executor } from '../../executor/executor.ts';
+import { hasSnapshots } from '../../contract/actor-rules.ts';
+import type { Executor } from '../../contract/executor.ts';
 import type { Job, Reason } from './job.ts';
 import type { Jobs } from './jobs.ts';
 

@@ -1,7 +1,7 @@
 import { guard, valueLimits } from '@muster/rexi';
-import type { Turn } from '../../actor/message.ts';
+import type { Turn } from '../../actor/life/message.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
-import type { ExecutorEvents, Failure, Fault, Totals } from '../../executor/executor.ts';
+import type { ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { checkNotice } from '../../wire/notice.ts';
 import { jobOver, packRefusal } from '../../wire/refusal.ts';

@@ -1,6 +1,6 @@
 import type { Ref } from '@muster/rexi';
 import { SerialMap } from '@muster/rexi';
-import type { Executor } from '../../executor/executor.ts';
+import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import { Counters } from './counters.ts';
 import type { Job } from './job.ts';

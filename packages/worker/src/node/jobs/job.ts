@@ -1,8 +1,8 @@
 import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
 import { isQueuedPart, rowsName, runsAlone } from '@muster/rexi';
-import type { Executor, Isolation, JobEntry, Task, Totals } from '../../executor/executor.ts';
-import type { JobLimits } from '../../job/limits.ts';
-import { limitsProcess } from '../../job/limits.ts';
+import type { Executor, Isolation, JobEntry, Task, Totals } from '../../contract/executor.ts';
+import type { JobLimits } from '../../contract/limits.ts';
+import { limitsProcess } from '../../contract/limits.ts';
 import type { Slot } from '../lanes/lane.ts';
 import type { QueueKey } from '../lanes/lanes.ts';
 import type { KillCause } from '../metrics/kill-cause.ts';

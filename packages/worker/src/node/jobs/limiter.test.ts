@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
 import { ValueCodec } from '@muster/rexi';
-import { rulesOf } from '../../actor/rules.ts';
-import type { Usage } from '../../executor/executor.ts';
-import type { JobLimits } from '../../job/limits.ts';
+import { rulesOf } from '../../contract/actor-rules.ts';
+import type { Usage } from '../../contract/executor.ts';
+import type { JobLimits } from '../../contract/limits.ts';
 import type { Script } from '../../testing/script.ts';
 import { Limits, unenforced } from './limits.ts';
 

@@ -1,6 +1,6 @@
-import type { Executor, Fault, Make } from '../../executor/executor.ts';
-import type { Breach } from '../../job/limits.ts';
-import { describeBreach } from '../../job/limits.ts';
+import type { Executor, Fault, Make } from '../../contract/executor.ts';
+import type { Breach } from '../../contract/limits.ts';
+import { describeBreach } from '../../contract/limits.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun } from './job.ts';
 import type { Jobs } from './jobs.ts';

@@ -1,6 +1,6 @@
-import type { JobEntry, Make } from '../../executor/executor.ts';
-import type { JobLimits } from '../../job/limits.ts';
-import { sampled, strictest } from '../../job/limits.ts';
+import type { JobEntry, Make } from '../../contract/executor.ts';
+import type { JobLimits } from '../../contract/limits.ts';
+import { sampled, strictest } from '../../contract/limits.ts';
 import type { LaneOptions } from '../lanes/lanes.ts';
 
 /** The limits of each job: those that it declares, capped by its lane and its node. */

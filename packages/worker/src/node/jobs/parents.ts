@@ -1,4 +1,4 @@
-import type { Suspension } from '../../executor/executor.ts';
+import type { Suspension } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
 import type { Jobs } from './jobs.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
-import type { Executor, Executors, JobEntry } from '../../executor/executor.ts';
+import type { Executor, Executors, JobEntry } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
 import { newJob } from './job.ts';
 import { Lanes } from '../lanes/lanes.ts';

@@ -1,6 +1,6 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import type { Executor, Usage } from '../../executor/executor.ts';
+import type { Executor, Usage } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
 import { Sampler } from './sampler.ts';
 

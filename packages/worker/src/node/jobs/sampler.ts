@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@muster/rexi';
-import type { Executor, Usage } from '../../executor/executor.ts';
-import type { Breach, JobLimits } from '../../job/limits.ts';
-import { isSampled, sampled } from '../../job/limits.ts';
+import type { Executor, Usage } from '../../contract/executor.ts';
+import type { Breach, JobLimits } from '../../contract/limits.ts';
+import { isSampled, sampled } from '../../contract/limits.ts';
 import type { Job } from './job.ts';
 
 /** Time between two samples, in ms. */

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
-import { ProcessTime } from '../../actor/process-time.ts';
-import type { Executor, Usage } from '../../executor/executor.ts';
+import { ProcessTime } from '../../actor/life/process-time.ts';
+import type { Executor, Usage } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
 import type { Jobs } from './jobs.ts';
 

@@ -1,6 +1,6 @@
 import type { Ack, StreamStart } from '@muster/rexi';
 import { CloseCode, firstRows, guard, ProtocolError, valueLimits } from '@muster/rexi';
-import type { Executor, Totals } from '../../executor/executor.ts';
+import type { Executor, Totals } from '../../contract/executor.ts';
 import type { Slot } from '../lanes/lane.ts';
 import type { Session } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';

@@ -1,6 +1,6 @@
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import type { Executor } from '../../executor/executor.ts';
+import type { Executor } from '../../contract/executor.ts';
 import { LaneWatch } from './lane-watch.ts';
 
 interface Bench {

@@ -1,5 +1,5 @@
 import type { Clock, Entropy } from '@muster/rexi';
-import type { Executor } from '../../executor/executor.ts';
+import type { Executor } from '../../contract/executor.ts';
 import { Intensity } from '../../supervisor/intensity.ts';
 import type { Backoff, Running, SupervisorRules } from '../../supervisor/spec.ts';
 import type { Supervisor } from '../../supervisor/supervisor.ts';

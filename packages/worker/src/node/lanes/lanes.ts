@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/rexi';
-import type { JobLimits } from '../../job/limits.ts';
+import type { JobLimits } from '../../contract/limits.ts';
 import type { Slot } from './lane.ts';
 import { Lane } from './lane.ts';
 import type { LaneWatch } from './lane-watch.ts';

@@ -2,7 +2,7 @@ import type { Clock, ErrorCode } from '@muster/rexi';
 import { failureCodes, shownName } from '@muster/rexi';
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
-import type { JobEntry } from '../../executor/executor.ts';
+import type { JobEntry } from '../../contract/executor.ts';
 import type { Job } from '../jobs/job.ts';
 import type { Reason } from '../jobs/job.ts';
 import { isOwn, succeededOf } from '../jobs/job.ts';

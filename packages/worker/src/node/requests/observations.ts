@@ -1,7 +1,7 @@
 /** What observers are told of a node's recent past and of its parts. Nothing changes, and every list has a maximum length. */
 import type { ExecutorFacts, NodeEvents, OperationAnswers, PartFacts, Peer } from '@muster/rexi';
 import { mostListed } from '@muster/rexi';
-import type { Executor, ExecutorProcess, Usage } from '../../executor/executor.ts';
+import type { Executor, ExecutorProcess, Usage } from '../../contract/executor.ts';
 import type { ChildInfo } from '../../supervisor/spec.ts';
 import { aText, fieldsOf, whole } from './question.ts';
 import { byIncarnation, defaultLimit, limit } from './reports.ts';

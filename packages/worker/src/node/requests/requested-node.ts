@@ -1,5 +1,5 @@
 import type { Clock, Constants, LogLevel, Peer } from '@muster/rexi';
-import type { Executors } from '../../executor/executor.ts';
+import type { Executors } from '../../contract/executor.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Labels } from '../labels.ts';
 import type { Lanes } from '../lanes/lanes.ts';

@@ -1,0 +1,165 @@
+/** The logs of durable actors outside their lives: what `muster actors` shows, exports and imports. */
+import { ClusterError } from '@muster/base';
+import type { LogStore } from '@muster/log';
+import { ValueCodec, valueLimits } from '@muster/rexi';
+import { readChange } from '../reminders/agenda.ts';
+import { blankEndOf } from '../journal/blank-logs.ts';
+import { GivenLogs } from '../placement/given-logs.ts';
+import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
+import { identityOf, sealOf } from '../journal/store-identity.ts';
+import { expectFinished, fill } from '../journal/unfinished-store.ts';
+import { withLog } from '../journal/whole-log.ts';
+
+type ReadPart = (after: number) => ReturnType<GivenLogs['part']>;
+
+/** How often a log is read again that was trimmed or removed meanwhile. */
+const maxAttempts = 5;
+/** Entries in one append. */
+const maxEntries = 10_000;
+
+/** The entries of a log as they were at one moment, although its actor may run. Empty: it has no state. */
+export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      const entries: Uint8Array[] = [];
+      // The end that the first part was measured against may be older than the snapshot with which it begins.
+      for (let after = 0, isOver = false; !isOver;) {
+        const { values, last, isLast } = await read(after);
+        for (const value of values) entries.push(value);
+        [isOver, after] = [isLast && (after > 0 || last === 0), last];
+      }
+      const state = entries.slice(entries.findLastIndex(([kind]) => kind === entryKinds.deleted) + 1);
+      return state.every(([kind]) => kind === entryKinds.life) ? [] : state;
+    } catch (error) {
+      if (attempt === maxAttempts) throw error;
+    }
+  }
+}
+
+/** The actors in a log store, for an operator. */
+export class StoredActors {
+  readonly #store: LogStore;
+  readonly #logs: GivenLogs;
+  /** The identity that the store had before its first list. */
+  #identity: string | undefined;
+
+  constructor(store: LogStore) {
+    this.#store = store;
+    this.#logs = new GivenLogs(store, '');
+  }
+
+  /** Where the logs were moved to. Undefined: they count where they are. */
+  movedTo(): Promise<string | undefined> {
+    return sealOf(this.#store);
+  }
+
+  /** @throws ClusterError `unavailable` while an import or a move into the store has not ended */
+  expectFinished(): Promise<void> {
+    return expectFinished(this.#store);
+  }
+
+  /** Nodes refuse the store from now on, until the work for this backup has succeeded. @throws ClusterError `unavailable`; LogError */
+  importing(digest: string, work: () => Promise<void>): Promise<void> {
+    return fill(this.#store, `import ${digest}`, work);
+  }
+
+  /** The names `kind/key` of the actors with a state, in order. @throws ClusterError `unavailable`; LogError */
+  async *names(kind?: string): AsyncGenerator<string> {
+    this.#identity ??= await identityOf(this.#store);
+    const all = await this.#store.list?.(kind === undefined ? '' : `${kind}/`);
+    if (all === undefined)
+      throw new ClusterError('bad_options', `The store "${this.#store.name}" cannot list its logs.`);
+    const actors = all.filter((name) => name.indexOf('/') > 0).sort();
+    for (let at = 0; at < actors.length; at += 32) {
+      const some = actors.slice(at, at + 32);
+      const found = await Promise.all(some.map((actor) => this.has(actor)));
+      yield* some.filter((_, n) => found[n]);
+    }
+    if (this.#identity === undefined || this.#identity === (await identityOf(this.#store))) return;
+    const text = `The store "${this.#store.name}" has lost its data while it was read. Bring its data back.`;
+    throw new ClusterError('unavailable', text);
+  }
+
+  async has(actor: string): Promise<boolean> {
+    if ((await this.#logs.holding(actor)) === 'none') return false;
+    return (await withLog(this.#store, actor, (log) => blankEndOf(log).catch(() => blankEndOf(log)))) === undefined;
+  }
+
+  async read(actor: string): Promise<Uint8Array[]> {
+    if ((await this.#logs.holding(actor)) === 'none') return [];
+    return entriesOf((after) => this.#logs.part(actor, after));
+  }
+
+  /** Writes the log of an actor that has no state here. It counts once it is whole. @throws ClusterError `unavailable`; LogError */
+  async write(actor: string, entries: readonly Uint8Array[]): Promise<void> {
+    const parts: Uint8Array[][] = [];
+    for (let from = 0; from < entries.length;) {
+      let to = from;
+      for (let bytes = 0; to < entries.length && to - from < maxEntries && bytes < pieceBytes; to += 1)
+        bytes += (entries[to] as Uint8Array).length;
+      parts.push(entries.slice(from, to));
+      from = to;
+    }
+    const isFree = (await this.#logs.holding(actor)) === 'none' || (await this.#removeIfBlank(actor));
+    if (isFree && (await this.#logs.restore(actor, parts))) return;
+    const text = `Actor ${actor} was written to meanwhile. Stop the nodes, and repeat the import; they refuse the store until it has ended.`;
+    throw new ClusterError('unavailable', text);
+  }
+
+  #removeIfBlank(actor: string): Promise<boolean> {
+    return withLog(this.#store, actor, async (log) => {
+      const end = await blankEndOf(log);
+      if (end !== undefined) await (log.fence?.()?.removeAt(end) ?? this.#store.remove(actor));
+      return end !== undefined;
+    });
+  }
+}
+
+const codec = new ValueCodec({
+  limits: { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER },
+  refs: { encode: () => undefined, decode: (key) => ({ object: key }) },
+});
+
+/** What the entries of a log say. Pieces are joined. */
+export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly is: string; readonly value?: unknown }> {
+  let [events, snapshot]: [Uint8Array[], Uint8Array[]] = [[], []];
+  for (const entry of entries) {
+    const [kind, bytes] = [entry[0], entry.subarray(1)];
+    if (kind === entryKinds.eventsPiece) events.push(bytes);
+    else if (kind === entryKinds.snapshotPiece) snapshot.push(bytes);
+    else if (kind === entryKinds.snapshotEnd) yield { is: 'snapshot', value: unpacked(snapshot) };
+    else if (kind === entryKinds.events) yield { is: 'events', value: unpacked([...events.splice(0), bytes]) };
+    else if (kind === entryKinds.keyed) yield* keyedOf(unpacked([...events.splice(0), bytes]));
+    else if (kind === entryKinds.agenda) yield planOf(bytes);
+    else if (kind === entryKinds.trimmed) yield { is: 'trimmed' };
+    else if (kind === entryKinds.snapshotBegin) {
+      snapshot = [];
+      yield { is: 'snapshot begins' };
+    } else if (kind === entryKinds.life) {
+      events = [];
+      yield { is: 'life', value: JSON.parse(Buffer.from(bytes).toString()) };
+    } else yield { is: `entry of kind ${kind}`, value: { bytes: bytes.length } };
+  }
+}
+
+/** The entry of a message with an idempotency key. */
+function* keyedOf(entry: unknown): Generator<{ readonly is: string; readonly value: unknown }> {
+  const { lists = [], reply } = Object(entry) as { lists?: readonly Uint8Array[]; reply?: { readonly id: string } };
+  for (const list of lists) yield { is: 'events', value: unpacked([list]) };
+  if (reply !== undefined) yield { is: 'idempotency key', value: reply.id };
+}
+
+function planOf(bytes: Uint8Array): { readonly is: string; readonly value: unknown } {
+  const { message, ...change } = readChange(bytes);
+  if ('usedUntil' in change) return { is: 'used', value: change };
+  if ('removed' in change) return { is: 'reminder ends', value: change.removed };
+  return { is: 'reminder', value: { ...change, message: unpacked([message]) } };
+}
+
+function unpacked(pieces: readonly Uint8Array[]): unknown {
+  try {
+    return codec.unpack(Buffer.concat(pieces));
+  } catch (error) {
+    return `unreadable: ${String(error)}`;
+  }
+}

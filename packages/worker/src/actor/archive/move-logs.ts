@@ -1,0 +1,156 @@
+// oxlint-disable-next-line no-restricted-imports -- a hash, not randomness
+import { createHash } from 'node:crypto';
+import { ClusterError } from '@muster/base';
+import type { LogStore } from '@muster/log';
+import { DueIndex, dueLog } from '../reminders/due-index.ts';
+import { GivenLogs } from '../placement/given-logs.ts';
+import { mark, seal, sealOf } from '../journal/store-identity.ts';
+import { expectFinished, fill } from '../journal/unfinished-store.ts';
+import { withLog } from '../journal/whole-log.ts';
+
+/** A log store, and what people call it. */
+interface Place {
+  readonly store: LogStore;
+  readonly label: string;
+}
+
+interface Found {
+  readonly from: Place;
+  readonly actor: string;
+  /** It had begun to leave its node, so a log of the actor that has not is at least as new. */
+  readonly isGiven: boolean;
+}
+
+/** Logs that are read at a time. */
+const maxAtOnce = 16;
+
+/**
+ * Copies the logs of all durable actors, and makes nodes refuse the sources and take the target for them. It may be repeated.
+ * Resolves with the number of actors. No node may run on any of the stores.
+ * @throws ClusterError `bad_options`, `unavailable`; LogError
+ */
+export async function moveLogs(sources: readonly Place[], target: Place): Promise<number> {
+  const gone = await sealOf(target.store);
+  if (gone !== undefined)
+    throw bad(`The logs of ${target.label} were moved to ${gone}, and are outdated. Name another store.`);
+  await expectOthers(sources, target);
+  for (const { store } of sources) await expectFinished(store);
+  // Nothing has changed yet if two logs of one actor differ.
+  const found = await find(sources, target);
+  await each(found, async ({ from, actor, isGiven }) => {
+    const hasArrived = isGiven && (await logsOf(target).holding(actor)) === 'here';
+    const there = hasArrived ? undefined : await digestOf(target, actor);
+    if (there !== undefined && there !== (await digestOf(from, actor))) throw differ(actor, from, target);
+  });
+  await fill(target.store, 'move', async () => {
+    const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
+    for (const from of sources) await copyMarks(from, target);
+    await each(found, ({ from, actor }) => copy(actor, from, target));
+    const after = await find(sources, target);
+    await each(after, async ({ from, actor, isGiven }) => {
+      if (isGiven || (await digestOf(from, actor)) === (await digestOf(target, actor))) return;
+      const text = `The log of actor ${actor} has changed while it was moved. Stop all nodes, and move the logs to an empty store.`;
+      throw new ClusterError('unavailable', text);
+    });
+    for (const id of ids.flat()) await mark(target.store, id);
+  });
+  return found.length;
+}
+
+/** Two descriptions may mean the same store, which would then refuse its own logs. */
+async function expectOthers(sources: readonly Place[], { store, label }: Place): Promise<void> {
+  const probe = '/moving';
+  await Promise.all(sources.map((source) => source.store.remove(probe)));
+  await withLog(store, probe, (log) => log.append([Buffer.from(label)]));
+  const ends = await Promise.all(sources.map((source) => withLog(source.store, probe, (log) => log.end())));
+  await store.remove(probe);
+  const same = sources.find((_, at) => ends[at] !== 0);
+  if (same !== undefined) throw bad(`${same.label} and ${label} are the same store.`);
+}
+
+/** One log for each actor. */
+async function find(sources: readonly Place[], target: Place): Promise<Found[]> {
+  const all = [...sources, target];
+  const found = new Map<string, Found>();
+  for (const from of sources) {
+    const names = await from.store.list?.('');
+    if (names === undefined) throw bad(`The store ${from.label} cannot list its logs.`);
+    await each(
+      names.filter((name) => name.indexOf('/') > 0),
+      async (actor) => {
+        const holding = await logsOf(from).holding(actor);
+        const other = found.get(actor);
+        const isGiven = holding === 'given';
+        if (holding === 'none' || (isGiven && (other?.isGiven === false || (await isReplaced(actor, from, all)))))
+          return;
+        if (other?.isGiven === isGiven && (await digestOf(from, actor)) !== (await digestOf(other.from, actor)))
+          throw differ(actor, other.from, from);
+        found.set(actor, { from, actor, isGiven });
+      },
+    );
+  }
+  return [...found.values()];
+}
+
+/** Whether this copy has arrived in one of the places before. */
+async function isReplaced(actor: string, from: Place, places: readonly Place[]): Promise<boolean> {
+  const replaced = await Promise.all(places.map((place) => logsOf(place).replacedBy(actor)));
+  return replaced.flat().includes(await logsOf(from).departureOf(actor));
+}
+
+/** Actors with reminders or expiry are woken at once in the target, and find their times in their logs. */
+async function copyMarks(from: Place, to: Place): Promise<void> {
+  for (const name of (await from.store.list?.(dueLog(''))) ?? []) {
+    const prefix = `${name.slice(dueLog('').length)}/`;
+    const keys = ((await from.store.list?.(prefix)) ?? []).map((actor) => actor.slice(prefix.length));
+    const index = await withLog(from.store, name, async (log) => {
+      const read = new DueIndex(log, '');
+      return read.refresh().then(() => read);
+    });
+    const due = keys.filter((key) => index.idsOf(key).length > 0);
+    await withLog(to.store, name, (log) => each(due, async (key) => void (await new DueIndex(log, '').mark(key, 0))));
+  }
+}
+
+/** A log that the target has stays as it is. */
+async function copy(actor: string, from: Place, to: Place): Promise<void> {
+  for (let part = 0, after = 0; ; part += 1) {
+    const { last, ...rest } = await logsOf(from).part(actor, after);
+    if (!(await logsOf(to).take(actor, { journey: 'move', part, ...rest })) || rest.isLast) return;
+    after = last;
+  }
+}
+
+/** Undefined: there is no such log. */
+async function digestOf(place: Place, actor: string): Promise<string | undefined> {
+  const logs = logsOf(place);
+  if ((await logs.holding(actor)) === 'none') return undefined;
+  const hash = createHash('sha256');
+  for (let after = 0; ;) {
+    const { values, last, isLast } = await logs.part(actor, after);
+    for (const value of values) hash.update(`${value.length} `).update(value);
+    if (isLast) return hash.digest('hex');
+    after = last;
+  }
+}
+
+/** After an error, it begins no more work, and waits for the rest. */
+async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < items.length; at += maxAtOnce) {
+    const outcomes = await Promise.allSettled(items.slice(at, at + maxAtOnce).map(work));
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+  }
+}
+
+function logsOf({ store }: Place): GivenLogs {
+  return new GivenLogs(store, '');
+}
+
+function differ(actor: string, one: Place, other: Place): ClusterError {
+  const text = `${one.label} and ${other.label} have different logs of actor ${actor}. Nothing was moved. Remove the one that does not count.`;
+  return new ClusterError('unavailable', text);
+}
+
+function bad(text: string): ClusterError {
+  return new ClusterError('bad_options', text);
+}

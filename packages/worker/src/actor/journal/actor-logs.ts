@@ -1,0 +1,274 @@
+import type { Entropy } from '@muster/base';
+import { ClusterError, systemEntropy } from '@muster/base';
+import type { Log, LogStore, LogStoreConfig } from '@muster/log';
+import { openLogs } from '@muster/log';
+import type { Holding } from '../placement/given-logs.ts';
+import { GivenLogs } from '../placement/given-logs.ts';
+import { KeptRoster } from '../placement/kept-roster.ts';
+import { Recent } from '../recent.ts';
+import { hasLogsOf, identify, sealOf, unseal } from './store-identity.ts';
+import type { StoreMemory } from './store-memory.ts';
+import { Turns } from '../turns.ts';
+import { expectFinished, finish } from './unfinished-store.ts';
+import { allowDeletions, VanishedLogs } from './vanished-logs.ts';
+
+export interface ActorLogsOptions {
+  /** Default: the node does not remember its store, and no roster names it. */
+  readonly memory?: StoreMemory | undefined;
+  /** Default: the kernel's. */
+  readonly entropy?: Entropy;
+}
+
+/** A store that was found to be the right one. */
+interface Checked {
+  readonly store: LogStore;
+  readonly given: GivenLogs;
+  /** Undefined: its logs end with the node by design, so nobody misses them. */
+  readonly id: string | undefined;
+}
+
+/**
+ * The logs of a node's durable actors. The store is opened on first use, and again after an error. The node uses no other store
+ * than the one that has its actors, since they would begin anew there.
+ */
+export class ActorLogs {
+  /** The node's ID. */
+  readonly node: string;
+  /** By actor: whatever makes, moves or removes a log, or asks whether it exists, takes a turn. */
+  readonly turns: Turns = new Turns();
+  /** With a store of the node's own, it is complete once that is open. */
+  readonly roster: KeptRoster;
+  /** Whether other nodes can use the same logs. */
+  readonly isShared: boolean;
+  /** Whether the logs outlive the node, and it remembers where they are. */
+  readonly lasts: boolean;
+  readonly vanished: VanishedLogs;
+  readonly #config: LogStoreConfig | LogStore;
+  readonly #memory: StoreMemory | undefined;
+  readonly #entropy: Entropy;
+  /** Actors that may begin in a shared store although other nodes hold logs of their kind. */
+  readonly #begun: Recent<true> = new Recent();
+  /** Actors that were refused because a shared store has only a part of their logs. */
+  readonly #halves: Set<string> = new Set();
+  #store: Promise<LogStore> | undefined;
+  #checked: Promise<Checked> | undefined;
+  /** What the memory says, once it has been read. */
+  #remembered: string | undefined;
+
+  constructor(
+    node: string,
+    config: LogStoreConfig | LogStore,
+    { memory, entropy = systemEntropy }: ActorLogsOptions = {},
+  ) {
+    this.node = node;
+    this.roster = new KeptRoster(node);
+    this.vanished = new VanishedLogs(node);
+    this.isShared = 'kind' in config ? ['nats', 'postgres', 'redis'].includes(config.kind) : config.reach === 'network';
+    this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
+    this.#config = config;
+    this.#memory = memory;
+    this.#entropy = entropy;
+  }
+
+  /** Whether the node has never had a store. */
+  get isUnused(): boolean {
+    return this.#store === undefined && this.#memory?.isUnused() === true;
+  }
+
+  /** Whether its logs no longer count. */
+  get isGivenUp(): boolean {
+    return this.roster.own?.state === 'given-up';
+  }
+
+  /** The log for a new life of the actor. @throws ClusterError `bad_options`, `unavailable`; LogError */
+  async of(actor: string): Promise<Log> {
+    const [{ store, id }, isHalf] = await Promise.all([
+      this.#checkAgain(),
+      this.isShared && this.given().then((given) => given.isHalf(actor)),
+    ]);
+    if (isHalf) {
+      this.#halves.add(actor);
+      throw half(this.node, actor);
+    }
+    if (this.lasts && this.vanished.has(actor)) await this.vanished.check(store, actor);
+    if (!this.isGivenUp) await this.#remember(id);
+    return store.open(actor);
+  }
+
+  /** The log for reading, unless no durable actor has used this node. Then its store is left alone. @throws like `of` */
+  async ifUsed(actor: string): Promise<Log | undefined> {
+    const isNew = this.isShared && this.#memory !== undefined && (await this.#memory.read()) === undefined;
+    return isNew || this.isUnused ? undefined : (await this.#open()).open(actor);
+  }
+
+  /** @throws like `of` */
+  async given(): Promise<GivenLogs> {
+    return (await this.#check()).given;
+  }
+
+  /** Logs that are this node's alone; undefined: all nodes share them. @throws like `of` */
+  async own(): Promise<GivenLogs | undefined> {
+    return this.isShared ? undefined : this.given();
+  }
+
+  async holding(actor: string): Promise<Holding> {
+    const given = await this.given();
+    if (this.isGivenUp) return 'none';
+    return this.#begun.get(actor) ? 'here' : given.holding(actor);
+  }
+
+  /**
+   * Whether the actor can start here: its log is on this node, or in a store that all nodes share. While a node has logs
+   * of its own, no node creates one by itself, because that node may have it.
+   */
+  async has(actor: string): Promise<boolean> {
+    const { store } = await this.#check();
+    if (this.lasts && this.vanished.has(actor)) await this.#checkAgain().then(() => this.vanished.check(store, actor));
+    const kind = kindOf(actor);
+    if (this.isShared && !this.roster.entries.some(({ kinds }) => kinds.includes(kind))) return true;
+    return (await this.holding(actor)) === 'here';
+  }
+
+  /** Call it after a shared store was listed. @throws like `of` if the node knows that logs of the kind are lost */
+  async expectAll(kind: string): Promise<void> {
+    if (!this.lasts || !this.isShared) return;
+    const { store } = await this.#checkAgain();
+    for (const actor of this.vanished.ofKind(kind)) await this.vanished.check(store, actor);
+  }
+
+  /** No other node has the log of the actor, so it may start here. */
+  async begin(actor: string): Promise<void> {
+    if (this.isShared) return this.#begun.set(actor, true);
+    await (await this.receiving(actor)).begin(actor);
+  }
+
+  /** The store is about to get a log. */
+  async receiving(actor: string): Promise<GivenLogs> {
+    const { id, given } = await this.#checkAgain();
+    await this.#remember(id);
+    await this.roster.become('holds', [kindOf(actor)]);
+    return given;
+  }
+
+  /** The actor may be deleted when this resolves. Undefined: at once. */
+  willDelete(actor: string): Promise<void> | undefined {
+    if (!this.lasts || !this.isShared) return undefined;
+    return this.store().then((store) => allowDeletions(store, actor));
+  }
+
+  /** The store has no logs that count. So the node may start with any other. */
+  forget(): Promise<void> {
+    return this.#remember(undefined);
+  }
+
+  /** An operator says that the store is right as it is. Returns what was missing: an earlier store, or single logs. */
+  async accept(): Promise<'store' | 'logs' | undefined> {
+    const [store, used] = [await this.#open(), await this.#memory?.read()];
+    const wasUnfinished = (await finish(store)) || this.#halves.size > 0;
+    for (const actor of this.#halves) await new GivenLogs(store, this.node).dropHalf(actor);
+    this.#halves.clear();
+    if ((await sealOf(store)) !== undefined) await unseal(store);
+    else if (used === undefined || (await hasLogsOf(store, used)))
+      return this.vanished.clear(false) || wasUnfinished ? 'logs' : undefined;
+    this.vanished.clear(true);
+    await (this.#checked = this.#identify(true).catch((error: unknown) => this.#uncheck(error)));
+    return 'store';
+  }
+
+  /** For what concerns many actors. @throws like `of` */
+  async store(): Promise<LogStore> {
+    return (await this.#check()).store;
+  }
+
+  async close(): Promise<void> {
+    await (await this.#store?.catch(() => undefined))?.close();
+  }
+
+  async #remember(id: string | undefined): Promise<void> {
+    if (this.#remembered === id && !this.turns.has('')) return;
+    await this.turns.take('', async () => {
+      if (this.#remembered !== id) await this.#memory?.write(id);
+      this.#remembered = id;
+    });
+  }
+
+  #check(): Promise<Checked> {
+    return (this.#checked ??= this.#identify().catch((error: unknown) => this.#uncheck(error)));
+  }
+
+  #uncheck(error: unknown): never {
+    this.#checked = undefined;
+    throw error;
+  }
+
+  /** A server can lose its data at any time. */
+  async #checkAgain(): Promise<Checked> {
+    const checking = this.#check();
+    const checked = await checking;
+    if (!this.isShared || checked.id === undefined || (await hasLogsOf(checked.store, checked.id))) return checked;
+    if (this.#checked === checking) this.#checked = undefined;
+    return this.#check();
+  }
+
+  async #identify(isAccepted = false): Promise<Checked> {
+    const { roster } = this;
+    const store = await this.#open();
+    const used = (this.#remembered = await this.#memory?.read());
+    const target = this.lasts ? await sealOf(store) : undefined;
+    if (target !== undefined) throw moved(this.node, target);
+    if (this.lasts) await expectFinished(store, this.node);
+    if (used !== undefined && !isAccepted && !(await hasLogsOf(store, used))) throw anotherStore(this.node, store);
+    const given = new GivenLogs(store, this.node);
+    const id = this.lasts ? await identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex')) : undefined;
+    if (id !== undefined && !this.isShared) {
+      await roster.open(store, id);
+      // Earlier builds make logs without a word to the roster. A node that has drained is back.
+      const kinds = [...new Set(given.actors().map(kindOf))];
+      if (kinds.length > 0 || roster.own !== undefined || used !== undefined) await roster.become('holds', kinds);
+    }
+    // Its logs were copied or given up, so they are outdated from now on.
+    if (used !== undefined && used !== id) await roster.become('given-up', [], used);
+    if (this.isGivenUp) await this.forget();
+    else if (used !== undefined || roster.own?.kinds.length) await this.#remember(id);
+    return { store, given, id };
+  }
+
+  #open(): Promise<LogStore> {
+    this.#store ??= this.#opened().catch((error: unknown) => {
+      this.#store = undefined;
+      throw error;
+    });
+    return this.#store;
+  }
+
+  async #opened(): Promise<LogStore> {
+    return 'kind' in this.#config ? openLogs(this.#config) : this.#config;
+  }
+}
+
+function kindOf(actor: string): string {
+  return actor.slice(0, actor.indexOf('/'));
+}
+
+function anotherStore(node: string, { name }: LogStore): ClusterError {
+  return new ClusterError(
+    'unavailable',
+    `Node ${node} has kept durable actors in a log store, but its store "${name}" does not have their logs: --logs has changed, or the store ` +
+      `has lost its data. Bring the earlier store back, or move its logs with "muster actors move". To let the actors begin anew, run: muster actors accept ${node}`,
+    { detail: 'log' },
+  );
+}
+
+function half(node: string, actor: string): ClusterError {
+  const text =
+    `Only a part of the log of actor ${actor} has arrived in the store. Bring back the node that was handing it over. ` +
+    `To let the actor begin anew, run: muster actors accept ${node}`;
+  return new ClusterError('unavailable', text, { detail: 'log' });
+}
+
+function moved(node: string, target: string): ClusterError {
+  const text =
+    `The logs of node ${node} were moved to ${target}. Start the node with that store as --logs. ` +
+    `To go on with the old logs, and lose what was recorded since, run: muster actors accept ${node}`;
+  return new ClusterError('unavailable', text, { detail: 'log' });
+}

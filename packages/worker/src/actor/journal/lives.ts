@@ -1,0 +1,189 @@
+import type { Clock } from '@muster/rexi';
+import { ClusterError, ValueCodec } from '@muster/rexi';
+import type { ActorRole } from '../../contract/executor.ts';
+import type { ActorLogs } from './actor-logs.ts';
+import { BlankLogs } from './blank-logs.ts';
+import { DueIndex, dueLog } from '../reminders/due-index.ts';
+import type { JournalLoss } from './journal.ts';
+import { Journal } from './journal.ts';
+import { KeyLists } from './key-lists.ts';
+import type { ActorDown } from '../../contract/orders.ts';
+import type { ActorRules } from '../../contract/actor-rules.ts';
+import { Schedule } from '../reminders/schedule.ts';
+import { withLog } from './whole-log.ts';
+
+export interface LivesOptions {
+  readonly logs: ActorLogs;
+  readonly clock: Clock;
+  /** Milliseconds since the epoch. */
+  readonly now: () => number;
+  readonly isLive: (actor: string) => boolean;
+}
+
+/** The hold of one life on its log. */
+export interface Life {
+  readonly journal: Journal;
+  /** Undefined: its kind has neither reminders nor expiry. */
+  readonly schedule: Schedule | undefined;
+}
+
+/** The answer to the request `actors-due`. */
+export interface DueActors {
+  readonly due: { readonly kind: string; readonly key: string; readonly isLive: boolean }[];
+  /** Milliseconds until the next one, as far as that is known. */
+  readonly nextIn: number;
+}
+
+type Role = Pick<ActorRole, 'kind' | 'rules'>;
+
+const codec = new ValueCodec();
+/** Milliseconds for which a node says that logs have left it: longer than a list takes from one node to the next, as a rule. */
+const recentMs = 600_000;
+
+/** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
+export class Lives {
+  readonly blank: BlankLogs;
+  readonly #options: LivesOptions;
+  readonly #indexes: Map<string, DueIndex> = new Map();
+  readonly #lists: KeyLists;
+  #gaveAt = -Infinity;
+
+  constructor(options: LivesOptions) {
+    this.#options = options;
+    this.blank = new BlankLogs(options);
+    this.#lists = new KeyLists(options.clock);
+  }
+
+  /** The caller begins the journal. @throws ClusterError, LogError */
+  async open({ kind, rules }: Role, key: string, lost: (loss: JournalLoss) => void): Promise<Life> {
+    const { logs, now } = this.#options;
+    const index = wakes(rules) ? await this.#index(kind) : undefined;
+    const isOwn = !logs.isShared;
+    if (isOwn) this.blank.used();
+    const actor = `${kind}/${key}`;
+    const vanished = logs.vanished.watch(actor);
+    const noted = (loss: JournalLoss): void => {
+      if (loss.isVanished === true) vanished();
+      lost(loss);
+    };
+    const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
+    const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
+    return { journal, schedule: index && new Schedule({ journal, index, key, expireMs: rules.expireMs, now }) };
+  }
+
+  /** Deletes the actor. Output waits for that. */
+  erase(actor: string, { journal, schedule }: Life): void {
+    if (journal.isErased) return;
+    const warning = journal.hasLog ? this.#options.logs.willDelete(actor) : undefined;
+    if (warning !== undefined) journal.waitFor(warning);
+    journal.erase();
+    schedule?.forget();
+    this.blank.suspect(actor);
+  }
+
+  /** The orders `delete` and `wake` for an actor that is not running. Its code does not run, so it need not be able to start. */
+  tend(role: ActorRole, key: string): Promise<ActorDown> {
+    const actor = `${role.kind}/${key}`;
+    return this.#visit(role, key, async (life) => {
+      const { journal, schedule } = life;
+      if (role.order === 'delete') {
+        this.erase(actor, life);
+        return journal.saved().then(() => ({ reason: 'deleted' }));
+      }
+      while ((await journal.page()).length > 0);
+      if (schedule?.due === 'reminder') return { reason: 'due' };
+      await schedule?.settle(() => schedule.due === 'expiry' && this.erase(actor, life));
+      return { reason: 'none' };
+    });
+  }
+
+  /** At most `max` actors of these kinds that a coordinator should wake. */
+  async due(kinds: readonly string[], max: number): Promise<DueActors> {
+    const { now, isLive } = this.#options;
+    const due: DueActors['due'] = [];
+    let nextAt = Infinity;
+    for (const [n, kind] of kinds.entries()) {
+      const index = await this.#index(kind);
+      await index.refresh();
+      // Each kind gets its share.
+      for (const key of index.take(now(), Math.ceil((max - due.length) / (kinds.length - n))))
+        if (await this.#isHere(kind, key, index)) due.push({ kind, key, isLive: isLive(`${kind}/${key}`) });
+      nextAt = Math.min(nextAt, index.nextAt);
+      // The next request tries again.
+      index.shorten().catch(() => undefined);
+    }
+    return { due, nextIn: Math.max(0, nextAt - now()) };
+  }
+
+  /** The node gets an order about a log. */
+  notice({ kind, order }: ActorRole, key: string): void {
+    if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(`${kind}/${key}`);
+    if (order === 'give') this.#gaveAt = this.#options.clock.now();
+  }
+
+  /** Answers the order `read`. */
+  async read(actor: string, args: Uint8Array): Promise<ActorDown> {
+    const { after = 0 } = Object(args.length === 0 ? undefined : codec.unpack(args)) as { readonly after?: number };
+    return { reason: 'here', ...(await (await this.#options.logs.given()).part(actor, after)) };
+  }
+
+  /** Answers the order `list`. A node may have logs of a kind that its jobs lack: then there are no `rules`. */
+  async list(kind: string, rules: ActorRules | undefined, args: Uint8Array): Promise<ActorDown> {
+    const { logs, clock } = this.#options;
+    const { isShared } = logs;
+    if (rules?.durable === false) throw notDurable(kind, 'listed');
+    if (rules === undefined && (logs.isUnused || isShared)) return { reason: 'none' };
+    const store = await logs.store();
+    if (logs.isGivenUp) return { reason: 'none' };
+    const cursor = args.length === 0 ? undefined : codec.unpack(args);
+    const page = await this.#lists.page(store, kind, cursor as never);
+    return { reason: 'keys', ...page, ...{ isShared, hasGiven: clock.now() - this.#gaveAt < recentMs } };
+  }
+
+  async #visit<T>(role: Role, key: string, work: (life: Life) => Promise<T>): Promise<T> {
+    let loss: JournalLoss | undefined;
+    const life = await this.open(role, key, (lost) => void (loss = lost));
+    try {
+      await life.journal.begin();
+      return await work(life);
+    } catch (cause) {
+      if (loss === undefined) throw cause;
+      const text = `The log of actor ${role.kind}/${key} was lost meanwhile: ${loss.cause}. Try again.`;
+      throw new ClusterError('unavailable', text, { detail: 'log', cause });
+    } finally {
+      await life.journal.close();
+      this.blank.ended(`${role.kind}/${key}`);
+    }
+  }
+
+  /** In a store of this node alone, the marks of a log that has left are dropped, because no life here would do it. */
+  async #isHere(kind: string, key: string, index: DueIndex): Promise<boolean> {
+    const { logs, isLive } = this.#options;
+    const [actor, own] = [`${kind}/${key}`, await logs.own()];
+    if (own === undefined || isLive(actor)) return true;
+    if (logs.turns.has(actor) || logs.isGivenUp) return false;
+    return logs.turns.take(actor, async () => {
+      if ((await own.holding(actor)) !== 'none') return true;
+      if (!(await own.hasPartOf(actor))) await index.mark(key, Infinity, index.idsOf(key));
+      return false;
+    });
+  }
+
+  async #index(kind: string): Promise<DueIndex> {
+    const { logs } = this.#options;
+    if (!this.#indexes.has(kind)) {
+      const store = await logs.store();
+      if (!this.#indexes.has(kind)) this.#indexes.set(kind, new DueIndex(store.open(dueLog(kind)), logs.node));
+    }
+    return this.#indexes.get(kind) as DueIndex;
+  }
+}
+
+/** Whether the actors of a kind are woken without a caller. */
+export function wakes({ reminds, expireMs }: ActorRules): boolean {
+  return reminds === true || expireMs !== undefined;
+}
+
+export function notDurable(kind: string, what: string): ClusterError {
+  return new ClusterError('bad_options', `Only durable actors can be ${what}, and the kind "${kind}" is not durable.`);
+}

@@ -1,0 +1,49 @@
+/** While a command fills a store, some of its actors have no log yet, or half of one. No node uses it until the command has ended. */
+import { ClusterError } from '@muster/base';
+import type { LogStore } from '@muster/log';
+import { GivenLogs } from '../placement/given-logs.ts';
+import { identityOf, mark, unmark, writeOnce } from './store-identity.ts';
+import { newestOf, withLog } from './whole-log.ts';
+
+/** Its only entry names the command. No kind of actors has such a name. */
+const unfinishedLog = '/unfinished';
+
+/** With the digest of the backup. */
+type Command = 'move' | `import ${string}`;
+
+/** Only the same command may go on after an interruption. @throws ClusterError `unavailable`; LogError */
+export async function fill(store: LogStore, command: Command, work: () => Promise<void>): Promise<void> {
+  const first = await writeOnce(store, unfinishedLog, command);
+  if (first !== command) throw unfinished(store, first);
+  await unmark(store);
+  await work();
+  await finish(store);
+}
+
+/** @throws ClusterError `unavailable`; LogError */
+export async function expectFinished(store: LogStore, node?: string): Promise<void> {
+  const command = await commandOf(store);
+  if (command !== undefined) throw unfinished(store, command, node);
+}
+
+/** The store counts as it is, without logs that are not whole. False: it did so before. */
+export async function finish(store: LogStore): Promise<boolean> {
+  if ((await commandOf(store)) === undefined) return false;
+  await new GivenLogs(store, '').dropHalves(['import', 'move']);
+  const id = await identityOf(store);
+  if (id !== undefined) await mark(store, id);
+  await store.remove(unfinishedLog);
+  return true;
+}
+
+async function commandOf(store: LogStore): Promise<string | undefined> {
+  const entry = await withLog(store, unfinishedLog, newestOf);
+  return entry && Buffer.from(entry.value).toString();
+}
+
+function unfinished({ name }: LogStore, command: string, node = 'NODE'): ClusterError {
+  const text =
+    `"muster actors ${command.split(' ')[0]}" has begun to fill the store "${name}", and has not ended. If it no longer runs, repeat it with the same ` +
+    `source. To let the actors that are missing begin anew, run: muster actors accept ${node}`;
+  return new ClusterError('unavailable', text, { detail: 'log' });
+}

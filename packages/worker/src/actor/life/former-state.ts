@@ -1,0 +1,73 @@
+import { ClusterError } from '@muster/rexi';
+import type { ActorsOptions } from '../actors-options.ts';
+import { entryKinds, readPage } from '../journal/journal-entry.ts';
+import type { SnapshotWriter } from '../snapshots/keeping.ts';
+
+export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
+  /** The actor as `index/shard-7`. */
+  readonly name: string;
+  readonly snapshots: Pick<SnapshotWriter, 'exists'>;
+}
+
+/** How long a start waits for a store that its kind does not use, in ms. */
+const patienceMs = 2_000;
+
+const stateKinds: ReadonlySet<unknown> = new Set([entryKinds.events, entryKinds.keyed, entryKinds.snapshotEnd]);
+
+/**
+ * Keeps an actor from beginning with `init` because its kind has changed where it stores its state. It refuses only if it finds
+ * state: most kinds never had any in the other store, and must not depend on it.
+ */
+export class FormerState {
+  readonly #options: FormerStateOptions;
+  #hasOwnState = false;
+
+  constructor(options: FormerStateOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Passes on a page that a durable actor replays. The empty one ends the log.
+   * @throws ClusterError `unavailable` if the log had no state, but there is a snapshot
+   */
+  async replayed(page: Uint8Array): Promise<Uint8Array> {
+    if (this.#hasOwnState) return page;
+    if (page.length > 0) this.#hasOwnState = readPage(page).values.some((value) => value[0] !== entryKinds.life);
+    else if (await this.#finds(this.#options.snapshots.exists(), 'snapshots'))
+      throw new ClusterError(
+        'unavailable',
+        'It has a snapshot from before its kind was durable, which a durable actor cannot read. Export the earlier kind under this name again, and the durable one under a new name, and copy the state with messages. To begin with `init` instead, remove the snapshot.',
+      );
+    return page;
+  }
+
+  /** An actor with snapshots has none yet. @throws ClusterError `unavailable` if it has a log with state */
+  async expectNoLog(): Promise<void> {
+    if (await this.#finds(this.#hasLog(), 'logs'))
+      throw new ClusterError(
+        'unavailable',
+        'Its state is in a log, but its kind is not durable any more. Make the kind durable again, or give the kind another name to begin with `init`.',
+      );
+  }
+
+  async #hasLog(): Promise<boolean> {
+    const log = await this.#options.logs.ifUsed(this.#options.name);
+    try {
+      for await (const { value } of log?.read() ?? []) if (stateKinds.has(value[0])) return true;
+      return false;
+    } finally {
+      await log?.close();
+    }
+  }
+
+  #finds(search: Promise<boolean>, store: string): Promise<boolean> {
+    const { clock, note, name } = this.#options;
+    return new Promise<boolean>((resolve, reject) => {
+      const timer = clock.after(patienceMs, () => reject(new Error(`no answer within ${patienceMs} ms`)));
+      void search.then(resolve, reject).then(() => timer.cancel());
+    }).catch((error: unknown) => {
+      note('actor-unchecked', { actor: name, store, cause: String(error) });
+      return false;
+    });
+  }
+}

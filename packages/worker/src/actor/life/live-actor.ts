@@ -1,0 +1,606 @@
+import type { ActorFacts, Timer } from '@muster/rexi';
+import { Alarm } from './alarm.ts';
+import { ClusterError, ValueCodec } from '@muster/rexi';
+import type { ExecutorEvents, Failure } from '../../contract/executor.ts';
+import type { Job } from '../../node/jobs/job.ts';
+import type { SupervisorEnd } from '../../supervisor/spec.ts';
+import { errorOf, Supervisor } from '../../supervisor/supervisor.ts';
+import type { ActorEnd } from '../../job/actor.ts';
+import type { ActorEffect, Refusal } from './actor-core.ts';
+import { ActorCore, errorFor } from './actor-core.ts';
+import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
+import type { InstanceOptions } from './instance.ts';
+import { intensityOf, specOf } from './child-spec.ts';
+import { Crash } from './crash.ts';
+import { FormerState } from './former-state.ts';
+import { HeldEvents } from '../journal/held-events.ts';
+import { Instance, maxOwedMs } from './instance.ts';
+import type { JournalLoss } from '../journal/journal.ts';
+import type { Journal } from '../journal/journal.ts';
+import { SnapshotWriter } from '../snapshots/keeping.ts';
+import type { Life, Lives } from '../journal/lives.ts';
+import { lossError } from './loss-error.ts';
+import type { Message, MessageListener } from './message.ts';
+import { messageLife } from './message-life.ts';
+import type { ActorDown, ActorExit } from '../../contract/orders.ts';
+import { nameOf, remindOf, unreachable } from '../../contract/orders.ts';
+import { mayBeEndless, Overstay } from './overstay.ts';
+import { maxPackingMs } from './process-time.ts';
+import type { ActorRules } from '../../contract/actor-rules.ts';
+import { hasSnapshots } from '../../contract/actor-rules.ts';
+import type { Watcher } from './watchers.ts';
+import { Watchers } from './watchers.ts';
+
+export interface LiveActorOptions extends ActorsOptions {
+  readonly kind: string;
+  readonly key: string;
+  readonly rules: ActorRules;
+  readonly lives: Lives;
+  /** The rules of the current jobs module. Undefined: it does not contain the kind. */
+  readonly newRules: () => ActorRules | undefined;
+  /** The actor has ended, and nobody waits for it. */
+  readonly forget: () => void;
+}
+
+/** One actor of this node. It carries out the decisions of `ActorCore`, and a supervisor restarts it. */
+export class LiveActor {
+  readonly #options: LiveActorOptions;
+  readonly #core: ActorCore<Message>;
+  readonly #messages: Map<Job, Message> = new Map();
+  readonly #exitListeners: (() => void)[] = [];
+  /** Requests that wait for the end of the current run. */
+  readonly #watchers: Watchers = new Watchers();
+  readonly #snapshots: SnapshotWriter;
+  readonly #former: FormerState;
+  readonly #overstay: Overstay;
+  /** Ends of linked actors that it has not been informed about yet. */
+  readonly #pendingExits: ActorExit[] = [];
+  /** The rules of the jobs module with which the current run started. */
+  #rules: ActorRules;
+  #supervisor: Supervisor | undefined;
+  #why: ActorEnd = 'closing';
+  /** Its next run is on another node, whose snapshots a late write from here would undo. */
+  #isLeaving = false;
+  /** It has ended, and tries again to store its last snapshot. */
+  #isStoring = false;
+  #instance: Instance | undefined;
+  /** Withdraws the offer of its executor. */
+  #withdraw: (() => void) | undefined;
+  /** The log of the current run, for a durable actor. */
+  #journal: Journal | undefined;
+  #life: Life | undefined;
+  readonly #remindJob: string;
+  readonly #since: number;
+  /** Why it crashed last. */
+  #lastCrash: string | undefined;
+  /** The error after which its supervisor has given up. */
+  #fatal: Crash | undefined;
+  /** Why the current run has lost its log. */
+  #loss: JournalLoss | undefined;
+  readonly #alarm: Alarm;
+
+  constructor(options: LiveActorOptions) {
+    this.#options = options;
+    this.#alarm = new Alarm(options.clock, () => this.#perform(this.#core.tick(this.#now)));
+    this.#remindJob = remindOf(options.kind);
+    this.#since = options.clock.now();
+    this.#rules = options.rules;
+    this.#core = new ActorCore(options.rules);
+    this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
+    this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
+    const dismiss = (job: Job): void => this.#dismiss(job);
+    const admit = (): void => this.#admit();
+    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
+    this.#perform(this.#core.begin());
+  }
+
+  get name(): string {
+    const { kind, key } = this.#options;
+    return `${kind}/${key}`;
+  }
+
+  get info(): ActorInfo {
+    const { kind, key } = this.#options;
+    const { phase, waiting, running } = this.#core;
+    return { kind, key, phase, waiting, running };
+  }
+
+  /** What observers are told of it. */
+  get facts(): ActorFacts {
+    return {
+      ...this.info,
+      restarts: this.#supervisor?.which()[0]?.restarts ?? 0,
+      age: Math.round(this.#now - this.#since),
+      ...(this.#lastCrash !== undefined && { cause: this.#lastCrash.slice(0, 256) }),
+      linked: this.#watchers.areLinks,
+    };
+  }
+
+  /** Whether its next run continues with the same state. */
+  get keeps(): boolean {
+    return this.#rules.snapshotMs > 0 || this.#rules.durable;
+  }
+
+  /** Whether its state is newer than the snapshot from which another node would start it. */
+  get owesSnapshot(): boolean {
+    return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#snapshots.isBehind);
+  }
+
+  enter(job: Job, listener: MessageListener, joins: boolean = false): void {
+    const { concurrent = false, order } = job.entry.actor ?? {};
+    const message = { job, ...listener, concurrent: concurrent && order === undefined };
+    this.#messages.set(job, message);
+    this.#checkExecutor();
+    this.#perform(this.#core.arrive(message, joins && this.#instance?.hasAlike(job.entry) !== false));
+  }
+
+  /** The index has named it. The answer is `due` if a reminder is. If it is starting or ending, the index names it again. */
+  async wake(): Promise<ActorDown> {
+    const [life, { phase, running, waiting }] = [this.#life, this.#core];
+    if (life?.schedule === undefined || life.journal.isErased || (phase !== 'ready' && phase !== 'busy'))
+      return { reason: 'none' };
+    const { schedule } = life;
+    if (schedule.due === 'reminder') return { reason: 'due' };
+    if (running + waiting > 0) schedule.use();
+    if (schedule.due === 'expiry') this.#erase(life);
+    await schedule.settle();
+    return { reason: 'none' };
+  }
+
+  /** Whether it is not running at all. */
+  get isDown(): boolean {
+    return this.#supervisor === undefined;
+  }
+
+  /** Whether it runs, or will if it is linked. */
+  get isLinkable(): boolean {
+    return !this.isDown || this.#isStoring;
+  }
+
+  /** Reports the end of the current run once, unless the job leaves before. */
+  watch(job: Job, listener: (down: ActorDown) => void): void {
+    this.#watchers.add(job, { told: listener });
+  }
+
+  /** Does the same, and ends this actor if the other one has ended or may have. */
+  link(job: Job, other: ActorExit, listener: (down: ActorDown) => void): void {
+    this.#watchers.add(job, { told: listener, linkedTo: nameOf(other), isEarly: this.#core.isPast });
+    this.#hold();
+  }
+
+  /** The other actor of a link that this session created has ended. */
+  exit({ session }: Job, other: ActorExit): void {
+    const link = this.#watchers.unlink(session, nameOf(other));
+    if (link !== undefined) this.#exit(other, link);
+  }
+
+  leave(job: Job): void {
+    const link = this.#watchers.leave(job);
+    if (link?.linkedTo !== undefined && job.lost !== undefined) this.#exit(unreachable(link.linkedTo, job.lost), link);
+    this.#hold();
+    const message = this.#messages.get(job);
+    if (message === undefined) return;
+    this.#messages.delete(job);
+    if (!message.hasStarted) message.refuse(new ClusterError('cancelled', 'The message was cancelled.'));
+    this.#checkExecutor();
+    this.#perform(this.#core.left(message, this.#now));
+  }
+
+  /** Ends the actor when no message is running. Resolves when it has ended completely. */
+  end(why: Exclude<ActorEnd, 'crashed'>): Promise<void> {
+    return new Promise((resolve) => {
+      this.#exitListeners.push(resolve);
+      this.#isLeaving ||= why === 'closing' || why === 'moved';
+      // Its state is safe, and its log may have to leave before a drain is over.
+      if (this.#isLeaving && this.#rules.durable) this.#instance?.hurry();
+      if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
+      if (why === 'moved') this.#overstay.awaited(this.keeps);
+      this.#perform(this.#core.end(why, this.#now));
+    });
+  }
+
+  /** Its messages have no more time, if it is durable. */
+  evict(): void {
+    if (this.#rules.durable) this.#overstay.endAll((why) => void this.#instance?.executor.kill(why));
+  }
+
+  /** Its node drains, and it may need time for a last snapshot. `when`: the time that is left, in ms, or the stage of the drain. */
+  hurry(when: number | 'late' | 'over'): void {
+    if (!hasSnapshots(this.#rules)) return;
+    if (typeof when === 'number') return this.#overstay.drain(when, this.#rules.stopMs);
+    return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited(true);
+  }
+
+  #dismiss(job: Job): void {
+    const message = this.#messages.get(job);
+    if (message !== undefined) this.#perform(this.#core.left(message, this.#now));
+  }
+
+  #admit(): void {
+    for (const message of [...this.#messages.values()])
+      if (!message.job.entry.stream && this.#instance?.hasAlike(message.job.entry) === true)
+        this.#perform(this.#core.join(message));
+  }
+
+  /** The messages that have started; default: with any log, or none. */
+  #running(journal?: Journal): Job[] {
+    const all = [...this.#messages.values()];
+    return all.flatMap(({ job, held, hasStarted }) =>
+      (journal ? held?.journal === journal : hasStarted) ? [job] : [],
+    );
+  }
+
+  get #now(): number {
+    return this.#options.clock.now();
+  }
+
+  /** No message may start in a process that is about to end. */
+  #checkExecutor(): void {
+    if (this.#instance?.executor.ending === true) this.#crashed('its executor is ending');
+  }
+
+  /** An actor that is linked, or is to be told of an exit, does not become idle, and starts again if it has ended. */
+  #hold(): void {
+    this.#perform(this.#core.hold(this.#watchers.areLinks || this.#pendingExits.length > 0, this.#now));
+  }
+
+  /**
+   * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state saved. An early link does not
+   * concern the run that ends. With `trapExit`, it is told instead, as soon as it is ready.
+   */
+  #exit(other: ActorExit, { isEarly = false }: Pick<Watcher, 'isEarly'> = {}): void {
+    const instance = this.#instance;
+    if (this.#rules.traps && (instance === undefined || isEarly)) this.#pendingExits.push(other);
+    else if (this.#rules.traps)
+      instance?.tell(this.#options.nextTask(), other, (cause) => this.#crash(instance, cause));
+    else if (isEarly) return;
+    else if (other.reason === 'crashed' && instance !== undefined)
+      this.#crash(instance, `the linked actor ${nameOf(other)} crashed: ${other.cause}`);
+    else this.#perform(this.#core.end('linked', this.#now));
+  }
+
+  #perform(effects: readonly ActorEffect<Message>[]): void {
+    for (const effect of effects) this.#do(effect);
+    if (this.#core.isAwaited) this.#overstay.awaited(this.keeps);
+    this.#offer();
+    this.#alarm.ringBy(this.#core.nextAt);
+  }
+
+  /** While it is idle and its state is stored, it offers its executor to others. */
+  #offer(): void {
+    const isOffered = this.keeps && this.#core.isIdle && !this.#core.isUnsaved;
+    if (isOffered === (this.#withdraw !== undefined)) return;
+    this.#withdraw?.();
+    const executor = isOffered ? this.#instance?.executor : undefined;
+    const give = (): void => this.#perform(this.#core.end('idle', this.#now));
+    this.#withdraw = executor && this.#options.executors.offer?.(executor, give);
+  }
+
+  #do(effect: ActorEffect<Message>): void {
+    switch (effect.do) {
+      case 'start':
+        return this.#start();
+      case 'run':
+        return this.#run(effect.message);
+      case 'refuse':
+        return this.#refuse(effect.message, effect.refusal);
+      case 'stop':
+        this.#why = effect.why;
+        this.#instance?.setStopReason(effect.why);
+        return void this.#supervisor?.close();
+      case 'prepare':
+        return this.#instance?.prepareMove();
+      case 'check':
+        return this.#instance?.check();
+      case 'forget':
+        return this.#snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#forget();
+    }
+  }
+
+  /** Its timer would keep it in memory, and with it a node that has closed. */
+  #forget(): void {
+    this.#alarm.cancel();
+    this.#options.forget();
+  }
+
+  /** It has ended, and its state is only here. A message or a link that comes meanwhile starts it from that. */
+  async #storeAgain(): Promise<void> {
+    this.#isStoring = true;
+    await this.#snapshots.retry(snapshotRetryMs);
+    this.#isStoring = false;
+    this.#tellEnd('none');
+    this.#notifyExit();
+    this.#perform(this.#core.over(undefined, this.#now));
+  }
+
+  #start(): void {
+    const { clock } = this.#options;
+    const start = (signal: AbortSignal): Promise<Instance> => Instance.start(this.#instanceOptions(), signal);
+    const rules = (): ActorRules => this.#rules;
+    const supervisor = new Supervisor({
+      children: [specOf({ id: this.name, start, rules, nextRules: () => this.#nextRules })],
+      autoShutdown: 'any-significant',
+      intensity: intensityOf(rules),
+      // The time that a shared executor may need to pack the state, to abandon the actor and to end.
+      get killMs() {
+        return 5_000 + 3 * rules().stopMs + maxPackingMs + (rules().isolation === 'shared' ? maxOwedMs : 0);
+      },
+      seams: { clock },
+    });
+    this.#supervisor = supervisor;
+    this.#isLeaving = false;
+    // The next run may start at another node, so the last snapshot must be stored first.
+    void supervisor.ended.then(async (end) => {
+      await Promise.all([this.#snapshots.flush(), this.#journal?.close()]);
+      this.#ended(end);
+    });
+  }
+
+  /** The rules for a run that starts now. */
+  get #nextRules(): ActorRules {
+    return this.#options.newRules() ?? this.#rules;
+  }
+
+  #instanceOptions(): InstanceOptions {
+    const { kind, executors, nextTask, clock } = this.#options;
+    const rules = (this.#rules = this.#nextRules);
+    this.#core.useRules(rules);
+    const task = nextTask();
+    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#beginPlain());
+    const operate: InstanceOptions['operate'] = (operation, payload) => this.#operate(operation, payload);
+    const keep = (snapshot: Uint8Array): void => (this.#core.saved(), this.#snapshots.store(snapshot));
+    const said = (line: unknown): void => this.#options.note('actor-said', { actor: this.name, line });
+    const up = (instance: Instance): void => this.#up(instance);
+    const down = (cause: string | undefined): void => this.#down(task, cause);
+    const hung = (instance: Instance, cause: string): void => this.#crash(instance, cause);
+    return {
+      executors,
+      rules,
+      kind,
+      task,
+      args,
+      clock,
+      name: this.name,
+      up,
+      down,
+      hung,
+      movable: (instance) => this.#move(instance),
+      prepared: (instance, isSafe) => this.#prepared(instance, isSafe),
+      checked: (instance, cause) => this.#checked(instance, cause),
+      storeSnapshot: keep,
+      operate,
+      said,
+    };
+  }
+
+  /** The kind may have been durable in the run before. @throws ClusterError `unavailable` */
+  #beginPlain(): Promise<Uint8Array> {
+    void this.#journal?.close().catch(() => undefined);
+    this.#journal = undefined;
+    return this.#snapshots.args(this.keeps, () => this.#former.expectNoLog());
+  }
+
+  /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
+  async #beginJournal(): Promise<Uint8Array> {
+    const { lives, kind, key } = this.#options;
+    await this.#journal?.close();
+    this.#loss = undefined;
+    try {
+      const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
+        this.#lostLog(life.journal, loss),
+      );
+      [this.#life, this.#journal] = [life, life.journal];
+      await life.journal.begin();
+    } catch (cause) {
+      const text = cause instanceof Error ? cause.message : String(cause);
+      throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
+    }
+    return codec.pack({ key, confirms: true, plans: true });
+  }
+
+  async #operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
+    const journal = this.#journal as Journal;
+    if (operation === 'replay' && this.#rules.isOwn === true) return journal.page();
+    if (operation === 'replay') return this.#former.replayed(await journal.page());
+    if (operation === 'saved') return journal.saved().then(() => payload);
+    if (operation === 'append') return journal.append(payload);
+    journal.record(payload, () => undefined);
+    if (journal.agenda.usedUntil === undefined) this.#life?.schedule?.use();
+    return payload;
+  }
+
+  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
+  #erase(life: Life, by?: Job): void {
+    const { lives, clock, fail } = this.#options;
+    if (life.journal.isErased) return;
+    lives.erase(this.name, life);
+    const error = new ClusterError(
+      'executor_lost',
+      `The actor ${this.name} was deleted while this message was running.`,
+    );
+    life.journal.whenSaved(() => {
+      const endAfter = (ms: number, is: (job: Job) => boolean): Timer =>
+        clock.after(ms, () => this.#running(life.journal).forEach((job) => is(job) && fail(job, error)));
+      endAfter(0, (job) => job !== by && !job.hasReturned && mayBeEndless(job));
+      endAfter(this.#rules.stopMs, () => true);
+    });
+    this.#perform(this.#core.end('deleted', this.#now));
+  }
+
+  /** The turn of the order `delete`. */
+  #delete(message: Message, life: Life): void {
+    const { answer, fail } = this.#options;
+    this.#erase(life);
+    life.journal.saved().then(
+      () => answer(message.job, { reason: 'deleted' }),
+      (cause: unknown) => {
+        const text = `The actor ${this.name} has lost its log, and may not be deleted. Try again.`;
+        fail(message.job, new ClusterError('unavailable', text, { detail: 'log', cause }));
+      },
+    );
+  }
+
+  /**
+   * The actor can record nothing more. If another run has taken over the log, this one ends, and its messages go there.
+   * Messages that have recorded events fail, because a repetition would record them twice.
+   */
+  #lostLog(journal: Journal, loss: JournalLoss): void {
+    const { cause, isTaken } = loss;
+    // Replies of a run that has crashed may still wait for its log.
+    const isCurrent = journal === this.#journal;
+    if (isCurrent) this.#loss = loss;
+    if (isCurrent) this.#options.note('actor-log-lost', { actor: this.name, cause });
+    for (const { job, held } of [...this.#messages.values()]) {
+      if (held?.journal === journal) this.#options.fail(job, lossError(this.name, loss, isTaken && !held.hasEffects));
+    }
+    if (!isCurrent) return;
+    const instance = this.#instance;
+    if (isTaken) this.#perform(this.#core.end('moved', this.#now));
+    else if (instance !== undefined) this.#crash(instance, cause);
+  }
+
+  #up(instance: Instance): void {
+    this.#instance = instance;
+    this.#watchers.begin();
+    // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
+    if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
+      this.#journal.change({ usedUntil: null });
+    this.#life?.schedule?.begin();
+    this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
+    for (const ended of this.#pendingExits.splice(0)) this.#exit(ended);
+    this.#hold();
+    this.#perform(this.#core.up(this.#now, instance.checks));
+  }
+
+  /** It continues in another process, from its snapshot or its log, if there is room for one. */
+  #move(instance: Instance): void {
+    if (!this.keeps) return;
+    const withdraw = this.#options.executors.whenReplaced?.(instance.executor, () => {
+      if (instance === this.#instance) this.#perform(this.#core.move(this.#now));
+    });
+    void instance.ended.then(withdraw, withdraw);
+  }
+
+  #prepared(instance: Instance, isSafe: boolean): boolean {
+    if (instance !== this.#instance) return false;
+    this.#perform(this.#core.prepared(isSafe, this.#now));
+    return this.#core.isMoving;
+  }
+
+  #checked(instance: Instance, cause: string | undefined): void {
+    if (instance !== this.#instance) return;
+    if (cause !== undefined && !this.#core.isUnsaved) this.#options.note('actor-stays', { actor: this.name, cause });
+    this.#perform(this.#core.checked(cause, this.#now));
+    if (this.#core.phase !== 'passivating') this.#options.executors.keep?.(instance.executor);
+  }
+
+  #run(message: Message): void {
+    const instance = this.#instance;
+    // A message that started at the same moment may have crashed it.
+    if (instance === undefined || instance.executor.ending)
+      return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
+    const life = this.#life;
+    if (life !== undefined && message.job.entry.actor?.order === 'delete') return this.#delete(message, life);
+    const isReminder = message.job.entry.name === this.#remindJob;
+    const due = isReminder ? life?.schedule?.deliver() : undefined;
+    // Another service has delivered it. The answer waits, because the next message would start within this call.
+    if (isReminder && due === undefined)
+      return this.#options.clock.soon(() => this.#options.answer(message.job, { reason: 'none' }));
+    if (due !== undefined) message.reminder = due.reminder;
+    life?.journal.confirmBlank();
+    life?.schedule?.use();
+    message.hasStarted = true;
+    message.turn({
+      ...(due && { args: due.args }),
+      executor: instance.executor,
+      actor: instance.task,
+      failed: (failure) => this.#failed(instance, failure),
+      ...(this.#journal && { hold: this.#delayedEvents(message, instance, this.#journal) }),
+    });
+  }
+
+  #delayedEvents(message: Message, instance: Instance, journal: Journal): (events: ExecutorEvents) => ExecutorEvents {
+    const failed = (failure: Failure): void => this.#failed(instance, failure);
+    const over = (): void => this.#perform(this.#core.left(message, this.#now));
+    const [whole, { job }] = [this.#life as Life, message];
+    const life = messageLife(message, whole, { erase: () => this.#erase(whole, job), fail: this.#options.fail });
+    return (events) =>
+      (message.held = new HeldEvents({
+        events,
+        journal,
+        life,
+        executor: instance.executor,
+        failed,
+        handlerEnded: over,
+      }));
+  }
+
+  /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
+  #failed(instance: Instance, { code, message }: Failure): void {
+    if (this.#rules.throws === 'crash' && code === 'job_failed') this.#crash(instance, message);
+  }
+
+  /** Its state may be damaged. */
+  #crash(instance: Instance, cause: string): void {
+    if (instance !== this.#instance) return;
+    this.#crashed(cause);
+    instance.crash(cause);
+  }
+
+  #down(task: number, cause: string | undefined): void {
+    if (this.#instance?.task !== task) return;
+    if (cause !== undefined) this.#crashed(cause);
+    this.#instance = undefined;
+  }
+
+  #crashed(cause: string): void {
+    const isNews = this.#core.phase !== 'restarting';
+    this.#perform(this.#core.crashed(cause));
+    if (!isNews) return;
+    this.#lastCrash = cause;
+    this.#options.note('actor-crashed', { actor: this.name, cause });
+    // A linked actor acts on this, so it waits for the log like any other output.
+    const tell = this.#watchers.take(true);
+    if (this.#journal === undefined) tell({ reason: 'crashed', cause });
+    else this.#journal.whenSaved(() => tell({ reason: 'crashed', cause }));
+  }
+
+  #ended(end: SupervisorEnd): void {
+    this.#supervisor = undefined;
+    this.#instance = undefined;
+    this.#overstay.over();
+    const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
+    this.#fatal = error?.cause instanceof Crash ? error.cause : undefined;
+    const shortage =
+      error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
+    const cause = (shortage ?? error)?.text;
+    if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
+    else this.#tellEnd(this.#why);
+    this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
+    this.#notifyExit();
+    this.#perform(this.#core.over(cause, this.#now, shortage !== undefined));
+  }
+
+  /** Links that remain start it again. */
+  #tellEnd(reason: ActorDown['reason']): void {
+    const stays = !this.#isLeaving && this.#why !== 'moved';
+    if (!stays) this.#pendingExits.length = 0;
+    this.#watchers.tell({ reason }, stays);
+    this.#hold();
+  }
+
+  #notifyExit(): void {
+    for (const listener of this.#exitListeners.splice(0)) listener();
+  }
+
+  #refuse(message: Message, refusal: Refusal): void {
+    const loss = this.#loss;
+    if (refusal.detail === 'moved' && loss !== undefined) return message.refuse(lossError(this.name, loss, true));
+    message.refuse(errorFor(this.name, this.#rules, refusal, this.#fatal));
+  }
+}
+
+const codec = new ValueCodec();
+
+/** The pause between attempts to store the last snapshot of an actor that has ended, in ms. */
+const snapshotRetryMs = 2_000;

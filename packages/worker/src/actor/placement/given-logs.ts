@@ -1,0 +1,251 @@
+import type { Log, LogStore } from '@muster/log';
+import { LogError } from '@muster/log';
+import { DueIndex, dueLog } from '../reminders/due-index.ts';
+import { entryKinds, lifeEntry, packEntry, pieceBytes } from '../journal/journal-entry.ts';
+import { withLog } from '../journal/whole-log.ts';
+
+/** What a node says of a log: it has it, it has begun to give it away, or it has none. */
+export type Holding = 'here' | 'given' | 'none';
+
+/** A part of a log on its way to another node. */
+export interface LogPart {
+  /** The same for all parts of one journey: of two that begin, the newer one goes on. */
+  readonly journey: string;
+  /** Parts of a journey are counted from 0. */
+  readonly part: number;
+  readonly values: readonly Uint8Array[];
+  readonly isLast: boolean;
+  /** The departures of the copies that are outdated once it has arrived. */
+  readonly replaces?: readonly string[] | undefined;
+}
+
+/** Beside the log of an actor there may be one of these, whose last entry says which journey it is on. No kind has such a name. */
+const leaving = (actor: string): string => `/leaving/${actor}`;
+const arriving = (actor: string): string => `/arriving/${actor}`;
+/** Its last entry lists the departures of older copies that other nodes may still have. It outlasts a deletion of the actor. */
+const replacing = (actor: string): string => `/replaces/${actor}`;
+/** The journey of a coordinator that does not tell the giving node its name. */
+const nameless = 'leaving';
+
+/**
+ * Logs that nodes keep to themselves, and give to another one when they drain. A log counts as here once it has arrived whole, and no more
+ * once it has begun to leave: so at no time two nodes say that they have it.
+ *
+ * A node that is killed in a move keeps its copy. That is known by its departure, the first journey on which it began to leave, and
+ * the log remembers the departure wherever it goes, until the copy is removed.
+ */
+export class GivenLogs {
+  readonly #store: LogStore & { names?(): string[] };
+  readonly #node: string;
+
+  constructor(store: LogStore, node: string) {
+    this.#store = store;
+    this.#node = node;
+  }
+
+  async holding(actor: string): Promise<Holding> {
+    if ((await this.#endOf(actor)) === 0 || (await this.isHalf(actor))) return 'none';
+    return (await this.#endOf(leaving(actor))) > 0 ? 'given' : 'here';
+  }
+
+  /** The names of the actors that have a log here, or a part of one. */
+  actors(): string[] {
+    return (this.#store.names?.() ?? []).filter((name) => name.indexOf('/') > 0);
+  }
+
+  /** The names of the actors whose logs have begun to leave. */
+  async departed(): Promise<string[]> {
+    return ((await this.#store.list?.(leaving(''))) ?? []).map((name) => name.slice(leaving('').length));
+  }
+
+  /** Whether the store certainly has no log that counts. */
+  async isEmpty(): Promise<boolean> {
+    for (const actor of this.actors()) if ((await this.holding(actor)) !== 'none') return false;
+    return this.#store.names !== undefined;
+  }
+
+  /** Whether any entry of the log is here, also while it arrives. */
+  async hasPartOf(actor: string): Promise<boolean> {
+    return (await this.#endOf(actor)) > 0;
+  }
+
+  /** Whether the log has begun to arrive, and is not whole. */
+  async isHalf(actor: string): Promise<boolean> {
+    return (await this.#endOf(arriving(actor))) > 0;
+  }
+
+  /** Keys of the actors of a kind. */
+  keys(kind: string): string[] {
+    return this.actors().flatMap((name) => (name.startsWith(`${kind}/`) ? [name.slice(kind.length + 1)] : []));
+  }
+
+  /** The log is to be used here: one that is half here, or half gone, counts as whole again only if it is. */
+  async begin(actor: string): Promise<void> {
+    const holding = await this.holding(actor);
+    if (holding === 'given') await this.#store.remove(leaving(actor));
+    if (holding !== 'none') return;
+    await this.#clear(actor);
+    await this.#append(actor, [lifeEntry(this.#node)]);
+  }
+
+  /** The journey on which the log has begun to leave. Empty: it has not. */
+  async journeyOf(actor: string): Promise<string> {
+    return (await this.#newest(leaving(actor))) ?? '';
+  }
+
+  /** Empty: the log has not begun to leave, or on a journey without a name. */
+  async departureOf(actor: string): Promise<string> {
+    const [first = ''] = await this.#textsOf(leaving(actor));
+    return first === nameless ? '' : first;
+  }
+
+  /** The departures of copies on other nodes that a log has replaced which has arrived here. */
+  async replacedBy(actor: string): Promise<string[]> {
+    const text = await this.#newest(replacing(actor));
+    return text === undefined || (await this.isHalf(actor)) ? [] : (JSON.parse(text) as string[]);
+  }
+
+  /** These copies have been removed. */
+  async forget(actor: string, departures: readonly string[]): Promise<void> {
+    const all = await this.replacedBy(actor);
+    const rest = all.filter((departure) => !departures.includes(departure));
+    if (rest.length === all.length) return;
+    await (rest.length > 0 ? this.#noteReplaced(actor, rest) : this.#store.remove(replacing(actor)));
+  }
+
+  /** From now on it leaves on this journey. */
+  depart(actor: string, journey: string): Promise<void> {
+    return this.#append(leaving(actor), [Buffer.from(journey)]);
+  }
+
+  /** Entries behind a position, and the position of the last of them. The log is given from now on. */
+  async give(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
+    if ((await this.holding(actor)) === 'here') await this.depart(actor, nameless);
+    return this.part(actor, after);
+  }
+
+  /** Like `give`, but it changes nothing. */
+  async part(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
+    const log = this.#store.open(actor);
+    try {
+      const end = await log.end();
+      const values: Uint8Array[] = [];
+      let last = after;
+      let bytes = 0;
+      for await (const { position, value } of log.read(after === 0 ? {} : { after })) {
+        // Its positions begin anew there, and no longer tell that something was trimmed.
+        if (after === 0 && values.length === 0 && position > 1) values.push(packEntry(entryKinds.trimmed));
+        values.push(value);
+        last = position;
+        if ((bytes += value.length) >= pieceBytes) break;
+      }
+      return { values, last, isLast: last >= end };
+    } finally {
+      await log.close();
+    }
+  }
+
+  /** False: the log is here already, or another journey has begun. `isOwn`: whether it comes from this store, if that is known. */
+  async take(actor: string, piece: LogPart, isOwn?: boolean): Promise<boolean> {
+    const { journey, part, values, isLast, replaces = [] } = piece;
+    const holding = await this.holding(actor);
+    if (holding === 'here') return false;
+    if (holding === 'given') {
+      // Nodes may share a directory. Then this is no outdated copy, but the log itself, which has nowhere to go.
+      const left = await this.journeyOf(actor);
+      if (left === journey) await this.#store.remove(leaving(actor));
+      if (left === journey || left === '' || (isOwn ?? left === nameless)) return false;
+    }
+    if (part > 0 && (await this.#newest(arriving(actor))) !== `${journey} ${part - 1}`) return false;
+    // The mark comes first: without any, an old copy or half a log would count as here.
+    await this.#append(arriving(actor), [Buffer.from(`${journey} ${part}`)]);
+    if (part === 0) for (const name of [actor, leaving(actor), replacing(actor)]) await this.#store.remove(name);
+    if (values.some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
+    await this.#append(actor, values);
+    if (isLast && replaces.length > 0) await this.#noteReplaced(actor, replaces);
+    if (isLast) await this.#store.remove(arriving(actor));
+    return true;
+  }
+
+  /**
+   * Writes the log of an actor that has none, or half of one. Unlike `take`, it reckons with a life that does not ask first.
+   * False: such a life has written to the log, which stays as it is.
+   */
+  async restore(actor: string, parts: readonly (readonly Uint8Array[])[]): Promise<boolean> {
+    await this.#clear(actor);
+    if (parts.flat().some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
+    if (parts.length > 1) await this.#append(arriving(actor), [Buffer.from('import 0')]);
+    let after = 0;
+    try {
+      await withLog(this.#store, actor, async (log) => {
+        for (const values of parts) after = await log.append(values, { after });
+      });
+    } catch (error) {
+      if (!(error instanceof LogError) || error.code !== 'conflict') throw error;
+      if (after === 0) await this.#store.remove(arriving(actor));
+      return false;
+    }
+    if (parts.length > 1) await this.#store.remove(arriving(actor));
+    return true;
+  }
+
+  /** Removes the logs that have begun to arrive on one of these journeys. */
+  async dropHalves(journeys: readonly string[]): Promise<void> {
+    for (const name of (await this.#store.list?.(arriving(''))) ?? []) {
+      const [journey = ''] = (await this.#newest(name))?.split(' ') ?? [];
+      if (journeys.includes(journey)) await this.dropHalf(name.slice(arriving('').length));
+    }
+  }
+
+  /** It has arrived elsewhere. One that was taken back meanwhile stays, and so does one that leaves on a later journey. */
+  async gone(actor: string, journey?: string): Promise<void> {
+    if ((await this.holding(actor)) !== 'given') return;
+    if (journey !== undefined && journey !== (await this.journeyOf(actor))) return;
+    for (const name of [actor, leaving(actor), replacing(actor)]) await this.#store.remove(name);
+  }
+
+  /** Removes what is left of a log that does not count. */
+  async #clear(actor: string): Promise<void> {
+    if ((await this.#endOf(leaving(actor))) > 0) await this.#store.remove(leaving(actor));
+    await this.dropHalf(actor);
+  }
+
+  async dropHalf(actor: string): Promise<void> {
+    if (!(await this.isHalf(actor))) return;
+    // A log that has not arrived has replaced nothing.
+    for (const name of [actor, replacing(actor), arriving(actor)]) await this.#store.remove(name);
+  }
+
+  #noteReplaced(actor: string, departures: readonly string[]): Promise<void> {
+    return this.#append(replacing(actor), [Buffer.from(JSON.stringify(departures))]);
+  }
+
+  /** The first wake-up finds the right time. */
+  async #markDue(actor: string): Promise<void> {
+    const at = actor.indexOf('/');
+    const mark = (log: Log): Promise<number> => new DueIndex(log, this.#node).mark(actor.slice(at + 1), 0);
+    await withLog(this.#store, dueLog(actor.slice(0, at)), mark);
+  }
+
+  async #endOf(name: string): Promise<number> {
+    const log = this.#store.open(name);
+    return log.end().finally(() => log.close());
+  }
+
+  async #newest(name: string): Promise<string | undefined> {
+    return (await this.#textsOf(name)).at(-1);
+  }
+
+  #textsOf(name: string): Promise<string[]> {
+    return withLog(this.#store, name, async (log) => {
+      const texts: string[] = [];
+      for await (const { value } of log.read()) texts.push(String(value));
+      return texts;
+    });
+  }
+
+  async #append(name: string, values: readonly Uint8Array[]): Promise<void> {
+    const log = this.#store.open(name);
+    await log.append(values).finally(() => log.close());
+  }
+}

@@ -1,0 +1,77 @@
+import { entryKinds, packEntry } from '../journal/journal-entry.ts';
+
+/** A message that an actor has asked to get later. */
+export interface Reminder {
+  readonly name: string;
+  /** When it was to be delivered, in ms since the epoch. */
+  readonly at: number;
+  /** How often its delivery has begun. */
+  readonly attempts: number;
+  /** When the next delivery is due. */
+  readonly dueAt: number;
+  /** Packed. */
+  readonly message: Uint8Array;
+}
+
+/** A reminder is set or removed, or the actor may have been used until that time. Null: its uses are no longer written. */
+export type AgendaChange = Reminder | { readonly removed: string } | { readonly usedUntil: number | null };
+
+/** A change as bytes: the length of its JSON as a `u16`, the JSON, and the message of a reminder. */
+export function packChange(change: object): Uint8Array {
+  const { message = new Uint8Array(0), ...head } = change as { readonly message?: Uint8Array };
+  const json = Buffer.from(JSON.stringify(head));
+  return Buffer.concat([Uint8Array.of(json.length >> 8, json.length & 255), json, message]);
+}
+
+/** The message is a copy. */
+export function readChange(from: Uint8Array): object & { readonly message: Uint8Array } {
+  const bytes = Buffer.from(from.buffer, from.byteOffset, from.length);
+  const end = 2 + bytes.readUInt16BE(0);
+  return { ...(JSON.parse(bytes.toString('utf8', 2, end)) as object), message: Uint8Array.from(bytes.subarray(end)) };
+}
+
+export function entryOf(change: AgendaChange): Uint8Array {
+  return packEntry(entryKinds.agenda, packChange(change));
+}
+
+/** What the log of an actor says about its future: its reminders, and its last use, from which its expiry counts. */
+export class Agenda {
+  readonly reminders: Map<string, Reminder> = new Map();
+  /** No message has run later. Undefined: the kind had no expiry. */
+  usedUntil: number | undefined;
+  /** Of the messages of all reminders. */
+  bytes = 0;
+
+  apply(change: AgendaChange): void {
+    if ('usedUntil' in change) return void (this.usedUntil = change.usedUntil ?? undefined);
+    const name = 'removed' in change ? change.removed : change.name;
+    this.bytes -= this.reminders.get(name)?.message.length ?? 0;
+    this.reminders.delete(name);
+    if ('removed' in change) return;
+    this.reminders.set(name, change);
+    this.bytes += change.message.length;
+  }
+
+  clear(): void {
+    this.reminders.clear();
+    [this.usedUntil, this.bytes] = [undefined, 0];
+  }
+
+  /** The changes that give this agenda. */
+  get changes(): AgendaChange[] {
+    const { usedUntil } = this;
+    return [...this.reminders.values(), ...(usedUntil === undefined ? [] : [{ usedUntil }])];
+  }
+
+  /** The reminder that is due first. Of equal ones, the one that was set first. */
+  get first(): Reminder | undefined {
+    let first: Reminder | undefined;
+    for (const each of this.reminders.values()) if (first === undefined || each.dueAt < first.dueAt) first = each;
+    return first;
+  }
+
+  /** When a reminder is due or, without any, the actor expires. Infinity: never. */
+  nextAt(expireMs: number = Infinity): number {
+    return this.first?.dueAt ?? (this.usedUntil ?? Infinity) + expireMs;
+  }
+}

@@ -1,0 +1,169 @@
+import { backoffDelay } from '@muster/base';
+import { ClusterError, ValueCodec } from '@muster/rexi';
+import type { AgendaChange, Reminder } from './agenda.ts';
+import { readChange } from './agenda.ts';
+import type { DueIndex } from './due-index.ts';
+import type { Journal } from '../journal/journal.ts';
+
+export interface ScheduleOptions {
+  readonly journal: Journal;
+  readonly index: DueIndex;
+  readonly key: string;
+  /** Undefined: the actor does not expire. */
+  readonly expireMs: number | undefined;
+  /** Milliseconds since the epoch. */
+  readonly now: () => number;
+}
+
+/** What an executor asks for: a reminder at a time or after a delay. Without either, it is cancelled. */
+interface Wish {
+  readonly name: string;
+  readonly at?: number;
+  readonly ms?: number;
+  readonly message: Uint8Array;
+}
+
+const codec = new ValueCodec();
+/** Milliseconds until a reminder whose delivery has begun is due again. */
+const backoff = { first: 1_000, max: 600_000 };
+/** All reminders of an actor are in the node's memory, and are written again with each snapshot. */
+const [maxReminders, maxBytes] = [10_000, 16 * 1024 * 1024];
+/** The last use is written once in this part of `expireMs`. An actor expires up to that much later. */
+const slack = 1 / 8;
+
+/** The reminders and the expiry of one life. It keeps the index in step with the actor's log. Make it before the journal begins. */
+export class Schedule {
+  readonly #options: ScheduleOptions;
+  /** The time of this life's mark, which is never behind the agenda. */
+  #markedAt = Infinity;
+  /** Marks of earlier lives, and earlier ones of this life. */
+  #outdated: number[];
+  /** By reminder that is being delivered: the one that its handler has set under the same name. */
+  readonly #successors: WeakMap<Reminder, Reminder> = new WeakMap();
+
+  constructor(options: ScheduleOptions) {
+    this.#options = options;
+    this.#outdated = options.index.idsOf(options.key);
+  }
+
+  /** What is to be done now. */
+  get due(): 'reminder' | 'expiry' | undefined {
+    const { journal, expireMs, now } = this.#options;
+    if (journal.agenda.nextAt(expireMs) > now()) return undefined;
+    return journal.agenda.reminders.size > 0 ? 'reminder' : 'expiry';
+  }
+
+  /** The log was read. A life relies on no mark of another one, which may have failed to write it. */
+  begin(): void {
+    // A life without a log has fenced nobody, so the marks may be those of a life that writes.
+    if (this.#options.journal.isBlank) this.#outdated = [];
+    this.#cover(this.#options.journal.agenda.nextAt(this.#options.expireMs));
+  }
+
+  /** A message runs. */
+  use(): void {
+    const { journal, expireMs, now } = this.#options;
+    if (expireMs === undefined || journal.isBlank || now() <= (journal.agenda.usedUntil ?? -Infinity)) return;
+    const usedUntil = Math.ceil(now() + expireMs * slack);
+    this.#change({ usedUntil }, usedUntil + expireMs);
+  }
+
+  /**
+   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers, `running`, is replaced only when it
+   * is used up, because it must come again if its handler fails.
+   */
+  remind(payload: Uint8Array, running?: Reminder): ClusterError | undefined {
+    const { journal, now } = this.#options;
+    const {
+      name,
+      ms,
+      at = ms === undefined ? undefined : Math.ceil(now() + ms),
+      message,
+    } = readChange(payload) as Wish;
+    const { reminders, bytes } = journal.agenda;
+    const before = reminders.get(name);
+    if (at === undefined && before !== undefined) {
+      journal.change({ removed: name });
+      // The expiry may come before the reminder that has held it off.
+      if (reminders.size === 0) this.#cover(journal.agenda.nextAt(this.#options.expireMs));
+    }
+    if (at === undefined) return undefined;
+    const count = reminders.size + (before ? 0 : 1);
+    if (count > maxReminders || bytes - (before?.message.length ?? 0) + message.length > maxBytes) {
+      const text = `An actor may have ${maxReminders} reminders with ${maxBytes} bytes, and has ${reminders.size} with ${bytes}. The reminder "${name}" was not set.`;
+      return new ClusterError('overloaded', text, { detail: 'reminders' });
+    }
+    const reminder = { name, at, attempts: 0, dueAt: at, message };
+    if (running !== undefined && running === before) this.#successors.set(running, reminder);
+    else this.#change(reminder, at);
+    return undefined;
+  }
+
+  /**
+   * Begins to deliver the first due reminder. It is put off at once, so that it comes again later if its handler fails, however that happens.
+   * Returns it with the arguments of the handler.
+   */
+  deliver(): { readonly reminder: Reminder; readonly args: Uint8Array } | undefined {
+    const { journal, now } = this.#options;
+    const { first } = journal.agenda;
+    if (first === undefined || first.dueAt > now()) return undefined;
+    const dueAt = Math.ceil(now() + backoffDelay(backoff, first.attempts));
+    const reminder = { ...first, attempts: first.attempts + 1, dueAt };
+    journal.change(reminder);
+    const { name, at, attempts: attempt, message } = reminder;
+    return { reminder, args: codec.pack({ name, at, attempt, message }) };
+  }
+
+  /** Calls `write` with the change that uses a reminder up; with none if it is used up, or was replaced or cancelled. */
+  useUp(reminder: Reminder | undefined, write: (change?: AgendaChange) => void): void {
+    if (reminder === undefined || this.#options.journal.agenda.reminders.get(reminder.name) !== reminder)
+      return write();
+    const successor = this.#successors.get(reminder);
+    write(successor ?? { removed: reminder.name });
+    if (successor !== undefined) this.#cover(successor.dueAt);
+  }
+
+  /** Makes the index exact, after it has named the actor. `first` runs when the marks are known. @throws LogError, ClusterError */
+  async settle(first?: () => void): Promise<void> {
+    const { journal, index, key, expireMs } = this.#options;
+    await index.refresh();
+    const known = index.idsOf(key);
+    first?.();
+    const at = (this.#markedAt = journal.agenda.nextAt(expireMs));
+    await journal.saved();
+    if (known.length > 0 || at < Infinity) await this.#mark(at, known);
+  }
+
+  /** The actor is being deleted. A mark that stays is dropped when it is due. */
+  forget(): void {
+    const { journal, index, key } = this.#options;
+    const known = [...new Set([...this.#outdated, ...index.idsOf(key)])];
+    if (known.length > 0) journal.waitFor(journal.saved().then(() => index.mark(key, Infinity, known).catch(() => 0)));
+  }
+
+  #change(change: AgendaChange, at: number): void {
+    this.#options.journal.change(change);
+    this.#cover(at);
+  }
+
+  /** Output waits until the index names the actor at that time or earlier. */
+  #cover(at: number): void {
+    const { journal } = this.#options;
+    if (at >= this.#markedAt) return;
+    this.#markedAt = at;
+    const marked = this.#mark(at, this.#outdated.splice(0));
+    if (journal.hasLog) return journal.waitFor(marked);
+    // Until the log exists, another life may find none, and drop the mark.
+    const again = async (): Promise<unknown> => journal.isLost || this.#mark(this.#markedAt, this.#outdated.splice(0));
+    const saved = new Promise<void>((resolve) => journal.whenSaved(resolve));
+    journal.waitFor(Promise.all([marked, saved]).then(again));
+  }
+
+  async #mark(at: number, drop: readonly number[]): Promise<void> {
+    const { index, key } = this.#options;
+    const id = await index.mark(key, at, drop);
+    this.#outdated = [...this.#outdated.filter((each) => !drop.includes(each)), ...(at < Infinity ? [id] : [])].slice(
+      -16,
+    );
+  }
+}

@@ -1,0 +1,246 @@
+import { ClusterError } from '@muster/rexi';
+import type { Isolation } from './isolation.ts';
+import type { JobLimits } from './limits.ts';
+import type { RestartPolicy } from '../supervisor/spec.ts';
+
+/** What happens to a message if the mailbox is full. */
+export type Overflow = 'reject' | 'drop-oldest' | 'wait';
+
+/** The options of an actor kind that concern its operation. */
+export interface ActorManner {
+  /**
+   * Stores recorded events in a log before replies are sent, so that the state survives crashes. Only `apply` can
+   * change it. Default: false.
+   */
+  readonly durable?: boolean;
+  /** Whether each actor has its own executor, or shares one with others of its kind. Default: `exclusive`. */
+  readonly isolation?: Exclude<Isolation, 'inline'>;
+  /**
+   * Limits for one message, and for the actor's process while it handles one. If a message exceeds one, it fails with
+   * `limit`; if the process does, the actor crashes. `heap` is not supported. `wall` also applies to the actor's own
+   * work in `ctx.after`, `trapExit` and `snapshot`, which crashes if it takes longer. Default: none.
+   */
+  readonly limits?: Omit<JobLimits, 'heap'>;
+  readonly mailbox?: {
+    /** Maximum number of waiting messages, and of running concurrent ones. Default: 1000. */
+    readonly size?: number;
+    /**
+     * `reject` (default): a new message is refused with `overloaded`. `drop-oldest`: the oldest waiting one is refused
+     * instead. `wait`: none is refused, and only the maximum number of jobs per session limits the mailbox.
+     */
+    readonly overflow?: Overflow;
+  };
+  readonly restart?: {
+    /** `permanent` (default) and `transient`: restarted after a crash. `temporary`: restarted by the next message. */
+    readonly policy?: RestartPolicy;
+    /**
+     * If there are more crashes than this within `withinMs`, the actor ends, its waiting messages fail, and new ones
+     * are refused for `withinMs`. Default: 3.
+     */
+    readonly maxRestarts?: number;
+    /** Default: 5000. */
+    readonly withinMs?: number;
+    /** Whether waiting messages survive a crash. Default: `keep`. */
+    readonly waiting?: 'keep' | 'fail';
+  };
+  /** Whether an error in a handler crashes the actor (default), or only fails the message. */
+  readonly throws?: 'crash' | 'reply';
+  /**
+   * Time without messages in ms after which the actor ends. The next message restarts it. `never`: it stays. Default:
+   * 600,000.
+   */
+  readonly idleMs?: number | 'never';
+  /** Timeout for `init` in ms. Default: 30,000. */
+  readonly startMs?: number;
+  /** Timeout for `terminate` in ms. Default: 5000. */
+  readonly stopMs?: number;
+  /**
+   * Time in ms for a handler to finish after its caller has left, even if the caller's service has ended. Its signal is aborted at
+   * once, and the actor crashes only after this time. Default: the time that any job has.
+   */
+  readonly finishMs?: number;
+  /** Interval between snapshots in ms, for kinds with `snapshot` and `restore`. Default: 60,000. */
+  readonly snapshotMs?: number;
+  /** Time without messages in ms after which a durable actor without reminders is deleted. Default: it stays. */
+  readonly expireMs?: number;
+}
+
+/** The same options as plain data with all defaults, as an executor sends them to its agent. */
+export interface ActorRules {
+  readonly isolation: Isolation;
+  readonly size: number;
+  readonly overflow: Overflow;
+  readonly policy: RestartPolicy;
+  readonly maxRestarts: number;
+  readonly withinMs: number;
+  readonly waiting: 'keep' | 'fail';
+  readonly throws: 'crash' | 'reply';
+  /** 0: never. */
+  readonly idleMs: number;
+  readonly startMs: number;
+  readonly stopMs: number;
+  /** 0: no snapshots. */
+  readonly snapshotMs: number;
+  /** Time limit for its own work in ms. 0: none. */
+  readonly wallMs: number;
+  /** Whether it has `trapExit` and survives the end of linked actors. */
+  readonly traps: boolean;
+  /** Whether its state is in a log. */
+  readonly durable: boolean;
+  /** Absent: a handler whose caller has left ends like any job. */
+  readonly finishMs?: number;
+  /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
+  readonly isOwn?: boolean;
+  /** Default: its actors do not expire. */
+  readonly expireMs?: number;
+  /** Whether it has `onReminder`. Default: no. */
+  readonly reminds?: boolean;
+}
+
+/** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
+const ownMark = Symbol.for('muster.actor.own');
+
+const oneOf =
+  (...values: readonly unknown[]) =>
+  (value: unknown): boolean =>
+    values.includes(value);
+const whole =
+  (min: number) =>
+  (value: unknown): boolean =>
+    Number.isInteger(value) && (value as number) >= min && (value as number) < 2 ** 31;
+
+const checks: Readonly<Record<keyof ActorRules, { readonly holds: (value: unknown) => boolean; readonly is: string }>> =
+  {
+    isolation: { holds: oneOf('shared', 'exclusive'), is: '"shared" or "exclusive"' },
+    size: { holds: whole(1), is: 'a whole number of messages, 1 or more' },
+    overflow: { holds: oneOf('reject', 'drop-oldest', 'wait'), is: '"reject", "drop-oldest" or "wait"' },
+    policy: { holds: oneOf('permanent', 'transient', 'temporary'), is: '"permanent", "transient" or "temporary"' },
+    maxRestarts: { holds: whole(0), is: 'a whole number, 0 or more' },
+    withinMs: { holds: whole(1), is: 'milliseconds, 1 or more' },
+    waiting: { holds: oneOf('keep', 'fail'), is: '"keep" or "fail"' },
+    throws: { holds: oneOf('crash', 'reply'), is: '"crash" or "reply"' },
+    idleMs: { holds: whole(0), is: 'milliseconds, 1 or more, or "never"' },
+    startMs: { holds: whole(1), is: 'milliseconds, 1 or more' },
+    stopMs: { holds: whole(1), is: 'milliseconds, 1 or more' },
+    snapshotMs: { holds: whole(0), is: 'milliseconds, 1 or more' },
+    wallMs: { holds: whole(0), is: 'a number of milliseconds' },
+    traps: { holds: oneOf(true, false), is: 'true or false' },
+    durable: { holds: oneOf(true, false), is: 'true or false' },
+    finishMs: { holds: (value) => value === undefined || whole(1)(value), is: 'milliseconds, 1 or more' },
+    expireMs: {
+      holds: (value) => value === undefined || (Number.isSafeInteger(value) && (value as number) >= 1),
+      is: 'milliseconds, 1 or more',
+    },
+    reminds: { holds: oneOf(true, undefined), is: 'true' },
+    isOwn: { holds: oneOf(true, undefined), is: 'true' },
+  };
+
+/** The paths of options that differ from the rule's name. */
+const optionPaths: Readonly<Partial<Record<keyof ActorRules, string>>> = {
+  size: 'mailbox.size',
+  overflow: 'mailbox.overflow',
+  policy: 'restart.policy',
+  maxRestarts: 'restart.maxRestarts',
+  withinMs: 'restart.withinMs',
+  waiting: 'restart.waiting',
+  wallMs: 'limits.wall',
+};
+
+const known: Readonly<Record<'' | 'mailbox' | 'restart', readonly string[]>> = {
+  '': [
+    'durable',
+    'isolation',
+    'limits',
+    'mailbox',
+    'restart',
+    'throws',
+    'idleMs',
+    'startMs',
+    'stopMs',
+    'finishMs',
+    'snapshotMs',
+    'expireMs',
+  ] satisfies (keyof ActorManner)[],
+  mailbox: ['size', 'overflow'],
+  restart: ['policy', 'maxRestarts', 'withinMs', 'waiting'],
+};
+
+/** Finds unknown options, e.g. typos. @throws ClusterError `bad_options` */
+function checkNames(kind: string, options: object, within: keyof typeof known): void {
+  const unknownOption = Object.keys(options).find((name) => !known[within].includes(name));
+  if (unknownOption === undefined) return;
+  const prefix = within === '' ? '' : `${within}.`;
+  const names = known[within].map((name) => prefix + name).join(', ');
+  throw new ClusterError(
+    'bad_options',
+    `Unknown option "${prefix}${unknownOption}" for the actor "${kind}"; known options: ${names}${within === '' ? ', init, handlers, args, concurrent, terminate, trapExit, onReminder, apply, snapshot, restore' : ''}.`,
+    { detail: unknownOption },
+  );
+}
+
+/** Optional abilities of a kind. */
+export interface ActorFaculties {
+  /** It has `snapshot` and `restore`. */
+  readonly keeps?: boolean;
+  /** It has `trapExit`. */
+  readonly traps?: boolean;
+  /** It has `onReminder`. */
+  readonly reminds?: boolean;
+}
+
+/** Creates the rules of a kind. @throws ClusterError `bad_options` with the name of the invalid option. */
+export function rulesOf(
+  kind: string,
+  manner: ActorManner,
+  { keeps = false, traps = false, reminds = false }: ActorFaculties = {},
+): ActorRules {
+  const { mailbox = {}, restart = {}, idleMs = 600_000, snapshotMs = 60_000 } = manner;
+  checkNames(kind, manner, '');
+  checkNames(kind, mailbox, 'mailbox');
+  checkNames(kind, restart, 'restart');
+  const rules: ActorRules = {
+    isolation: manner.isolation ?? 'exclusive',
+    size: mailbox.size ?? 1_000,
+    overflow: mailbox.overflow ?? 'reject',
+    policy: restart.policy ?? 'permanent',
+    maxRestarts: restart.maxRestarts ?? 3,
+    withinMs: restart.withinMs ?? 5_000,
+    waiting: restart.waiting ?? 'keep',
+    throws: manner.throws ?? 'crash',
+    idleMs: idleMs === 'never' ? 0 : nonZero(idleMs),
+    startMs: manner.startMs ?? 30_000,
+    stopMs: manner.stopMs ?? 5_000,
+    snapshotMs: keeps ? nonZero(snapshotMs) : 0,
+    wallMs: manner.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(manner.limits.wall)),
+    traps,
+    durable: manner.durable ?? false,
+    ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
+    ...(manner.expireMs !== undefined && { expireMs: manner.expireMs }),
+    ...(reminds && { reminds }),
+    ...(ownMark in manner && { isOwn: true }),
+  };
+  const wrong = wrongRule(rules);
+  if (wrong === undefined) return rules;
+  const value = { ...rules, idleMs, snapshotMs }[wrong];
+  throw new ClusterError(
+    'bad_options',
+    `The actor "${kind}": ${optionPaths[wrong] ?? wrong} must be ${checks[wrong].is}; got ${JSON.stringify(value)}.`,
+    { detail: wrong },
+  );
+}
+
+/** In rules, 0 means never, but it is not a valid option. */
+function nonZero(ms: number): number {
+  return ms === 0 ? -1 : ms;
+}
+
+/** The first invalid rule. Undefined: all are valid. */
+export function wrongRule(rules: object): keyof ActorRules | undefined {
+  const names = Object.keys(checks) as (keyof ActorRules)[];
+  return names.find((name) => !checks[name].holds((rules as Partial<ActorRules>)[name]));
+}
+
+/** Whether the state of such an actor is kept in snapshots alone. */
+export function hasSnapshots({ snapshotMs, durable }: ActorRules): boolean {
+  return snapshotMs > 0 && !durable;
+}

@@ -1,0 +1,288 @@
+/**
+ * The interface between the agent, which owns links, leases and kills but runs no user code, and the places where jobs
+ * run: a pool of child processes in production, scripted executors in tests and simulation.
+ */
+
+import type { TreeUsage } from '../reaper/processes.ts';
+import type { ExecutorState, HoldFacts, Trace } from '@muster/rexi';
+import type { ActorOrder } from './actor-order.ts';
+import type { ActorRules } from './actor-rules.ts';
+import type { Breach, JobLimits } from './limits.ts';
+import type { Isolation } from './isolation.ts';
+import type { Capability } from '../wire/messages.ts';
+import type { Notice } from '../wire/notice.ts';
+import type { Report } from '../wire/report.ts';
+
+export type { Isolation } from './isolation.ts';
+
+/** The actor kind and the message that a job stands for. */
+export interface ActorRole {
+  readonly kind: string;
+  /** Whether it may run at the same time as other messages. */
+  readonly concurrent: boolean;
+  readonly rules: ActorRules;
+  /** A request about the actor instead of a message to it. */
+  readonly order?: ActorOrder | undefined;
+}
+
+/** A registered job as the node knows it. The first executor that has loaded the module sends this. */
+export interface JobEntry {
+  readonly name: string;
+  /** True: a generator that yields rows. False: a function that returns one value. */
+  readonly stream: boolean;
+  readonly isolation: Isolation;
+  readonly lane: string;
+  /** Declared by the job. Its lane and its node can have stricter ones. Absent: none. */
+  readonly limits?: JobLimits | undefined;
+  /** Absent: an ordinary job. */
+  readonly actor?: ActorRole | undefined;
+  /** Declared: it may run more than once for one request. Default: no. */
+  readonly idempotent?: boolean | undefined;
+  /** Declared: it can resume after any of its rows. Default: no. */
+  readonly resumable?: boolean | undefined;
+  /** Declared: it handles the key range that it gets. Default: only its whole shard. */
+  readonly ranged?: boolean | undefined;
+}
+
+/** Limits that can only be set at the start of an executor. Absent: no limit. */
+export interface Make {
+  /** Size of V8's heap in bytes. */
+  readonly heap?: number;
+  /** Maximum number of open files. */
+  readonly files?: number;
+}
+
+/** The resource usage of an executor and its known descendants. */
+export interface Usage extends TreeUsage {
+  /** Whether the kernel has killed one of the processes because of the running job's memory limit. Default: no. */
+  readonly starved?: boolean;
+}
+
+/** Why an executor has ended: it was `killed`, it has `died`, or its only job exceeded a limit. */
+export type Fault = 'killed' | 'died' | Breach;
+
+/** One run of a job. */
+export interface Task {
+  /** Unique within the agent. */
+  readonly id: number;
+  readonly job: string;
+  /** The reference as text. */
+  readonly ref: string;
+  /** Packed arguments. */
+  readonly args: Uint8Array;
+  /** The packed shard. Empty: none. */
+  readonly shard: Uint8Array;
+  /** Time until the job's deadline in ms. Absent: none. */
+  readonly timeLeft?: number | undefined;
+  /** A larger packed value stays in the store, and the job returns a reference to it. Absent: no value does. */
+  readonly inlineUpTo?: number | undefined;
+  /** The trace with a span for this job. Absent: none. */
+  readonly trace?: Trace | undefined;
+  /** The task of the actor that gets this message. Absent: none. */
+  readonly actor?: number | undefined;
+  /** It descends from a queued job. Absent: no. */
+  readonly ofQueue?: boolean | undefined;
+  /** Memory limit in bytes for the kernel, if the job has its own executor. Absent: none. */
+  readonly memory?: number | undefined;
+}
+
+/** Total rows and bytes of a stream since its start. */
+export interface Totals {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+/** The end of a job without a value. */
+export interface Failure {
+  /** `job_failed`, `invalid_args`, `not_serializable`, … */
+  readonly code:
+    | 'job_failed'
+    | 'invalid_args'
+    | 'not_serializable'
+    | 'unknown_job'
+    | 'limit'
+    /** The node has no room to store the value. */
+    | 'overloaded'
+    | 'protocol_error'
+    /** The actor crashed while it handled this message. */
+    | 'executor_lost';
+  readonly detail: string;
+  readonly message: string;
+  /** The packed error that the job threw. Otherwise empty. */
+  readonly error: Uint8Array;
+}
+
+/** The events of an executor. Those of one task arrive in order, and none after its end. */
+export interface ExecutorEvents {
+  /** The job exists and its arguments are valid. A function runs now; a stream waits for its start. */
+  taken(task: number): void;
+  rows(task: number, count: number, batch: Uint8Array): void;
+  /**
+   * The stream has stopped for lack of credit. It had received these acknowledged totals, and resumes with newer ones.
+   */
+  parked(task: number, seen: Totals): void;
+  /** `keys` are the object references in the value. Their ownership moves with them. */
+  reply(task: number, value: Uint8Array, keys: readonly string[]): void;
+  last(task: number, value: Uint8Array, keys: readonly string[]): void;
+  /** The object references in the rows that were just sent. */
+  rowKeys(task: number, keys: readonly string[]): void;
+  failed(task: number, failure: Failure): void;
+  /** The job ended after an abort, without a result. */
+  stopped(task: number): void;
+  /**
+   * Must be confirmed with `noted(task, …)`. Until then, at most one more arrives, directly before the end of the task.
+   */
+  notice(task: number, notice: Notice): void;
+  /** The task was aborted and has not ended, but its executor's event loop is not blocked. Optional. */
+  aborting?(task: number): void;
+  /** The task has ended, but the event that says how is delayed. Optional. */
+  returned?(): void;
+  /** What the end of the task will not show. Optional. */
+  report?(task: number, report: Report & Failure): void;
+  /** The task has printed this number of additional lines. */
+  printed(task: number, lines: number): void;
+  /** A store operation of a job (see agent-connector.ts). Must be answered with `answer(request, …)`. */
+  request(task: number, request: number, operation: string, payload: Uint8Array): void;
+  /**
+   * The process and its descendants have ended, and the task with them. The last event, only sent if the task had not
+   * ended.
+   */
+  exited(cause: string, fault: Fault): void;
+}
+
+/** A place where jobs run. */
+export interface Executor {
+  readonly id: number;
+  readonly pid: number | undefined;
+  readonly isolation: Isolation;
+  /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */
+  readonly ending: boolean;
+  /** Grows while its jobs take steps, even if its event loop does not get to read an abort. Absent: that is unknown. */
+  readonly steps?: number;
+  /** The same for the jobs that were not aborted. */
+  readonly progress?: number;
+  /** The reference of its latest task. Absent: it does not know. */
+  readonly lastRef?: string;
+  /** Absent: it is of the agent's own build. */
+  understands?(capability: Capability): boolean;
+  run(task: Task, events: ExecutorEvents): void;
+  /**
+   * Starts a stream. At most `window` may be unacknowledged, except for a single larger row. A second call enlarges the
+   * window from the next credit on.
+   */
+  start(task: number, window: Totals): void;
+  /** The totals that were acknowledged since the start. */
+  credit(task: number, acked: Totals): void;
+  /** Aborts the job's signal and calls `return()` on its generator. The agent kills jobs that do not end. */
+  abort(task: number, reason: string): void;
+  answer(request: number, ok: boolean, payload: Uint8Array): void;
+  /** Confirms a notice. Not `taken`: there was no room for it, and it must be sent again. */
+  noted(task: number, taken: boolean): void;
+  /** Pauses reading its rows, as backpressure of the agent. */
+  pause(): void;
+  resume(): void;
+  /**
+   * Kills the whole process group. Resolves when it and its descendants have ended. May be called twice. The agent,
+   * which runs inline jobs, abandons `task` instead.
+   */
+  kill(why: string, task?: number): Promise<void>;
+  /** Its current resource usage. Undefined: unknown. */
+  usage(): Usage | undefined;
+}
+
+/** Options of `acquire`. */
+export interface AcquireOptions {
+  /**
+   * Returns a signal that withdraws the request. Only called if it has to wait, because creating a signal costs more
+   * than the rest.
+   */
+  readonly left?: () => AbortSignal;
+  /**
+   * Whether the task may keep its executor for an unlimited time, like a stream that waits for its start or credit.
+   * Default: yes. Others do not wait for such executors.
+   */
+  readonly parks?: boolean;
+  /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
+  readonly fresh?: boolean;
+  /** Whether all such tasks of the owner share one executor, which does not count towards the maximum. Default: no. */
+  readonly aside?: boolean;
+  /** Whether the owner's shared executors must be fewer than the maximum of all, so that exclusive jobs find a place. Default: no. */
+  readonly leavesRoom?: boolean;
+  /** The required start options. Default: the usual ones. */
+  readonly make?: Make | undefined;
+}
+
+/** A job waits for jobs that it requested. */
+export interface Suspension {
+  /** The job stops waiting. It may continue at once, or after the returned promise resolves. */
+  resume(): void | Promise<void>;
+  /** The job has ended. After this call, or after `resume`, further calls do nothing. */
+  end(): void;
+}
+
+/** A process that runs jobs, as observers see it. */
+export interface ExecutorProcess {
+  readonly executor: Executor;
+  readonly state: ExecutorState;
+  readonly jobs: number;
+  /** When it was started, on the node's clock. */
+  readonly since: number;
+}
+
+/** Provides executors. */
+export interface Executors {
+  readonly jobs: ReadonlyMap<string, JobEntry>;
+  /** All processes, and how many there may be. Absent: it starts none. */
+  readonly processes?: { readonly all: readonly ExecutorProcess[]; readonly most: number } | undefined;
+  /** The reason if no executor can be started. */
+  readonly trouble?: string | undefined;
+  /** How often inline jobs have blocked the agent. Absent: it runs none. */
+  readonly holds?: HoldFacts | undefined;
+  /**
+   * Provides an executor for one task. `exclusive`: for this task only. `shared`: for one incarnation at a time.
+   * `inline`: the agent itself if it runs such jobs, otherwise like `shared`.
+   * The executor may start to end before it is used, see `ending`.
+   * @throws ClusterError `overloaded` if the maximum is reached and none will certainly be released; `unavailable` if
+   * none can be started; the signal's reason after an abort.
+   */
+  acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor>;
+  /**
+   * The task has ended, or was never started. An exclusive executor that still has open resources, and an unused shared
+   * one whose incarnation has ended, are replaced.
+   */
+  release(executor: Executor): void;
+  /**
+   * A job starts to wait for jobs that it requested. If all jobs of an executor do so, it does not count towards the
+   * maximum. Absent: all executors count.
+   * @throws ClusterError `overloaded` if too many jobs wait like this.
+   */
+  suspend?(executor: Executor): Suspension | undefined;
+  /**
+   * A task is idle and can end if another job needs its executor. Then `give` is called once, and the task must end
+   * soon or call `keep`. The returned function withdraws the offer. Absent: offers are ignored.
+   */
+  offer?(executor: Executor, give: () => void): () => void;
+  /** A task that was asked to give its executor back cannot end after all. */
+  keep?(executor: Executor): void;
+  /**
+   * A task can continue in another executor. `move` is called once if this one is being replaced, and the task should then end. The
+   * returned function withdraws that. Absent: none is replaced while it has tasks.
+   */
+  whenReplaced?(executor: Executor, move: () => void): () => void;
+  /** The executor takes no new task, and ends with its last one that was not aborted. */
+  replace?(executor: Executor, why: string): void;
+  /**
+   * Calls `then` when the released job of an exclusive executor has left nothing behind, or the executor is gone with what it has. Absent:
+   * jobs leave nothing.
+   */
+  whenClean?(executor: Executor, then: () => void): void;
+  /** The incarnation has ended. Its shared executors, which are unused or killed by now, are replaced. */
+  retire(incarnation: string): void;
+  /**
+   * Reloads the jobs module. New jobs run in new executors, and the old ones end after their running jobs.
+   * @throws ClusterError `unavailable` with the cause if it cannot be loaded. Then nothing changes.
+   */
+  reload?(): Promise<void>;
+  /** Kills all executors. Resolves when they and their descendants have ended. */
+  close(): Promise<void>;
+}

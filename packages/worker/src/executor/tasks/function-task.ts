@@ -1,0 +1,34 @@
+import { valueExpected } from '@muster/rexi';
+import { checkValue } from '../../job/rows.ts';
+import { thrown } from './failure.ts';
+import { RunningTask } from './running-task.ts';
+
+/** A job that returns one value. */
+export class FunctionTask extends RunningTask {
+  begin(): void {
+    const { host, job } = this;
+    host.inside(this, () => {
+      try {
+        Promise.resolve(job.run(this.args, this.context)).then(this.#done, this.#threw);
+      } catch (error) {
+        this.#threw(error);
+      }
+    });
+  }
+
+  /** A function only gets the signal. It ends when its promise settles. */
+  protected unwind(): void {}
+
+  /** An async function around the job that checked its value would cost two more promises. */
+  readonly #done = (value: unknown): void => {
+    try {
+      if (this.actor === undefined) checkValue(this.job, value);
+    } catch (error) {
+      this.isAskedAgain = this.state === 'open' && (error as { readonly code?: unknown }).code === valueExpected;
+      return this.#threw(error);
+    }
+    this.conclude('reply', value);
+  };
+
+  readonly #threw = (error: unknown): void => this.fail(thrown(error, this.host.codec));
+}

@@ -1,0 +1,130 @@
+import type { ValueCodec } from '@muster/rexi';
+import type { Notice } from '../../wire/notice.ts';
+import { droppedLine, maxLineBytes, maxLines } from '../../wire/notice.ts';
+import { shownLines } from '../../wire/report.ts';
+
+export interface NoticesOptions {
+  readonly codec: ValueCodec;
+  send(notice: Notice): void;
+  /** Calls `run` once at the end of this turn. */
+  readonly atEnd: (run: () => void) => void;
+}
+
+const empty = new Uint8Array(0);
+
+/**
+ * Sends the notices of a job to the agent. Only one at a time is unconfirmed. Meanwhile, pings are combined, the newest
+ * progress replaces older ones, and lines are queued up to a limit. So a job can report any amount without using much
+ * memory.
+ */
+export class Notices {
+  readonly #options: NoticesOptions;
+  #ping = false;
+  #value: Uint8Array = empty;
+  #lines: Uint8Array[] = [];
+  #lineBytes = 0;
+  #dropped = 0;
+  /** The unconfirmed notice, and the number of dropped lines that its last one stands for. */
+  #sent: { readonly notice: Notice; readonly dropped: number } | undefined;
+  #isScheduled = false;
+  #closed = false;
+  /** The newest lines, including dropped ones. */
+  readonly #recent: Uint8Array[] = [];
+
+  constructor(options: NoticesOptions) {
+    this.#options = options;
+  }
+
+  ping(): void {
+    this.#ping = true;
+    this.#sendSoon();
+  }
+
+  progress(value: Uint8Array): void {
+    this.#value = value;
+    this.#sendSoon();
+  }
+
+  log(line: Uint8Array): void {
+    if (this.#recent.push(line) > shownLines) this.#recent.shift();
+    this.#add(line);
+    this.#sendSoon();
+  }
+
+  /** Whether the newest lines were dropped, so that the agent will not get them. */
+  get hasDropped(): boolean {
+    return this.#dropped > 0;
+  }
+
+  /** The newest lines since the last call. */
+  takeRecent(): Uint8Array[] {
+    return this.#recent.splice(0);
+  }
+
+  /** The agent has forwarded the notice, or had no room and wants to get it again. */
+  confirm(taken: boolean): void {
+    const sent = this.#sent;
+    this.#sent = undefined;
+    if (this.#closed) return;
+    if (!taken && sent !== undefined) this.#takeBack(sent.notice, sent.dropped);
+    if (this.#hasNotice) this.#sendSoon();
+  }
+
+  /** The job ends. The remaining notice is sent before its end without waiting. */
+  close(): void {
+    if (this.#hasNotice && !this.#closed) this.#options.send(this.#take());
+    this.#closed = true;
+  }
+
+  /** The job was aborted. The remaining notices are dropped, and none may follow its end. */
+  abort(): void {
+    this.#closed = true;
+  }
+
+  get #hasNotice(): boolean {
+    return this.#ping || this.#value.length > 0 || this.#lines.length > 0 || this.#dropped > 0;
+  }
+
+  #add(line: Uint8Array): void {
+    // Dropped lines are reported at one place, so no lines are added until then.
+    const room = this.#lines.length < maxLines && this.#lineBytes + line.length <= maxLineBytes;
+    if (!room || this.#dropped > 0) return void (this.#dropped += 1);
+    this.#lines.push(line);
+    this.#lineBytes += line.length;
+  }
+
+  #sendSoon(): void {
+    if (this.#isScheduled || this.#closed || this.#sent !== undefined) return;
+    this.#isScheduled = true;
+    this.#options.atEnd(this.#sendNow);
+  }
+
+  readonly #sendNow = (): void => {
+    this.#isScheduled = false;
+    if (this.#closed || this.#sent !== undefined) return;
+    this.#sent = { dropped: this.#dropped, notice: this.#take() };
+    this.#options.send(this.#sent.notice);
+  };
+
+  #take(): Notice {
+    if (this.#dropped > 0) this.#lines.push(droppedLine(this.#options.codec, this.#dropped));
+    const notice = { ping: this.#ping, lines: this.#lines, value: this.#value };
+    this.#ping = false;
+    this.#value = empty;
+    this.#lines = [];
+    this.#lineBytes = this.#dropped = 0;
+    return notice;
+  }
+
+  /** Merges an unsent notice with newer ones: its lines come first, and a newer progress replaces its own. */
+  #takeBack({ ping, lines, value }: Notice, dropped: number): void {
+    const [newer, newerDropped] = [this.#lines, this.#dropped];
+    this.#ping ||= ping;
+    if (this.#value.length === 0) this.#value = value;
+    this.#lines = dropped === 0 ? [...lines] : lines.slice(0, -1);
+    this.#lineBytes = this.#lines.reduce((sum, line) => sum + line.length, 0);
+    this.#dropped = dropped;
+    for (const line of newer) this.#add(line);
+    this.#dropped += newerDropped;
+  }
+}

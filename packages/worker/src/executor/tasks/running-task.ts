@@ -1,0 +1,273 @@
+import type { AsyncResource } from 'node:async_hooks';
+import { ClusterError } from '@muster/rexi';
+import { escortOf, handOver, isHolding, isObjectRef } from '@muster/store';
+import type { LoadedJob } from '../../job/load.ts';
+import type { Thrown } from './failure.ts';
+import { asError, failure, notSerializable, thrown } from './failure.ts';
+import type { Failure } from '../../contract/executor.ts';
+import type { Host, HostedActor, HostedTask } from '../host.ts';
+import type { Holder } from '../job-contexts.ts';
+import { Notices } from './notices.ts';
+import { TaskContext } from './task-context.ts';
+import type { FromExecutor, RunMessage } from '../../wire/messages.ts';
+import type { Report } from '../../wire/report.ts';
+import { emptyReport } from '../../wire/report.ts';
+
+/** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
+const maxUnreportedLines = 256;
+
+/** The parameters of a run. */
+export interface RunOptions {
+  readonly host: Host;
+  readonly message: RunMessage;
+  readonly job: LoadedJob;
+  readonly args: unknown;
+  /** The message's `shard`, if it is decoded already. */
+  readonly part?: unknown;
+  /** The actor that gets this message. */
+  readonly actor?: HostedActor | undefined;
+}
+
+const none: readonly never[] = [];
+
+/** A packed value with the keys of its objects. */
+interface Packed {
+  readonly keys: readonly string[];
+  readonly value: Uint8Array;
+}
+
+/** A running job. It ends once, and later output is ignored. */
+export abstract class RunningTask implements HostedTask {
+  readonly id: number;
+  readonly alone: boolean;
+  readonly host: Host;
+  readonly job: LoadedJob;
+  readonly context: TaskContext;
+  scope: AsyncResource | undefined;
+  readonly actor: HostedActor | undefined;
+  state: 'open' | 'aborting' | 'ended' = 'open';
+  steppedAt = -1;
+  hasFailed = false;
+  /** It has turned out to give rows, so its caller may send the same arguments again. */
+  isAskedAgain = false;
+  /** See `Asker`. */
+  room = 0;
+  /** It descends from a queued job. */
+  readonly ofQueue: boolean;
+  protected readonly inlineUpTo: number | undefined;
+  protected readonly args: unknown;
+  #notices: Notices | undefined;
+  /** Printed lines that the agent does not know about yet. */
+  #unreportedLines = 0;
+  /** How it has ended, while its owned and borrowed objects are being released. */
+  #outcome: FromExecutor | undefined;
+
+  constructor({ host, message, job, args, part, actor }: RunOptions) {
+    this.host = host;
+    this.actor = actor;
+    this.id = message.task;
+    this.alone = message.alone;
+    this.ofQueue = message.ofQueue === true;
+    this.inlineUpTo = message.inlineUpTo;
+    this.job = job;
+    this.args = args;
+    this.context = new TaskContext(this, message, part);
+  }
+
+  /** What it starts belongs to it, or to its actor. */
+  get holder(): Holder {
+    return this.actor ?? this;
+  }
+
+  get title(): string {
+    const { actor, name } = this.job;
+    return actor === undefined ? `the job "${name}"` : `an actor of the kind "${actor.kind}"`;
+  }
+
+  get isOver(): boolean {
+    return this.state === 'ended';
+  }
+
+  /** Reports besides its rows and value. */
+  get notices(): Notices {
+    const { host, id } = this;
+    return (this.#notices ??= new Notices({
+      codec: host.codec,
+      send: (notice) => host.send({ type: 'notice', task: id, ...notice }),
+      atEnd: (run) => host.turn.atEnd(run),
+    }));
+  }
+
+  /** The job has printed this number of lines. */
+  print(lines: number): void {
+    if (lines === 0 || this.state === 'ended') return;
+    if (this.#unreportedLines === 0) this.host.turn.atEnd(() => this.#reportPrinted());
+    this.#unreportedLines += lines;
+    if (this.#unreportedLines < maxUnreportedLines) return;
+    this.#reportPrinted();
+    this.host.flush();
+  }
+
+  #reportPrinted(): void {
+    if (this.#unreportedLines > 0) this.host.send({ type: 'printed', task: this.id, lines: this.#unreportedLines });
+    this.#unreportedLines = 0;
+  }
+
+  /** Starts the job after it was taken. */
+  abstract begin(): void;
+  /** Ends the running code if possible, then calls `finish`. */
+  protected abstract unwind(): void;
+
+  /** Aborts the job. However it ends, it is reported as `stopped`. */
+  abort(reason: string): void {
+    if (this.state !== 'open') return;
+    this.state = 'aborting';
+    this.#signal(new ClusterError('cancelled', reason));
+    if (this.actor?.keepsWaiting(this) === true) this.skip();
+    else this.unwind();
+  }
+
+  /** It was aborted before its start. */
+  skip(): void {
+    this.finish({ type: 'stopped', task: this.id });
+  }
+
+  /** The job fails because something that it needs is gone. Its later output is ignored. */
+  lose(lost: Failure | Thrown): void {
+    // The end of an actor must not overtake the outcome of its message.
+    if (this.state === 'ended') return this.#reportOutcome();
+    this.#reportFailure(lost);
+    this.#signal(new ClusterError('executor_lost', lost.message));
+    this.unwind();
+  }
+
+  /** The job fails because of an uncaught error. Its later output is ignored. */
+  blame(error: unknown): void {
+    if (this.state === 'ended') return;
+    this.context.onUncaught?.(error);
+    this.fail(thrown(error, this.host.codec));
+    this.#signal(asError(error));
+    this.unwind();
+  }
+
+  /** Aborts the job's signal. The listeners are code of the job. */
+  #signal(reason: Error): void {
+    this.host.inside(this, () => this.context.abort(reason));
+  }
+
+  protected fail(failure: Failure | Thrown): void {
+    this.#reportFailure(failure);
+  }
+
+  #reportFailure(failure: Failure | Thrown): void {
+    if ('keys' in failure) this.keepObjects(failure.keys);
+    this.finish({ type: 'failed', task: this.id, ...failure });
+  }
+
+  /** The job has passed on these objects outside its rows and value. They outlive it like those. */
+  keepObjects(keys: readonly string[]): void {
+    if (keys.length > 0 && this.state === 'open')
+      this.host.send({ type: 'rowKeys', task: this.id, keys: [...new Set(keys)] });
+  }
+
+  /** Nothing is reported after an abort, which is no failure. */
+  report(report: Pick<Report, 'is'> & Partial<Report>): void {
+    if (this.state === 'open') this.host.send({ type: 'report', task: this.id, ...emptyReport, ...report });
+  }
+
+  /** The lines that it has logged last, since the call before. */
+  protected recentLines(): readonly Uint8Array[] {
+    return this.#notices?.takeRecent() ?? none;
+  }
+
+  /** Its process exits, so there is no end of this turn at which its lines would be sent. */
+  exiting(): void {
+    if (this.state !== 'open' || this.#notices === undefined) return;
+    const { hasDropped } = this.#notices;
+    this.#notices.close();
+    if (hasDropped) this.report({ is: 'lines', lines: this.recentLines() });
+  }
+
+  /** Reports the end, once. */
+  protected finish(message: FromExecutor): void {
+    if (this.state === 'ended') return;
+    // Scheduled notices would otherwise arrive after the end.
+    const hasDropped = this.#notices?.hasDropped === true;
+    if (this.state === 'open') this.#notices?.close();
+    else this.#notices?.abort();
+    if (hasDropped && message.type === 'failed') this.report({ is: 'lines', lines: this.recentLines() });
+    this.#reportPrinted();
+    this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
+    this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
+    this.state = 'ended';
+    this.context.close();
+    this.host.release(this, () => this.#reportOutcome());
+  }
+
+  #reportOutcome(): void {
+    const outcome = this.#outcome;
+    if (outcome === undefined) return;
+    this.#outcome = undefined;
+    this.host.send(outcome);
+    this.host.ended(this);
+    this.actor?.left(this);
+  }
+
+  /** Ends with a value, or with a reference if the value stays in the store. */
+  protected conclude(type: 'reply' | 'last', value: unknown): void {
+    if (this.state !== 'open') return this.finish({ type: 'stopped', task: this.id });
+    const { host, inlineUpTo } = this;
+    if (inlineUpTo === undefined || isObjectRef(value) || isHolding(value)) return this.#sendResult(type, value);
+    const small = inlineUpTo === 0 ? undefined : this.#packed(value, inlineUpTo);
+    if (small !== undefined) return this.finish({ type, task: this.id, ...small });
+    const kept = host.as(this, () => host.store.put(value));
+    kept.then(
+      (ref) => this.#sendResult(type, ref),
+      (error: unknown) => this.#notStored(error),
+    );
+  }
+
+  #sendResult(type: 'reply' | 'last', value: unknown): void {
+    try {
+      const { keys, value: packed } = this.pack(value);
+      this.finish({ type, task: this.id, keys, value: packed });
+    } catch (error) {
+      this.fail(notSerializable(error));
+    }
+  }
+
+  protected pack(value: unknown): Packed {
+    const { codec } = this.host;
+    const plain = codec.packPlain(value);
+    if (plain !== undefined) return { keys: none, value: plain };
+    const encode = (): Packed => {
+      const snapshot = codec.snapshot(value, 'result');
+      const keys = snapshot.refs.length === 0 ? snapshot.refs : [...new Set(snapshot.refs)];
+      return { keys, value: codec.packSnapshot(snapshot) };
+    };
+    return handOver(encode, this.unsent, true);
+  }
+
+  /** What becomes of owned and borrowed objects in a value that cannot be sent. Only an actor can still use them. */
+  protected get unsent(): 'keep' | 'release' {
+    return this.actor === undefined ? 'release' : 'keep';
+  }
+
+  /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */
+  #packed(value: unknown, most: number): Packed | undefined {
+    try {
+      const packed = this.pack(value);
+      return packed.value.length <= most || escortOf(packed) !== undefined ? packed : undefined;
+    } catch {
+      return undefined; // The store reports the error, if any.
+    }
+  }
+
+  /** The value could not be packed or stored. */
+  #notStored(error: unknown): void {
+    const { code } = error as { readonly code?: unknown };
+    if (code === 'not_serializable') return this.fail(notSerializable(error));
+    if (code === 'full') return this.fail(failure('overloaded', asError(error).message, 'objects'));
+    this.fail(thrown(error, this.host.codec));
+  }
+}

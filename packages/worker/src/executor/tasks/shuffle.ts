@@ -1,0 +1,96 @@
+// What an executor does for a request of `groups`: in place of sending a job's rows, and in place of the job itself.
+import type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow } from '@muster/rexi';
+import { ClusterError, Reducer, Slicer } from '@muster/rexi';
+import { StoreError } from '@muster/store';
+import { many } from '../../job/partials.ts';
+import type { RunningTask } from './running-task.ts';
+
+/** Slices are stored when there are so many bytes of them, in bundles of about the other size. */
+const [heldBytes, bundleBytes] = [16 * 2 ** 20, 512 * 2 ** 10];
+
+/** Stores the partial groups of a job in bundles at its node, and yields those. Returns their keys. */
+export async function* partitioned(task: RunningTask, rows: AsyncGenerator): AsyncGenerator<BundleRow, string[]> {
+  const slicer = new Slicer(task.host.plainCodec);
+  const keys: string[] = [];
+  async function* stored(): AsyncGenerator<BundleRow> {
+    for (const { slices, ...about } of bundlesOf(slicer.take())) {
+      const { key } = await task.context.store.put(slices);
+      keys.push(key);
+      yield { bundle: { key, ...about } };
+    }
+  }
+  const asked: AsyncIterableIterator<unknown> = {
+    next: () => rows.next(many),
+    return: () => rows.return(undefined),
+    [Symbol.asyncIterator]: () => asked,
+  };
+  for await (const given of asked) {
+    const refusal = add(slicer, (given as { readonly [many]?: unknown[] } | undefined)?.[many] ?? [given]);
+    if (refusal !== undefined) {
+      yield refusal;
+      return [];
+    }
+    task.notices.ping(); // The caller's `messageTimeout` counts rows.
+    if (slicer.bytes >= heldBytes) yield* stored();
+    const paused = pause(task);
+    if (paused !== undefined) await paused;
+  }
+  yield* stored();
+  return keys;
+}
+
+function add(slicer: Slicer, rows: readonly unknown[]): BundleRow | undefined {
+  try {
+    for (const row of rows) slicer.add(row);
+    return undefined;
+  } catch (error) {
+    return refusalOf(error);
+  }
+}
+
+/** Joins the slices of neighbouring buckets. */
+function* bundlesOf(all: readonly Uint8Array[][]): Generator<Omit<Bundle, 'key'> & { slices: Uint8Array[][] }> {
+  let [first, bytes] = [0, 0];
+  for (const [last, slices] of all.entries()) {
+    for (const { length } of slices) bytes += length;
+    if (bytes > 0 && bytes < bundleBytes && last < all.length - 1) continue;
+    if (bytes > 0) yield { first, last, bytes, slices: all.slice(first, last + 1) };
+    [first, bytes] = [last + 1, 0];
+  }
+}
+
+/** Yields the pages of a reducer. What is no fault of the job is a row, too, so that the node does not count it as a failure. */
+export async function* reduced(task: RunningTask, order: ReducerOrder): AsyncGenerator<ReducerRow> {
+  const { store, signal, startAfter } = task.context;
+  // The coordinator resumes by itself if the job is declared resumable.
+  const from = (startAfter as Partial<PageRow> | undefined)?.to ?? order.from;
+  const reducer = new Reducer(
+    { ...order, from },
+    {
+      job: task.job.name,
+      codec: task.host.plainCodec,
+      fetch: async ({ key }) => store.ref<Uint8Array[][]>(key).get({ signal }),
+      pause: () => pause(task),
+    },
+  );
+  try {
+    yield* reducer.pages();
+  } catch (error) {
+    yield error instanceof StoreError && !signal.aborted ? { lost: error.message } : refusalOf(error);
+  }
+}
+
+/** @throws the error, unless every node would have it */
+function refusalOf(error: unknown): BundleRow & ReducerRow {
+  if (error instanceof ClusterError && (error.code === 'bad_options' || error.code === 'incomplete'))
+    return { code: error.code, refused: error.text };
+  throw error;
+}
+
+/** Lets the executor read aborts and run other jobs, as it does between the rows of a stream. */
+function pause(task: RunningTask): Promise<void> | undefined {
+  const { host } = task;
+  if (!host.turn.isOverAfterStep()) return undefined;
+  host.step(task);
+  return new Promise<void>((resolve) => host.turn.next(resolve)).then(() => task.context.signal.throwIfAborted());
+}

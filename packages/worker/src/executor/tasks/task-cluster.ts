@@ -1,0 +1,76 @@
+import type { ChildBegin, RefHook } from '@muster/rexi';
+import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
+import type { Escort } from '@muster/store';
+import { holdingHook, refHook } from '@muster/store';
+import type { HostedTask } from '../host.ts';
+import { JobCluster } from '../../nested/job-cluster.ts';
+
+/** The cluster handle of one running job, with the objects that it received. */
+export class TaskCluster {
+  readonly cluster: JobCluster;
+  /**
+   * Objects that the job owns or borrowed through its requests. They are released at its end, unless it passed them on.
+   */
+  readonly #held: Disposable[] = [];
+  readonly #escorts: Set<Escort> = new Set();
+
+  constructor(task: HostedTask) {
+    const { host, context } = task;
+    const refs: RefHook = {
+      ...refHook(host.store),
+      decode: (key) => host.store.ref(key),
+    };
+    const holding = holdingHook(refs, (held) => this.#held.push(held));
+    this.cluster = new JobCluster({
+      argsCodec: new ValueCodec({ refs: errorHook(holding) }),
+      codec: gatheredCodec(holding),
+      holds: heldBy(task),
+      escorts: this.#escorts,
+      ask(operation, payload) {
+        if (task.state !== 'ended') return whileRunning(task, host.ask(task, operation, payload));
+        const text =
+          'The job has ended, and its open requests were cancelled. Await all requests before the job returns.';
+        return Promise.reject(new ClusterError('closed', text, { job: task.job.name, ref: context.ref }));
+      },
+      ending: () => context.signal,
+      inherited: () => ({
+        trace: context.trace,
+        timeout: context.deadline === undefined ? undefined : Math.max(1, context.deadline - host.clock.now()),
+      }),
+    });
+  }
+
+  close(): void {
+    for (const escort of this.#escorts) escort.close();
+    for (const held of this.#held.splice(0)) held[Symbol.dispose]();
+  }
+}
+
+/** The actor that handles no other message while this one runs. The coordinator finds cycles of calls with that. */
+function heldBy({ actor, job }: HostedTask): ChildBegin['holds'] {
+  if (actor === undefined || job.actor?.concurrent !== false) return undefined;
+  const { kind } = job.actor;
+  return { kind, key: actor.key, handler: job.name.slice(kind.length + 1), concurrent: actor.concurrent };
+}
+
+/** The answer while the job runs. Afterwards the promise stays pending, because nobody should handle it. */
+function whileRunning(task: HostedTask, answer: Promise<Uint8Array>): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => {
+    answer.then(
+      (payload) => task.state !== 'ended' && resolve(payload),
+      (error: Error) => task.state !== 'ended' && reject(isUnknown(error) ? oldNode() : error),
+    );
+  });
+}
+
+/** The node's process may be older than the package that its executors load, and not support requests of jobs. */
+function isUnknown(error: Error): boolean {
+  return error instanceof ClusterError && error.code === 'protocol_error';
+}
+
+function oldNode(): ClusterError {
+  return new ClusterError(
+    'version_mismatch',
+    'The node runs an older version that does not support requests of jobs; restart it.',
+  );
+}

@@ -1,0 +1,233 @@
+import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
+import { ClusterError, isQueuedPart, queuedOf } from '@muster/rexi';
+import type { MessageContext } from '../../job/actor.ts';
+import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
+import { TaskCluster } from './task-cluster.ts';
+import { packLine, packProgress } from '../../wire/notice.ts';
+import type { HostedActor, HostedTask } from '../host.ts';
+import { packCancellation, packReminder } from '../actor/reminders.ts';
+import type { RunMessage } from '../../wire/messages.ts';
+import type { Report } from '../../wire/report.ts';
+import { shownLines } from '../../wire/report.ts';
+
+interface CheckpointReport extends Pick<Report, 'is'>, Partial<Pick<Report, 'number' | 'series'>> {
+  readonly lines?: readonly string[];
+  readonly args?: string;
+  readonly error?: Error;
+}
+
+/** The part of a request that a job handles. */
+interface JobPart {
+  readonly shard: JobShard | undefined;
+  readonly part: unknown;
+  /** The row after which it resumes. */
+  readonly after: unknown;
+  readonly groupLevel: number | undefined;
+  readonly shuffle: ShuffleOrder | undefined;
+}
+
+function partOf(decoded: unknown): JobPart {
+  const { after, groupLevel, part, shuffle, term: _, ...rest } = decoded as Partial<JobPart> & { term?: number };
+  // A part without a shard only has options.
+  const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
+  return { after, groupLevel, part, shard, shuffle };
+}
+
+/**
+ * The context of a job. Most jobs use little of it, and tens of thousands can start per second, so all members are
+ * created on first use. They are functions that can be detached from the object.
+ */
+export class TaskContext implements MessageContext<unknown> {
+  readonly ref: string;
+  readonly deadline: number | undefined;
+  readonly trace: Trace | undefined;
+  /** For the engine: called before an uncaught error ends the job. */
+  declare onUncaught?: (error: unknown) => void;
+  readonly #task: HostedTask;
+  readonly #packedShard: Uint8Array;
+  #part: JobPart | undefined;
+  #queued: Queued | undefined;
+  #controller: AbortController | undefined;
+  #aborted: Error | undefined;
+  #store: JobStore | undefined;
+  #cluster: TaskCluster | undefined;
+
+  constructor(task: HostedTask, { ref, timeLeft, shard, trace }: RunMessage, part?: unknown) {
+    this.#task = task;
+    this.ref = ref;
+    this.trace = trace;
+    this.deadline = timeLeft < 0 ? undefined : task.host.clock.now() + timeLeft;
+    this.#packedShard = shard;
+    if (part !== undefined) this.#part = partOf(part);
+  }
+
+  get node(): string {
+    return this.#task.host.node;
+  }
+
+  get dataDir(): string {
+    return this.#task.host.dataDir;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.#aborted !== undefined) this.#controller.abort(this.#aborted);
+    }
+    return this.#controller.signal;
+  }
+
+  get shard(): JobShard | undefined {
+    return this.#packedShard.length === 0 ? undefined : this.#unpacked.shard;
+  }
+
+  get part(): unknown {
+    return this.#packedShard.length === 0 ? undefined : this.#unpacked.part;
+  }
+
+  get queued(): Queued | undefined {
+    if (!isQueuedPart(this.#packedShard)) return undefined;
+    return (this.#queued ??= queuedOf(this.#task.host.codec.unpack(this.#packedShard) as QueuedPart));
+  }
+
+  get startAfter(): unknown {
+    return this.#packedShard.length === 0 ? undefined : this.#unpacked.after;
+  }
+
+  get groupLevel(): number | undefined {
+    return this.#packedShard.length === 0 ? undefined : this.#unpacked.groupLevel;
+  }
+
+  /** What the executor does for a request of `groups`. */
+  get shuffle(): ShuffleOrder | undefined {
+    return this.#packedShard.length === 0 ? undefined : this.#unpacked.shuffle;
+  }
+
+  /** The decoded part: the shard and its options. */
+  get #unpacked(): JobPart {
+    return (this.#part ??= partOf(this.#task.host.codec.unpack(this.#packedShard)));
+  }
+
+  get store(): JobStore {
+    const { host } = this.#task;
+    return (this.#store ??= {
+      put: async (value) => host.as(this.#task, () => host.store.put(value)),
+      ref: (from) => host.store.ref(from),
+    });
+  }
+
+  get cluster(): JobContext['cluster'] {
+    return (this.#cluster ??= new TaskCluster(this.#task)).cluster as unknown as JobContext['cluster'];
+  }
+
+  get log(): JobContext['log'] {
+    const { host, notices } = this.#task;
+    return (message, fields) => {
+      if (this.#open) notices.log(packLine(host.plainCodec, String(message), fields));
+    };
+  }
+
+  get progress(): JobContext['progress'] {
+    const { host, notices } = this.#task;
+    return (value) => {
+      if (!this.#open) return;
+      const { packed, keys } = packProgress(host.plainCodec, value);
+      this.#task.keepObjects(keys);
+      notices.progress(packed);
+    };
+  }
+
+  get record(): MessageContext<unknown>['record'] {
+    const task = this.#task;
+    return (...events) => this.#actorThatCan('record events').record(task, events);
+  }
+
+  get saved(): MessageContext<unknown>['saved'] {
+    return async () => this.#actorThatCan('wait for a log').saved(this.#task);
+  }
+
+  get remind(): MessageContext<unknown>['remind'] {
+    const task = this.#task;
+    return (name, when, message) =>
+      this.#actorThatCan('set reminders').change(
+        task,
+        'remind',
+        packReminder(task.host.plainCodec, name, when, message),
+      );
+  }
+
+  get cancelReminder(): MessageContext<unknown>['cancelReminder'] {
+    return (name) => this.#actorThatCan('cancel reminders').change(this.#task, 'remind', packCancellation(name));
+  }
+
+  get delete(): MessageContext<unknown>['delete'] {
+    return () => this.#actorThatCan('delete an actor').change(this.#task, 'delete', new Uint8Array(0));
+  }
+
+  #actorThatCan(what: string): HostedActor {
+    const { actor, job } = this.#task;
+    if (actor !== undefined) return actor;
+    throw new ClusterError('bad_options', `The job "${job.name}" cannot ${what}; only messages of durable actors can.`);
+  }
+
+  get ping(): JobContext['ping'] {
+    const { notices } = this.#task;
+    return () => {
+      if (this.#open) notices.ping();
+    };
+  }
+
+  get local(): JobContext['local'] {
+    const task = this.#task;
+    return (key, load, options) => task.host.locals.get(task, key, load, options);
+  }
+
+  get dropLocal(): JobContext['dropLocal'] {
+    const task = this.#task;
+    return (key) => task.host.locals.drop(task, key);
+  }
+
+  /** For the engine: no further job may run in this process. */
+  spoilProcess(why: string): void {
+    this.#task.host.spoil(why);
+  }
+
+  /** For the engine, whose jobs have their process to themselves. */
+  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined {
+    return this.#task.host.watchWork(allowsPools);
+  }
+
+  /** For the engine, whose checkpoints return their failures and keep their lines, without their secrets. See `Report`. */
+  report({ lines = [], args, error, ...rest }: CheckpointReport): void {
+    const { plainCodec: codec } = this.#task.host;
+    this.#task.report({
+      ...rest,
+      lines: lines.slice(-shownLines).map((line) => packLine(codec, line)),
+      ...(args !== undefined && { given: codec.pack(args) }),
+      ...(error && { detail: error.name, message: error.message, error: codec.pack(error) }),
+    });
+  }
+
+  /** Aborts the signal, also if it is created later. */
+  abort(reason: Error): void {
+    this.#aborted ??= reason;
+    const controller = this.#controller;
+    if (controller !== undefined) this.#task.host.inside(this.#task, () => controller.abort(this.#aborted));
+  }
+
+  /** Whether aborted work has thrown this: the signal's reason, or an `AbortError` of Node that has it as its cause. */
+  isAbortError(error: unknown): boolean {
+    const reason = this.#aborted;
+    return reason !== undefined && (error === reason || (error instanceof Error && error.cause === reason));
+  }
+
+  /** The job has ended. Its later output is ignored. */
+  close(): void {
+    this.#store = undefined;
+    this.#cluster?.close();
+  }
+
+  get #open(): boolean {
+    return this.#task.state !== 'ended';
+  }
+}
