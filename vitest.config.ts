@@ -23,7 +23,7 @@ export const endToEnd = {
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
 };
 
-const unitFiles = ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'];
+const unitFiles = ['packages/*/{src,test}/**/*.test.ts', 'apps/*/src/**/*.test.ts'];
 
 /** Unit tests read the packages' sources, so they need no build. */
 export const unitTests = (options: ProjectConfig) => ({

@@ -22,7 +22,7 @@ function withRounds(folder: string): string[] {
 }
 
 const sources = readdirSync(join(root, 'packages'))
-  .map((name) => `packages/${name}/src`)
+  .flatMap((name) => [`packages/${name}/src`, `packages/${name}/test`])
   .filter((folder) => existsSync(join(root, folder)));
 const systems = ['test/long/systems.long.ts'];
 const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };

@@ -19,7 +19,6 @@ const mayImport = {
     columns: ['catalog'],
     storage: ['catalog', 'columns'],
     samplers: ['catalog', 'columns', 'storage'],
-    model: ['type catalog', 'samplers', 'type storage'],
   },
   coordinator: {
     failpoint: [],
@@ -66,7 +65,6 @@ const mayImport = {
     document: [],
     plan: ['document'],
     run: ['code', 'document', 'plan'],
-    model: ['type document', 'type plan', 'run'],
   },
   log: {
     backend: [],
@@ -89,7 +87,6 @@ const mayImport = {
     client: ['inbox'],
     actor: ['inbox', 'state'],
     runner: [],
-    model: ['actor', 'client', 'runner', 'state'],
   },
   rexi: {
     deprecated: [],
@@ -123,7 +120,6 @@ const mayImport = {
     consumer: ['producer'],
     dispatch: ['consumer'],
     topics: ['consumer', 'nats', 'redis'],
-    model: ['nats', 'redis'],
   },
   testkit: {
     network: ['type simulation'], // upward: simulation

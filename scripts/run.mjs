@@ -234,7 +234,7 @@ async function pack() {
 function model(folder, variable) {
   const options = Object.fromEntries(['minutes', 'seed', 'programs', 'on'].map((name) => [name, { type: 'string' }]));
   const env = { [variable]: JSON.stringify(parseArgs({ args, options }).values) };
-  return run(...tool('vitest', 'run', '--project=unit', `packages/${folder}/src/model`), { env });
+  return run(...tool('vitest', 'run', '--project=unit', `packages/${folder}/test/model`), { env });
 }
 
 checkNode();

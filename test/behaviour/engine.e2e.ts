@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { Engine } from '@muster/engine';
-import { documentSuite } from '../../packages/engine/src/testing/document-suite.ts';
+import { documentSuite } from '../../packages/engine/test/document-suite.ts';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';

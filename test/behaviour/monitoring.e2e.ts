@@ -9,7 +9,7 @@ import { catalogue, metricProducer, MetricsSnapshot, Registry } from '@muster/me
 import { objectServer } from '@muster/store/server';
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import { afterAll, describe, expect, it } from 'vitest';
-import { freePort, lacks } from '../../packages/store/src/testing/servers.ts';
+import { freePort, lacks } from '@muster/rigs/servers';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { pages, readPage } from '../harness/pages.ts';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nameServer } from '../../packages/coordinator/test/name-server.ts';
 import type { Terminal } from '../../packages/muster/dist/cli/command.js';
 import { main } from '../../packages/muster/dist/cli/main.js';
-import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
+import { holdPort } from '@muster/rigs/held-port';
 import { Child, now } from '../harness/child.ts';
 import type { Said } from '../harness/command.ts';
 import { muster } from '../harness/command.ts';

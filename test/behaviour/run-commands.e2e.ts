@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { runs } from '../../packages/muster/src/cli/runs/runs.ts';
 import { until } from '../harness/wait.ts';
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { serverConnector } from '@muster/store/server';
 import { Cluster } from 'muster';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { lacks, startRedis, type TestServer } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startRedis, type TestServer } from '@muster/rigs/servers';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';

@@ -8,15 +8,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connectorBlocks } from '../../packages/batch/src/storage/connector-blocks.ts';
-import { S3Server } from '../../packages/store/src/testing/s3-server.ts';
-import {
-  freePort,
-  lacks,
-  poll,
-  startNats,
-  startRedis,
-  type TestServer,
-} from '../../packages/store/src/testing/servers.ts';
+import { S3Server } from '../../packages/store/test/s3-server.ts';
+import { freePort, lacks, poll, startNats, startRedis, type TestServer } from '@muster/rigs/servers';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-stores-'));
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));

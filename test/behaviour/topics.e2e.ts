@@ -9,7 +9,7 @@ import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { expect, it, onTestFinished } from 'vitest';
 import { main } from '../../packages/muster/dist/cli/main.js';
-import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
 import { root } from '../harness/pages.ts';
 
 const built = (path: string): string => JSON.stringify(pathToFileURL(join(root, 'packages', path)).href);

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
+import { holdPort } from '@muster/rigs/held-port';
 import { Child } from '../harness/child.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { lacks, startNats } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startNats } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
 import type { Worker } from '../harness/worker.ts';

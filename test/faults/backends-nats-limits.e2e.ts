@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
-import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
-import { manage, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
+import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
-import { documentedUser, manage, natsServer, withUsers } from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { documentedUser, manage, natsServer, withUsers } from '@muster/rigs/nats-servers';
+import { lacks } from '@muster/rigs/servers';
 import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';
 import { jetStreamTopics } from '../../packages/stream/src/topics/index.ts';
 

@@ -1,9 +1,9 @@
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { natsServer } from '@muster/rigs/nats-servers';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 
 describe.skipIf(lacks('nats-server'))('While another client subscribes to all of NATS,', { timeout: 60_000 }, () => {

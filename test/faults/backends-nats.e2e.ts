@@ -8,8 +8,8 @@ import { inspect } from 'node:util';
 import { connect as connectToNats, nkeys } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
-import { commonFaults } from '../../packages/backends/src/testing/common-faults.ts';
-import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
+import { commonFaults } from '../../packages/backends/test/common-faults.ts';
+import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
 import {
   documentedUser,
   manage,
@@ -17,8 +17,8 @@ import {
   natsServer,
   withUsers,
   type NatsServer,
-} from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks, newFolder, openSockets, poll } from '../../packages/store/src/testing/servers.ts';
+} from '@muster/rigs/nats-servers';
+import { lacks, newFolder, openSockets, poll } from '@muster/rigs/servers';
 import { systemClock, type Clock } from '../../packages/base/src/index.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { Authority } from '../../packages/muster/src/cli/certs/authority.ts';

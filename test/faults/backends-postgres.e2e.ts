@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { postgresLogs } from '@muster/log/postgres';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { commonFaults, working } from '../../packages/backends/src/testing/common-faults.ts';
-import { addressOf } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacksPostgres, sql, untilWaiting } from '../../packages/store/src/testing/postgres.ts';
-import { newFolder, type TestServer } from '../../packages/store/src/testing/servers.ts';
+import { commonFaults, working } from '../../packages/backends/test/common-faults.ts';
+import { addressOf } from '@muster/rigs/redis-servers';
+import { lacksPostgres, sql, untilWaiting } from '@muster/rigs/postgres';
+import { newFolder, type TestServer } from '@muster/rigs/servers';
 import { lazyServer, postgresKind, postgresSubjects, urlAt } from '../harness/postgres-subjects.ts';
 
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));

@@ -3,11 +3,11 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
-import { quickRedisFaults } from '../../packages/backends/src/testing/redis-faults.ts';
-import { RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
+import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
+import { quickRedisFaults } from '../../packages/backends/test/redis-faults.ts';
+import { RedisLab } from '@muster/rigs/redis-servers';
 import { redisConnector } from '../../packages/store/src/connectors/redis.ts';
-import { freePort, lacks, newFolder } from '../../packages/store/src/testing/servers.ts';
+import { freePort, lacks, newFolder } from '@muster/rigs/servers';
 import { broadcasting, redisSubjects } from '../harness/redis-subjects.ts';
 
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));

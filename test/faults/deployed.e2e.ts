@@ -3,8 +3,8 @@ import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, statSync, writeF
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { lacksFullDisk, withLargestFile } from '../../packages/store/src/testing/full-disk.ts';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacksFullDisk, withLargestFile } from '../../packages/store/test/full-disk.ts';
+import { lacks } from '@muster/rigs/servers';
 import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { skipsFor } from '../harness/skips.ts';
 
 const program = fileURLToPath(new URL('../fixtures/disk-user.mjs', import.meta.url));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { expect, it, onTestFinished } from 'vitest';
-import { lacks, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startRedis } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import type { Proxy } from '../harness/proxy.ts';
 import { until } from '../harness/wait.ts';

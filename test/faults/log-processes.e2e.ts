@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startRedis } from '@muster/rigs/servers';
 
 interface User {
   readonly child: ChildProcessWithoutNullStreams;

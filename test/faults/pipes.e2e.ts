@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { closeSync, constants, openSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { lacks, freePort } from '../../packages/store/src/testing/servers.ts';
+import { lacks, freePort } from '@muster/rigs/servers';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { muster } from '../harness/command.ts';

@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { prepareInbox } from '@muster/queue';
 import pg from 'pg';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { lacksPgBouncer, sql, startPgBouncer } from '../../packages/store/src/testing/postgres.ts';
-import { freePort } from '../../packages/store/src/testing/servers.ts';
+import { lacksPgBouncer, sql, startPgBouncer } from '@muster/rigs/postgres';
+import { freePort } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 

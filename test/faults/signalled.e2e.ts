@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { freePort } from '../../packages/store/src/testing/servers.ts';
+import { freePort } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Child } from '../harness/child.ts';

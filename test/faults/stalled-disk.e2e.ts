@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
 import { childrenOf } from '../harness/machine.ts';

@@ -10,8 +10,8 @@ import { StreamConsumer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
-import { command } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacks, poll, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { command } from '@muster/rigs/redis-servers';
+import { lacks, poll, startNats, startRedis } from '@muster/rigs/servers';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-streams-'));
 const camera = fileURLToPath(new URL('../fixtures/objects/camera.mjs', import.meta.url));

@@ -55,7 +55,7 @@ try {
             path.startsWith('@muster/') ? undefined : { external: true },
           );
           bundler.onLoad({ filter: /\/packages\/\w+\/src\/.*\.ts$/ }, async ({ path }) =>
-            path.includes('/testing/') ? undefined : { contents: await counted(path), loader: 'ts' },
+            /\/testing\/|\/packages\/rigs\//.test(path) ? undefined : { contents: await counted(path), loader: 'ts' },
           );
         },
       },

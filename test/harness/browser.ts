@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { countUses } from './assertion-count.ts';
 
 /** Debian's name; others call it so too. */

@@ -1,4 +1,4 @@
-import { freePort } from '../../packages/store/src/testing/servers.ts';
+import { freePort } from '@muster/rigs/servers';
 import { Lab } from './lab.ts';
 import type { Worker } from './worker.ts';
 

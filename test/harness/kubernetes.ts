@@ -2,8 +2,8 @@ import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { spawnSync } from 'node:child_process';
-import type { TestServer } from '../../packages/store/src/testing/servers.ts';
-import { freePort, lacks, start } from '../../packages/store/src/testing/servers.ts';
+import type { TestServer } from '@muster/rigs/servers';
+import { freePort, lacks, start } from '@muster/rigs/servers';
 import { until } from './wait.ts';
 
 const programs = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kubectl'];

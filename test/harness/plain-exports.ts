@@ -17,7 +17,7 @@ export const plainExports: Plugin = {
   name: 'plain-exports',
   enforce: 'post',
   transform(code, id) {
-    if (!/\/src\/.*(?<!\.test)\.ts$/.test(id) || /^export let /m.test(code)) return undefined;
+    if (!/\/(?:src|packages\/[^/]+\/test)\/.*(?<!\.test)\.ts$/.test(id) || /^export let /m.test(code)) return undefined;
     return { code: `${code}\n;(${String(settle)})(__vite_ssr_exports__);`, map: null };
   },
 };

@@ -1,11 +1,11 @@
 import { postgresLogs, type PostgresLogsOptions } from '@muster/log/postgres';
 import { postgresConnector } from '@muster/store/postgres';
 import { onTestFinished } from 'vitest';
-import type { ServerKind } from '../../packages/backends/src/testing/common-faults.ts';
-import type { Subjects } from '../../packages/backends/src/testing/fault-suite.ts';
-import { connectorSubject, logSubject } from '../../packages/backends/src/testing/subjects.ts';
-import { sql, startPgBouncer, startPostgres } from '../../packages/store/src/testing/postgres.ts';
-import type { TestServer } from '../../packages/store/src/testing/servers.ts';
+import type { ServerKind } from '../../packages/backends/test/common-faults.ts';
+import type { Subjects } from '../../packages/backends/test/fault-suite.ts';
+import { connectorSubject, logSubject } from '../../packages/backends/test/subjects.ts';
+import { sql, startPgBouncer, startPostgres } from '@muster/rigs/postgres';
+import type { TestServer } from '@muster/rigs/servers';
 
 export const urlAt = (port: number, user = 'postgres'): string => `postgres://${user}@127.0.0.1:${port}/postgres`;
 

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { npm as npmCommand } from '../../scripts/tools.mjs';
 import { processesWith } from './machine.ts';

@@ -1,15 +1,8 @@
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
-import {
-  documentedUser,
-  manage,
-  natsCluster,
-  natsServer,
-  withUsers,
-  type NatsServer,
-} from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks, poll } from '../../packages/store/src/testing/servers.ts';
+import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
+import { documentedUser, manage, natsCluster, natsServer, withUsers, type NatsServer } from '@muster/rigs/nats-servers';
+import { lacks, poll } from '@muster/rigs/servers';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { StreamProducer } from '../../packages/stream/src/index.ts';

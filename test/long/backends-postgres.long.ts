@@ -1,6 +1,6 @@
 import { describe } from 'vitest';
-import { commonFaults } from '../../packages/backends/src/testing/common-faults.ts';
-import { lacksPgBouncer } from '../../packages/store/src/testing/postgres.ts';
+import { commonFaults } from '../../packages/backends/test/common-faults.ts';
+import { lacksPgBouncer } from '@muster/rigs/postgres';
 import { postgresKind } from '../harness/postgres-subjects.ts';
 
 describe.skipIf(lacksPgBouncer())('Behind PgBouncer, a connector and a log', () => {

@@ -1,7 +1,7 @@
 import { describe, it } from 'vitest';
-import { quickRedisFaults, slowRedisFaults } from '../../packages/backends/src/testing/redis-faults.ts';
-import { command, RedisLab, untilSays } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { quickRedisFaults, slowRedisFaults } from '../../packages/backends/test/redis-faults.ts';
+import { command, RedisLab, untilSays } from '@muster/rigs/redis-servers';
+import { lacks } from '@muster/rigs/servers';
 import { broadcasting, redisSubjects } from '../harness/redis-subjects.ts';
 
 /** Not on the PATH: its folder also has a `redis-server`. */

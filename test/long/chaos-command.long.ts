@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 import { jobsFile } from '../harness/worker.ts';
 
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-chaos.js', import.meta.url));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lacks, startNats, startRedis, type TestServer } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startNats, startRedis, type TestServer } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until } from '../harness/wait.ts';
 

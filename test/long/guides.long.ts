@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePort } from '../../packages/store/src/testing/servers.ts';
+import { freePort } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import { firstPrograms, isSlow, Printed, root } from '../harness/pages.ts';
 import { expectPrints, readerIn } from '../harness/prints.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { lacks } from '@muster/rigs/servers';
 
 /** Runs the models in `test/models` with the model checker Spin: each claim has to hold, and to fail without its rule. */
 const dir = mkdtempSync(join(tmpdir(), 'muster-models-'));

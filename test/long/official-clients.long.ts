@@ -10,9 +10,9 @@ import { createCluster, createSentinel } from '@redis/client';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Messages, NatsConnection } from '../../packages/backends/src/nats/index.ts';
 import { RedisConnection } from '../../packages/backends/src/redis/index.ts';
-import { natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
-import { addressOf, command, RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacks, newFolder } from '../../packages/store/src/testing/servers.ts';
+import { natsServer } from '@muster/rigs/nats-servers';
+import { addressOf, command, RedisLab } from '@muster/rigs/redis-servers';
+import { lacks, newFolder } from '@muster/rigs/servers';
 import { root } from '../harness/root.ts';
 import { skipsFor } from '../harness/skips.ts';
 

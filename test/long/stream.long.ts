@@ -2,8 +2,8 @@ import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 import { redisStreams } from '../../packages/stream/src/redis/index.ts';
-import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
-import { throughRestarts } from '../../packages/stream/src/testing/restarts.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
+import { throughRestarts } from '../../packages/stream/test/restarts.ts';
 
 const events = rounds(200_000);
 

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
-import { freePort } from '../../packages/store/src/testing/servers.ts';
+import { freePort } from '@muster/rigs/servers';
 import type { Child } from '../harness/child.ts';
 import { examplesIn } from '../harness/examples.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';

@@ -4,8 +4,8 @@ import { openConnector, registerSerializer, Store, unregisterSerializer } from '
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { S3Server } from '../../packages/store/src/testing/s3-server.ts';
-import { lacks, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { S3Server } from '../../packages/store/test/s3-server.ts';
+import { lacks, startNats, startRedis } from '@muster/rigs/servers';
 import type { RawNats, RawRedis } from '../released/raw.ts';
 import { fillNats, fillRedis } from '../released/raw.ts';
 import { compressed, url, values } from '../released/values.ts';

@@ -10,7 +10,7 @@ import { lmdbConnector } from '@muster/store/lmdb';
 import { natsConnector } from '@muster/store/nats';
 import { redisConnector } from '@muster/store/redis';
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, newFolder, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { lacks, newFolder, startBroker } from '@muster/rigs/servers';
 import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 
 const release = 'b9d60ac';

@@ -8,7 +8,7 @@ import * as stream from '@muster/stream';
 import * as nats from '@muster/stream/nats';
 import * as redis from '@muster/stream/redis';
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
 import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 
 const release = 'b9d60ac';

@@ -9,7 +9,7 @@ import type { DashboardOptions } from './options.ts';
 import type { ServeOptions } from './serve.ts';
 import { serveDashboard } from './serve.ts';
 import type { Actions } from './source.ts';
-import { SimulatedNodes } from './testing/simulated-nodes.ts';
+import { SimulatedNodes } from '../test/simulated-nodes.ts';
 
 function nodes() {
   const clock = virtualClock(100_000);

@@ -7,7 +7,7 @@ import { runnerImport } from 'vite';
 const at = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 const read = (path) => readFileSync(at(path), 'utf8');
 
-const { module } = await runnerImport(at('src/testing/protocol-tables.ts'), { configFile: false, logLevel: 'error' });
+const { module } = await runnerImport(at('test/protocol-tables.ts'), { configFile: false, logLevel: 'error' });
 const tables = module.protocolTables({
   messages: read('src/message/message.ts'),
   constants: read('src/constants.ts'),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { frameOf, talk } from './channel/testing/scripted-link.ts';
+import { frameOf, talk } from '../test/scripted-link.ts';
 import { Inbox } from './channel/inbox.ts';
 import { Outbox } from './channel/outbox.ts';
 import { constants } from './constants.ts';
@@ -20,8 +20,8 @@ import { transcriptBytes, type Transcript } from './handshake/transcript.ts';
 import { decodeMessage, encodeMessage, trafficOf, type Supports } from './message/codec.ts';
 import { layouts, type Layout } from './message/layouts.ts';
 import type { Identity } from './seams.ts';
-import { golden, messageOf, vectors, type Vector } from './testing/golden.ts';
-import { values } from './testing/golden-values.ts';
+import { golden, messageOf, vectors, type Vector } from '../test/golden.ts';
+import { values } from '../test/golden-values.ts';
 import { ValueCodec } from './value/value-codec.ts';
 
 const hex = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString('hex');

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { spoken } from './message/testing/spoken.ts';
-import { protocolTables, renew } from './testing/protocol-tables.ts';
+import { spoken } from '../test/spoken.ts';
+import { protocolTables, renew } from '../test/protocol-tables.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const document = read('PROTOCOL.md');

@@ -8,7 +8,7 @@ import { referencesIn, storeCodec } from './serial/store-codec.ts';
 import { Batch, readMessages } from './server/line-codec.ts';
 import { RingReader, RingWriter, ringsOf } from './server/ring.ts';
 import { Store } from './store.ts';
-import { accessTo } from './testing/shared-bytes.ts';
+import { accessTo } from '../test/shared-bytes.ts';
 
 class Ref {
   key = '';

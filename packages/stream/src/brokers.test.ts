@@ -3,9 +3,9 @@ import { ClusterError, encodeName, systemClock, type Clock } from '@muster/base'
 import { virtualClock } from '@muster/rexi/testing';
 import type { JetStreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { manage, natsServer } from '../../backends/src/testing/nats-servers.ts';
-import { command, userFor } from '../../backends/src/testing/redis-servers.ts';
-import { lacks, poll, startBroker, type TestServer } from '../../store/src/testing/servers.ts';
+import { manage, natsServer } from '@muster/rigs/nats-servers';
+import { command, userFor } from '@muster/rigs/redis-servers';
+import { lacks, poll, startBroker, type TestServer } from '@muster/rigs/servers';
 import { decodeName, producerTimes, signsOfLife } from './brokers.ts';
 import type { Delivery, DurablePublisher, Subscriber, Subscription } from './events.ts';
 import { dispatch, StreamConsumer, StreamProducer, type StreamEvent } from './index.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lacks, poll, startBroker, type TestServer } from '../../store/src/testing/servers.ts';
+import { lacks, poll, startBroker, type TestServer } from '@muster/rigs/servers';
 import type { DurablePublisher, Subscriber } from './events.ts';
 import { MemoryEvents, StreamConsumer, StreamProducer } from './index.ts';
 import { jetStream } from './nats/index.ts';

@@ -2,7 +2,7 @@ import { objectServer } from '@muster/store/server';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, startNats, startRedis, type TestServer } from '../../store/src/testing/servers.ts';
+import { lacks, startNats, startRedis, type TestServer } from '@muster/rigs/servers';
 import type { DurablePublisher, Publisher, Subscriber } from './events.ts';
 import { jetStream, natsCore } from './nats/index.ts';
 import { EventsConnection } from './redis/connection.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { lacks, startBroker } from '../../store/src/testing/servers.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
 import { jetStream } from './nats/index.ts';
 import { redisStreams } from './redis/index.ts';
-import { throughRestarts } from './testing/restarts.ts';
+import { throughRestarts } from '../test/restarts.ts';
 
 describe('While its broker is killed, stopped and frozen, a stream loses no accepted event and keeps the order of each producer:', () => {
   const brokers = {

@@ -1,6 +1,6 @@
 import { objectServer } from '@muster/store/server';
 import { describe, expect, it, vi } from 'vitest';
-import { lacks, startBroker } from '../../store/src/testing/servers.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
 import { StreamConsumer, StreamProducer } from './index.ts';
 import { natsCore } from './nats/index.ts';
 import { redisPubSub, redisStreams } from './redis/index.ts';

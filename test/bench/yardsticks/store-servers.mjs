@@ -7,6 +7,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+/**
+ * Imports a rig of the tests from its source, since it is in no build.
+ * @param {string} path below `packages`
+ */
+async function importRig(path) {
+  const { runnerImport } = await import('vite');
+  return (await runnerImport(fileURLToPath(new URL(`../../../packages/${path}`, import.meta.url)))).module;
+}
+
 /** @param {string} program */
 export function isThere(program) {
   return spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
@@ -43,8 +52,7 @@ export async function server({ program, args, ready }) {
  * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the options of a client
  */
 export async function s3() {
-  const module = new URL('../../../packages/store/dist/testing/s3-server.js', import.meta.url).href;
-  const { S3Server } = await import(module);
+  const { S3Server } = await importRig('store/test/s3-server.ts');
   const access = { accessKeyId: 'bench', secretAccessKey: 'the secret of a benchmark' };
   const server = new S3Server(access);
   return { ready: { ...access, bucket: 'bench', endpoint: await server.start() }, close: () => server.stop() };
@@ -56,10 +64,7 @@ export async function s3() {
  * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the addresses of so many empty databases
  */
 export async function postgres({ databases }) {
-  // The tests' own way to start it, which is in no build.
-  const source = fileURLToPath(new URL('../../../packages/store/src/testing/postgres.ts', import.meta.url));
-  const { runnerImport } = await import('vite');
-  const { newDatabase, startPostgres } = (await runnerImport(source)).module;
+  const { newDatabase, startPostgres } = await importRig('rigs/src/postgres.ts');
   const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB']);
   const ready = [];
   while (ready.length < databases) ready.push(await newDatabase(server));

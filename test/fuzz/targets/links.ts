@@ -3,7 +3,7 @@ import { constants, encodeMessage, layouts, ProtocolError, Reader, readMessage, 
 import { Inbox as ChannelInbox } from '../../../packages/rexi/src/channel/inbox.ts';
 import { writeFrameHead, writePieceHead } from '../../../packages/rexi/src/channel/frame.ts';
 import { Codec } from '../../../packages/rexi/src/message/codec.ts';
-import { anyMessage } from '../../../packages/rexi/src/message/testing/spoken.ts';
+import { anyMessage } from '../../../packages/rexi/test/spoken.ts';
 import { FrameReader, writeClose } from '../../../packages/rexi/src/transport/plain-frame.ts';
 import { WsReader } from '../../../packages/rexi/src/transport/fast/ws-reader.ts';
 import type { ServerCall } from '../../../packages/store/src/server/calls.ts';

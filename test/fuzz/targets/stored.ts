@@ -7,7 +7,7 @@ import { BatchError } from '../../../packages/batch/src/errors.ts';
 import { packRecord, readRecord } from '../../../packages/log/src/backend/record.ts';
 import { LogError } from '../../../packages/log/src/errors.ts';
 import { packFrame, unpackFrames } from '../../../packages/log/src/stores/ahead-file.ts';
-import { anyValue } from '../../../packages/rexi/src/value/testing/arbitraries.ts';
+import { anyValue } from '../../../packages/rexi/test/arbitraries.ts';
 import { compressed, expanded } from '../../../packages/store/src/serial/compress.ts';
 import { sealed, unsealed } from '../../../packages/store/src/serial/sealed.ts';
 import { storeCodec } from '../../../packages/store/src/serial/store-codec.ts';

@@ -11,8 +11,8 @@ import {
   ValueCodec,
   valueLimits,
 } from '@muster/rexi';
-import { anyValue } from '../../../packages/rexi/src/value/testing/arbitraries.ts';
-import { Malformed, naiveDecode, naiveParse } from '../../../packages/rexi/src/value/testing/naive-decoder.ts';
+import { anyValue } from '../../../packages/rexi/test/arbitraries.ts';
+import { Malformed, naiveDecode, naiveParse } from '../../../packages/rexi/test/naive-decoder.ts';
 import { readAddress } from '../../../packages/worker/src/actor/address.ts';
 import { readExit } from '../../../packages/worker/src/contract/orders.ts';
 import { attempt, rejected, same, samples, type Targets } from '../target.ts';

@@ -2,7 +2,7 @@ import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { expect, it, onTestFinished } from 'vitest';
-import { newFolder } from '../../../store/src/testing/servers.ts';
+import { newFolder } from '@muster/rigs/servers';
 import { checkFile } from './check-file.ts';
 
 it.each([

@@ -3,8 +3,8 @@ import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '@muster/base';
-import { addressOf, command, RedisLab, untilSays, userFor } from '../testing/redis-servers.ts';
-import { lacks } from '../../../store/src/testing/servers.ts';
+import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
+import { lacks } from '@muster/rigs/servers';
 import { RedisConnection } from './connection.ts';
 
 describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {

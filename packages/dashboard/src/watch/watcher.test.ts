@@ -1,7 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import type { Weather } from '../testing/simulated-nodes.ts';
-import { SimulatedNodes } from '../testing/simulated-nodes.ts';
+import type { Weather } from '../../test/simulated-nodes.ts';
+import { SimulatedNodes } from '../../test/simulated-nodes.ts';
 import { barWidth, outcome } from '../wire/events.ts';
 import { beginning } from './task-stream.ts';
 import { Watcher } from './watcher.ts';

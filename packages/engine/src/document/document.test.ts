@@ -1,4 +1,4 @@
-import { documentSuite } from '../testing/document-suite.ts';
+import { documentSuite } from '../../test/document-suite.ts';
 import { Document } from './document.ts';
 import { DocumentOwner } from './owner.ts';
 import { localPort } from './port.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Operation } from './operations.ts';
 import type { Draft } from './owner.ts';
 import { DocumentOwner } from './owner.ts';
-import { checkTree } from '../testing/simulation.ts';
+import { checkTree } from '../../test/simulation.ts';
 import type { NodeRecord } from './tree.ts';
 import { childrenIn, recordIn, rootId, treeOf, volatileId } from './tree.ts';
 

@@ -2,8 +2,8 @@ import * as base from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import { tmpdir } from 'node:os';
 import { expect, it, vi } from 'vitest';
-import { clusterHere } from '../testing/cluster-here.ts';
-import { documentSuite } from '../testing/document-suite.ts';
+import { clusterHere } from '../../test/cluster-here.ts';
+import { documentSuite } from '../../test/document-suite.ts';
 import { OwnerClient, type WithActors } from './owner-client.ts';
 import { Run } from './run.ts';
 

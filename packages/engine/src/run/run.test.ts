@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { clusterHere } from '../testing/cluster-here.ts';
+import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import { Run } from './run.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bugs, SimulatedRun } from '../testing/simulation.ts';
-import type { Bug } from '../testing/simulation.ts';
+import { bugs, SimulatedRun } from '../../test/simulation.ts';
+import type { Bug } from '../../test/simulation.ts';
 
 const history = fc.tuple(
   fc.array(fc.nat(1_000), { minLength: 6, maxLength: 6 }),

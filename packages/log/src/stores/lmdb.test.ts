@@ -19,7 +19,7 @@ import { LmdbConnection } from '@muster/backends/lmdb';
 import { systemClock, type Clock } from '@muster/base';
 import { packRecord } from '../backend/record.ts';
 import type { Log, LogFence } from '../log.ts';
-import { bundledSuite } from '../testing/bundled-suite.ts';
+import { bundledSuite } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { packFrame } from './ahead-file.ts';
 import { lmdbLogs } from './lmdb.ts';

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { bundledSuite } from '../testing/bundled-suite.ts';
+import { bundledSuite } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { memoryLogs } from './memory.ts';
 

@@ -1,22 +1,15 @@
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PostgresConnection } from '@muster/backends/postgres';
-import { addressOf } from '../../../backends/src/testing/redis-servers.ts';
-import { holdPort } from '../../../rexi/src/testing/held-port.ts';
+import { addressOf } from '@muster/rigs/redis-servers';
+import { holdPort } from '@muster/rigs/held-port';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
-import {
-  holding,
-  lacksPgBouncer,
-  sql,
-  startPgBouncer,
-  startPostgres,
-  untilWaiting,
-} from '../../../store/src/testing/postgres.ts';
-import { openSockets, type TestServer } from '../../../store/src/testing/servers.ts';
+import { holding, lacksPgBouncer, sql, startPgBouncer, startPostgres, untilWaiting } from '@muster/rigs/postgres';
+import { openSockets, type TestServer } from '@muster/rigs/servers';
 import type { Log, LogStore } from '../log.ts';
-import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
+import { bundledSuite, sharesSlowLink } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
-import { survivesCuts } from '../testing/survives-cuts.ts';
+import { survivesCuts } from '../../test/survives-cuts.ts';
 import { postgresLogs, type PostgresLogsOptions } from './postgres.ts';
 
 const one = [Buffer.from('x')];

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RedisConnection } from '@muster/backends/redis';
 import { systemClock } from '@muster/base';
-import { holdPort } from '../../../rexi/src/testing/held-port.ts';
-import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
-import { lacks, openSockets, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
+import { holdPort } from '@muster/rigs/held-port';
+import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
+import { lacks, openSockets, startRedis, type TestServer } from '@muster/rigs/servers';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
-import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
+import { bundledSuite, sharesSlowLink } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
-import { survivesCuts } from '../testing/survives-cuts.ts';
+import { survivesCuts } from '../../test/survives-cuts.ts';
 import type { Log, LogStore } from '../log.ts';
 import { redisLogs, type RedisLogsOptions } from './redis.ts';
 

@@ -3,7 +3,7 @@ import { countsOf } from '@muster/metrics/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Ended, WorkAnswer } from '../protocol.ts';
 import { Table } from '../state/table.ts';
-import { done, threw } from '../testing/bench.ts';
+import { done, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 import { settingsOf, type QueueOptions } from './declaration.ts';
 import { Life } from './life.ts';

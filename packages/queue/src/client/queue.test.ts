@@ -1,6 +1,6 @@
 import { ObjectRef } from '@muster/store';
 import { describe, expect, it } from 'vitest';
-import { Bench, done, sources, threw } from '../testing/bench.ts';
+import { Bench, done, sources, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 
 describe('Adding', () => {

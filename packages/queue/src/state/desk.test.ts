@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { argsOf, Bench, crashed, done, sources, threw } from '../testing/bench.ts';
+import { argsOf, Bench, crashed, done, sources, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 
 describe('The order of jobs', () => {

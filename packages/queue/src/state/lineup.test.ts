@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Bench, crashed, done } from '../testing/bench.ts';
+import { Bench, crashed, done } from '../../test/bench.ts';
 
 describe('The lineup', () => {
   it.each([false, true])(

@@ -2,7 +2,7 @@ import { Life, rounds } from '@muster/rexi/testing';
 import assert from 'node:assert/strict';
 import { it } from 'vitest';
 import type { NewJob, Outcome, Start } from '../protocol.ts';
-import { Bench, crashed, done, threw, type PlayedRunner } from '../testing/bench.ts';
+import { Bench, crashed, done, threw, type PlayedRunner } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 import type { Job } from './job.ts';
 import { snapshotOf } from './snapshot.ts';

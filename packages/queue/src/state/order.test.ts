@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { it } from 'vitest';
 import { settingsOf } from '../actor/declaration.ts';
 import type { NewJob, Outcome } from '../protocol.ts';
-import { crashed, done, threw } from '../testing/bench.ts';
+import { crashed, done, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 import { Core } from './core.ts';
 import type { Fact } from './facts.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { settingsOf, type ScheduleOptions } from '../actor/declaration.ts';
-import { Bench, sources } from '../testing/bench.ts';
+import { Bench, sources } from '../../test/bench.ts';
 
 const hour = 3_600_000;
 const declared = (schedule: Omit<ScheduleOptions, 'job'>) => ({ schedules: { nightly: { job: 'a', ...schedule } } });

@@ -4,7 +4,7 @@ import { constants } from '../constants.ts';
 import { trafficOf } from '../message/codec.ts';
 import type { Traffic } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
-import { anyOf } from '../message/testing/spoken.ts';
+import { anyOf } from '../../test/spoken.ts';
 import { ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer.ts';
 import type { LinkEnd, Peer, Role } from '../seams.ts';
@@ -12,7 +12,7 @@ import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { rounds } from '../testing/rounds.ts';
-import { byFlow } from './testing/scripted-link.ts';
+import { byFlow } from '../../test/scripted-link.ts';
 
 const peer = (role: Role): Peer => peerOf({ role, id: role, incarnation: '0123456789abcdef' }, ownBuild);
 

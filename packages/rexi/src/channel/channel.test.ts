@@ -4,7 +4,7 @@ import { firstBuild } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Message } from '../message/message.ts';
 import { readFrame } from './frame.ts';
-import { alive, frameOf, rows, talk, type Talk, type TalkOptions } from './testing/scripted-link.ts';
+import { alive, frameOf, rows, talk, type Talk, type TalkOptions } from '../../test/scripted-link.ts';
 
 const KiB = 1024;
 const ack = (frame: number): Message => ({ type: 'session-ack', frame });

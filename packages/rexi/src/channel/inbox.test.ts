@@ -3,7 +3,7 @@ import { CloseCode } from '../close-code.ts';
 import { constants } from '../constants.ts';
 import type { Reader } from '../message/layout.ts';
 import { Inbox } from './inbox.ts';
-import { frameOf, rawFrame } from './testing/scripted-link.ts';
+import { frameOf, rawFrame } from '../../test/scripted-link.ts';
 
 const KiB = 1024;
 const [whole, first, middle, last] = [3, 1, 0, 2];

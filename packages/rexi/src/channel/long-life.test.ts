@@ -4,7 +4,7 @@ import { constants } from '../constants.ts';
 import { Codec, decodeMessage, encodeMessage } from '../message/codec.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
-import { writeMessage } from '../message/testing/spoken.ts';
+import { writeMessage } from '../../test/spoken.ts';
 import { formatRef } from '../ref.ts';
 import { SerialMap } from '@muster/base';
 import { Life } from '../testing/life.ts';

@@ -6,11 +6,11 @@ import { constants } from '../constants.ts';
 import { Codec, layoutOf, maySkip, type Layouts } from '../message/codec.ts';
 import { layouts, type Layout } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
-import { anyMessage } from '../message/testing/spoken.ts';
+import { anyMessage } from '../../test/spoken.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { Channel } from './channel.ts';
 import { Inbox } from './inbox.ts';
-import { ScriptedLink } from './testing/scripted-link.ts';
+import { ScriptedLink } from '../../test/scripted-link.ts';
 
 /** The messages of the first release, with their fields. */
 const first: Layouts = Object.fromEntries(

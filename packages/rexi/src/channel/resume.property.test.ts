@@ -6,14 +6,14 @@ import { constants, type Constants } from '../constants.ts';
 import { trafficOf } from '../message/codec.ts';
 import type { Traffic } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
-import { anyOf } from '../message/testing/spoken.ts';
+import { anyOf } from '../../test/spoken.ts';
 import type { Link, LinkEnd, Peer, Role } from '../seams.ts';
 import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { resume } from './resume.ts';
 import { rounds } from '../testing/rounds.ts';
-import { byFlow } from './testing/scripted-link.ts';
+import { byFlow } from '../../test/scripted-link.ts';
 
 const peer = (role: Role): Peer => peerOf({ role, id: role, incarnation: '0123456789abcdef' }, ownBuild);
 const long = fc.integer({ min: 0, max: 3_000 }).map((size) => Buffer.alloc(size, size));

@@ -7,7 +7,7 @@ import { virtualClock } from '../testing/virtual-clock.ts';
 import { Channel } from './channel.ts';
 import { readFrame } from './frame.ts';
 import { resume, type ResumeAnswer } from './resume.ts';
-import { rows, ScriptedLink } from './testing/scripted-link.ts';
+import { rows, ScriptedLink } from '../../test/scripted-link.ts';
 
 const reset: LinkEnd = { by: 'peer', code: 1006, reason: '' };
 const kill = (counter: number): Message => ({ type: 'kill', confirm: 0, grace: 0, counters: [counter] });

@@ -3,7 +3,7 @@ import { constants, type Constants } from '../constants.ts';
 import type { Message } from '../message/message.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { Channel } from './channel.ts';
-import { slowLinks, type SlowLink } from './testing/slow-link.ts';
+import { slowLinks, type SlowLink } from '../../test/slow-link.ts';
 
 const MiB = 2 ** 20;
 const bitsPerSecond = 10_000_000;

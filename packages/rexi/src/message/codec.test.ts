@@ -7,7 +7,7 @@ import { decodeMessage, encodeMessage } from './codec.ts';
 import { mostListed } from './layout.ts';
 import { layouts } from './layouts.ts';
 import type { Message, MessageType } from './message.ts';
-import { anyMessage, anyOf, spoken, writeMessage } from './testing/spoken.ts';
+import { anyMessage, anyOf, spoken, writeMessage } from '../../test/spoken.ts';
 
 const bounded = { interruptAfterTimeLimit: 4_000 };
 const everything = (): boolean => true;

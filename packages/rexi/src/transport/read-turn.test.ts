@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Link } from '../seams.ts';
 import { deaf, dial, listen } from '../testing/link-bench.ts';
-import { wsBench } from '../testing/ws-bench.ts';
+import { wsBench } from '../../test/ws-bench.ts';
 
 it.each(['ws://127.0.0.1:0', `unix:muster-turns-${process.pid}`])(
   'A link at %s lets the event loop turn while its peer sends more than can be handled quickly',

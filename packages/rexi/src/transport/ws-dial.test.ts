@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:http';
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { bytes, deaf, dialling, failure, listen, onlyOne } from '../testing/link-bench.ts';
-import { upgrade, wsBench } from '../testing/ws-bench.ts';
+import { upgrade, wsBench } from '../../test/ws-bench.ts';
 
 describe('A dial over sockets', () => {
   const servers: { close(): unknown }[] = [];

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { dial, failure, listen } from '../testing/link-bench.ts';
-import { authorize, upgrade, wsBench, type WsBench } from '../testing/ws-bench.ts';
+import { authorize, upgrade, wsBench, type WsBench } from '../../test/ws-bench.ts';
 
 /** A plain connection that sends nothing. */
 async function connected(bench: WsBench, address: string): Promise<Socket> {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { WebSocket } from 'ws';
 import { CloseCode } from '../close-code.ts';
 import { dial, listen, onlyOne, type Recorder } from '../testing/link-bench.ts';
-import { stranger, wsBench } from '../testing/ws-bench.ts';
+import { stranger, wsBench } from '../../test/ws-bench.ts';
 
 describe('A peer that violates the rules of frames is disconnected with the matching code', () => {
   async function broken(misbehave: (ws: WebSocket) => void): Promise<{ here: number; there: number; heard: Recorder }> {

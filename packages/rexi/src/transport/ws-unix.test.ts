@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { dialling, failure, listen } from '../testing/link-bench.ts';
 import { endsSuite } from '../testing/link-ends.ts';
 import { framesSuite, pressureSuite } from '../testing/link-frames.ts';
-import { wsBench, type WsBench } from '../testing/ws-bench.ts';
+import { wsBench, type WsBench } from '../../test/ws-bench.ts';
 
 let count = 0;
 const unixBench = (): WsBench => ({ ...wsBench(), address: `unix:muster-test-${process.pid}-${(count += 1)}` });

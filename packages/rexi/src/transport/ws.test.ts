@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer.ts';
 import { newIdentity } from '../handshake/identity.ts';
-import { holdPort } from '../testing/held-port.ts';
+import { holdPort } from '@muster/rigs/held-port';
 import { bytes, dial, failure, listen, onlyOne, pair, Recorder } from '../testing/link-bench.ts';
 import { linkSuite } from '../testing/link-suite.ts';
-import { stranger, wsBench } from '../testing/ws-bench.ts';
+import { stranger, wsBench } from '../../test/ws-bench.ts';
 import { WsLink } from './ws-link.ts';
 
 linkSuite('ws', () => wsBench(), { describe, it, expect });

@@ -10,11 +10,11 @@ import { plain } from '../handshake/certificate.ts';
 import { reply } from '../handshake/client.ts';
 import { writeBytes, writeParams } from '../handshake/header.ts';
 import { newIdentity } from '../handshake/identity.ts';
-import { holdPort } from '../testing/held-port.ts';
+import { holdPort } from '@muster/rigs/held-port';
 import { bytes, coordinator, dial, dialling, failure, finish, listen, secret } from '../testing/link-bench.ts';
 import { linkSuite } from '../testing/link-suite.ts';
-import { opened, upgrade, wsBench, type Certificates, type WsBench } from '../testing/ws-bench.ts';
-import { authority, certificates, days, hosts } from './testing/certificates.ts';
+import { opened, upgrade, wsBench, type Certificates, type WsBench } from '../../test/ws-bench.ts';
+import { authority, certificates, days, hosts } from '../../test/certificates.ts';
 import type { TlsOptions } from './tls-source.ts';
 import { checkTls, wsTransport } from './ws.ts';
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { rounds } from '../testing/rounds.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { valueLimits } from './limits.ts';
-import { anyValue } from './testing/arbitraries.ts';
+import { anyValue } from '../../test/arbitraries.ts';
 import { ValueCodec } from './value-codec.ts';
 
 const codec = new ValueCodec();

@@ -5,7 +5,7 @@ import { BatchWriter } from './batch-writer.ts';
 import { KnownTexts } from './fast/known-texts.ts';
 import { valueLimits } from './limits.ts';
 import type { Snapshot } from './snapshot.ts';
-import { naiveDecode } from './testing/naive-decoder.ts';
+import { naiveDecode } from '../../test/naive-decoder.ts';
 import { ValueCodec } from './value-codec.ts';
 
 const plainly = (bytes: Uint8Array): unknown => naiveDecode(bytes, valueLimits).value;

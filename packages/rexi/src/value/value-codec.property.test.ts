@@ -6,8 +6,8 @@ import { rounds } from '../testing/rounds.ts';
 import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';
-import { anyValue, key } from './testing/arbitraries.ts';
-import { Malformed, naiveDecode, naiveParse } from './testing/naive-decoder.ts';
+import { anyValue, key } from '../../test/arbitraries.ts';
+import { Malformed, naiveDecode, naiveParse } from '../../test/naive-decoder.ts';
 import { ValueCodec } from './value-codec.ts';
 
 const codec = new ValueCodec();

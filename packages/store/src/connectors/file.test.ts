@@ -16,9 +16,9 @@ import { join } from 'node:path';
 import { rounds } from '@muster/rexi/testing';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectorSuite } from '../testing/index.ts';
-import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
+import { fullDisk, lacksFullDisk, withLargestFile } from '../../test/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { newFolder } from '../testing/servers.ts';
+import { newFolder } from '@muster/rigs/servers';
 import { fileConnector } from './file.ts';
 
 const root = newFolder('file-connector');

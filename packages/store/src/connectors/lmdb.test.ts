@@ -5,10 +5,10 @@ import { systemClock } from '@muster/rexi';
 import { rounds } from '@muster/rexi/testing';
 import { open } from 'lmdb';
 import { afterAll, describe, expect, it } from 'vitest';
-import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
+import { fullDisk, lacksFullDisk, withLargestFile } from '../../test/full-disk.ts';
 import { connectorSuite } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { newFolder } from '../testing/servers.ts';
+import { newFolder } from '@muster/rigs/servers';
 import { lmdbConnector } from './lmdb.ts';
 
 const root = newFolder('lmdb-connector');

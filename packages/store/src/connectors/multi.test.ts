@@ -5,7 +5,7 @@ import type { Connector, ConnectorConfig } from '../connector.ts';
 import { openConnector } from '../backend/open-connector.ts';
 import { connectorSuite } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { newFolder } from '../testing/servers.ts';
+import { newFolder } from '@muster/rigs/servers';
 import { multiConnector, type Choice } from './multi.ts';
 import { Store } from '../store.ts';
 import { accepts, isOpenAt, type Policy } from './policy.ts';

@@ -4,13 +4,13 @@ import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Messages } from '@muster/backends/nats';
-import { mirror } from '../../../backends/src/testing/nats-servers.ts';
-import { holdPort } from '../../../rexi/src/testing/held-port.ts';
+import { mirror } from '@muster/rigs/nats-servers';
+import { holdPort } from '@muster/rigs/held-port';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
-import { setAfterLateEviction } from '../testing/late-eviction.ts';
+import { setAfterLateEviction } from '../../test/late-eviction.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { quickClock } from '../testing/quick-clock.ts';
-import { lacks, openSockets, poll, startNats, type TestServer } from '../testing/servers.ts';
+import { quickClock } from '../../test/quick-clock.ts';
+import { lacks, openSockets, poll, startNats, type TestServer } from '@muster/rigs/servers';
 import { natsConnector } from './nats.ts';
 
 describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {

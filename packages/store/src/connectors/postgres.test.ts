@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Connector } from '../connector.ts';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
-import { setAfterLateEviction } from '../testing/late-eviction.ts';
+import { setAfterLateEviction } from '../../test/late-eviction.ts';
 import { pattern } from '../testing/pattern.ts';
-import { lacksPgBouncer, sql, startPgBouncer, startPostgres } from '../testing/postgres.ts';
-import { quickClock } from '../testing/quick-clock.ts';
-import { openSockets, type TestServer } from '../testing/servers.ts';
+import { lacksPgBouncer, sql, startPgBouncer, startPostgres } from '@muster/rigs/postgres';
+import { quickClock } from '../../test/quick-clock.ts';
+import { openSockets, type TestServer } from '@muster/rigs/servers';
 import { postgresConnector } from './postgres.ts';
 
 const at = (port: number): string => `postgres://postgres@127.0.0.1:${port}/postgres`;

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createClient } from '@redis/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { holdPort } from '../../../rexi/src/testing/held-port.ts';
+import { holdPort } from '@muster/rigs/held-port';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
-import { setAfterLateEviction } from '../testing/late-eviction.ts';
+import { setAfterLateEviction } from '../../test/late-eviction.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { quickClock } from '../testing/quick-clock.ts';
-import { lacks, openSockets, poll, startRedis, type TestServer } from '../testing/servers.ts';
+import { quickClock } from '../../test/quick-clock.ts';
+import { lacks, openSockets, poll, startRedis, type TestServer } from '@muster/rigs/servers';
 import type { Connector } from '../connector.ts';
 import { redisConnector } from './redis.ts';
 

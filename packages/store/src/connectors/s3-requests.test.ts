@@ -1,7 +1,7 @@
 import { systemClock, systemEntropy, type Clock } from '@muster/rexi';
 import { AwsClient } from 'aws4fetch';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { S3Server } from '../testing/s3-server.ts';
+import { S3Server } from '../../test/s3-server.ts';
 import { S3Requests } from './s3-requests.ts';
 
 const server = new S3Server({ accessKeyId: 'id', secretAccessKey: 'secret' });

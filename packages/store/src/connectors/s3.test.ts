@@ -5,10 +5,10 @@ import { connectorSuite, FaultyProxy } from '../testing/index.ts';
 import { agreesWithMap } from '../testing/map-check.ts';
 import { Owned } from '../testing/owned.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { quickClock } from '../testing/quick-clock.ts';
-import { S3Server, wrongSignature } from '../testing/s3-server.ts';
-import { access, bucket, startMinio, startSeaweed, type BucketServer } from '../testing/s3-servers.ts';
-import { lacks, poll } from '../testing/servers.ts';
+import { quickClock } from '../../test/quick-clock.ts';
+import { S3Server, wrongSignature } from '../../test/s3-server.ts';
+import { access, bucket, startMinio, startSeaweed, type BucketServer } from '../../test/s3-servers.ts';
+import { lacks, poll } from '@muster/rigs/servers';
 import { s3Connector, type S3ConnectorOptions } from './s3.ts';
 
 let prefixes = 0;

@@ -4,7 +4,7 @@ import { ByteCache } from '../byte-cache.ts';
 import { ObjectClient, type ObjectClientOptions } from './object-client.ts';
 import { formatObjectKey } from './object-key.ts';
 import { ObjectTable } from './object-table.ts';
-import { LinkedPort } from '../testing/linked-port.ts';
+import { LinkedPort } from '../../test/linked-port.ts';
 import { pattern, same } from '../testing/pattern.ts';
 
 const incarnation = '0123456789abcdef';

@@ -4,7 +4,7 @@ import { formatObjectKey } from './object-key.ts';
 import type { ObjectPort } from './object-port.ts';
 import { ObjectTable } from './object-table.ts';
 import { PeerResolver, type PeerResolverOptions } from './peer-resolver.ts';
-import { LinkedPort } from '../testing/linked-port.ts';
+import { LinkedPort } from '../../test/linked-port.ts';
 import { pattern, same } from '../testing/pattern.ts';
 
 /** Two nodes, a and b; the resolver under test is that of a. */

@@ -1,7 +1,7 @@
 import type { RefHook } from '@muster/rexi';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
+import { anyCharacter } from '@muster/rigs/characters';
 import { ObjectRef, refHook } from '../object-ref.ts';
 import { headerBytes, Tag, tagOf, withHeader } from './form.ts';
 import { registerSerializer, unregisterSerializer } from './serializers.ts';

@@ -3,7 +3,7 @@ import { decodeMessage, encodeMessage, ProtocolError } from '@muster/rexi';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { pattern } from '../testing/pattern.ts';
-import { accessTo } from '../testing/shared-bytes.ts';
+import { accessTo } from '../../test/shared-bytes.ts';
 import { Batch, ChunkReader, readMessages } from './line-codec.ts';
 import { RingReader, RingWriter, ringsOf, type SharedMemory } from './ring.ts';
 

@@ -8,9 +8,9 @@ import { CloseCode, newIdentity, systemClock, systemEntropy, wsTransport } from 
 import { abstractSocket, virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
-import { lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
+import { lacksFullDisk, withLargestFile } from '../../test/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { poll } from '../testing/servers.ts';
+import { poll } from '@muster/rigs/servers';
 import { linkedPorts } from './linked-ports.ts';
 import { serveObjects, type ObjectServer, type ObjectServerOptions, type ServerSeams } from './object-server.ts';
 import { ServerConnector } from './server-connector.ts';

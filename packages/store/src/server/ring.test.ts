@@ -2,7 +2,7 @@ import { ProtocolError } from '@muster/rexi';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { pattern } from '../testing/pattern.ts';
-import { accessTo } from '../testing/shared-bytes.ts';
+import { accessTo } from '../../test/shared-bytes.ts';
 import { RingReader, RingWriter, ringsOf, type SharedMemory } from './ring.ts';
 
 /** Memory of one process; `room`: bytes that the machine has left for it. */

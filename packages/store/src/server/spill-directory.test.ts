@@ -2,7 +2,7 @@ import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { pattern, same } from '../testing/pattern.ts';
-import { newFolder } from '../testing/servers.ts';
+import { newFolder } from '@muster/rigs/servers';
 import { openSpill } from './spill-directory.ts';
 
 const root = newFolder('spill');

@@ -1,10 +1,10 @@
 import * as base from '@muster/base';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { lacks, startBroker } from '../../../store/src/testing/servers.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
 import { dispatch, type StreamConsumer, type StreamEvent, type Subscription } from '../index.ts';
 import { jetStream } from '../nats/index.ts';
 import { redisStreams } from '../redis/index.ts';
-import { Lab } from '../testing/lab.ts';
+import { Lab } from '../../test/lab.ts';
 import { messages, take } from '../testing/messages.ts';
 
 let lab: Lab;

@@ -2,7 +2,7 @@ import { pause } from '@muster/base';
 import { StoreError, type ObjectRef } from '@muster/store';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { StreamConsumer, type Delivery, type StreamEvent, type Subscription } from '../index.ts';
-import { Lab, never } from '../testing/lab.ts';
+import { Lab, never } from '../../test/lab.ts';
 
 let lab: Lab;
 let warnings: string[];

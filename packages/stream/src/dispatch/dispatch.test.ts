@@ -6,7 +6,7 @@ import { isObjectRef, MemoryConnector, Store, StoreError, type ObjectRef } from 
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
 import type { Delivery, DispatchProgress, StreamEvent } from '../index.ts';
-import { Lab, never } from '../testing/lab.ts';
+import { Lab, never } from '../../test/lab.ts';
 
 async function lab(window = 64) {
   const events = new MemoryEvents();

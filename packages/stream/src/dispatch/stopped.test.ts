@@ -1,5 +1,5 @@
 import { Duplex, Readable } from 'node:stream';
-import { Lab } from '../testing/lab.ts';
+import { Lab } from '../../test/lab.ts';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { deadLetterGroup, deadLetterTopic } from '../consumer/dead-letters.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';

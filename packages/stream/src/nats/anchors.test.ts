@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
-import { lacks } from '../../../store/src/testing/servers.ts';
+import { natsServer } from '@muster/rigs/nats-servers';
+import { lacks } from '@muster/rigs/servers';
 import { producerTimes } from '../brokers.ts';
 import { encodeFrame } from '../frame.ts';
 import { Nats } from './connection.ts';

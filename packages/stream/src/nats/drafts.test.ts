@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
-import { lacks } from '../../../store/src/testing/servers.ts';
+import { natsServer } from '@muster/rigs/nats-servers';
+import { lacks } from '@muster/rigs/servers';
 import { encodeFrame, keysIn } from '../frame.ts';
 import { Nats } from './connection.ts';
 import { draftLife, takeAbandoned } from './drafts.ts';

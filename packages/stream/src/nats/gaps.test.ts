@@ -1,7 +1,7 @@
 import { createServer, connect, type AddressInfo, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { manage, natsServer } from '../../../backends/src/testing/nats-servers.ts';
-import { lacks, poll } from '../../../store/src/testing/servers.ts';
+import { manage, natsServer } from '@muster/rigs/nats-servers';
+import { lacks, poll } from '@muster/rigs/servers';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { Gaps } from './gaps.ts';
 import { jetStream } from './index.ts';

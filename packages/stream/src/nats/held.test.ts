@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, startBroker } from '../../../store/src/testing/servers.ts';
+import { lacks, startBroker } from '@muster/rigs/servers';
 import { messages, take } from '../testing/messages.ts';
 import { Attempts } from './attempts.ts';
 import { jetStream } from './index.ts';

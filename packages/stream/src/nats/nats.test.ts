@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { lacks, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
+import { lacks, startNats, type TestServer } from '@muster/rigs/servers';
 import { eventsSuite } from '../testing/index.ts';
 import { jetStream, natsCore } from './index.ts';
 

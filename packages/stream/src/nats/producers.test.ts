@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { natsServer } from '../../../backends/src/testing/nats-servers.ts';
-import { lacks } from '../../../store/src/testing/servers.ts';
+import { natsServer } from '@muster/rigs/nats-servers';
+import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
 import { Places } from './places.ts';
 import { Producers } from './producers.ts';

@@ -1,7 +1,7 @@
 import { systemClock, type Clock } from '@muster/base';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { manage, natsServer } from '../../../backends/src/testing/nats-servers.ts';
-import { lacks } from '../../../store/src/testing/servers.ts';
+import { manage, natsServer } from '@muster/rigs/nats-servers';
+import { lacks } from '@muster/rigs/servers';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStream } from './index.ts';
 import { ackWait } from './places.ts';

@@ -3,7 +3,7 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { ClusterError } from '@muster/base';
 import { MemoryConnector, Store } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, poll, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
+import { lacks, poll, startNats, type TestServer } from '@muster/rigs/servers';
 import type { Topics } from '../brokers.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';

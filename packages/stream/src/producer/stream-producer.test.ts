@@ -1,7 +1,7 @@
 import { ClusterError, pause } from '@muster/base';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Publisher, StreamProducerOptions } from '../index.ts';
-import { Lab, never } from '../testing/lab.ts';
+import { Lab, never } from '../../test/lab.ts';
 
 let lab: Lab;
 beforeEach(() => void (lab = new Lab()));

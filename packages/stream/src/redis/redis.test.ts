@@ -1,7 +1,7 @@
 import { systemClock } from '@muster/base';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
-import { lacks, poll, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
+import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
+import { lacks, poll, startRedis, type TestServer } from '@muster/rigs/servers';
 import { eventsSuite } from '../testing/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
+import { anyCharacter } from '@muster/rigs/characters';
 import type { Facts, Log } from './log.ts';
 import { logLevels } from '@muster/rexi';
 import { isLogLevel } from './log.ts';

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { EventEmitter } from 'node:events';
 import { Duplex } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
+import { anyCharacter } from '@muster/rigs/characters';
 import { JobsBench } from '../../test/jobs-bench.ts';
 import type { Executors, JobEntry } from '../contract/executor.ts';
 import { ExecutorProcess } from '../pool/executor-process.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { anyCharacter } from '../testing/characters.ts';
+import { anyCharacter } from '@muster/rigs/characters';
 import { isShortAscii, KnownTexts } from './known-texts.ts';
 
 test('Known texts are read as written, whatever came before, and only short ASCII ones', () => {

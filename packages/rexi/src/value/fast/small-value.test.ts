@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { guard } from '../guard.ts';
 import { valueLimits } from '../limits.ts';
 import { elsewhere, SmallValues } from './small-value.ts';
-import { naiveDecode } from '../testing/naive-decoder.ts';
+import { naiveDecode } from '../../../test/naive-decoder.ts';
 import { ValueCodec } from '../value-codec.ts';
 
 const codec = new ValueCodec();

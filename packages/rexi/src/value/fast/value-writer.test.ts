@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { valueLimits } from '../limits.ts';
-import { anyValue } from '../testing/arbitraries.ts';
+import { anyValue } from '../../../test/arbitraries.ts';
 import { ValueCodec } from '../value-codec.ts';
 import { ValueWriter } from './value-writer.ts';
 import { MAX_RECORDS } from '../wire.ts';

@@ -1,0 +1,170 @@
+import { ClusterError } from '@muster/base';
+import { ValueCodec } from '@muster/rexi';
+import { seededEntropy, virtualClock, type VirtualClock } from '@muster/rexi/testing';
+import { settingsOf, type QueueOptions } from '../src/actor/declaration.ts';
+import type { Queue } from '../src/client/queue.ts';
+import { Queues } from '../src/client/queues.ts';
+import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../src/protocol.ts';
+import { Desk } from '../src/state/desk.ts';
+import type { Fact } from '../src/state/facts.ts';
+import { valueOf } from '../src/state/job.ts';
+import { restoreInto, snapshotOf, type Snapshot } from '../src/state/snapshot.ts';
+import { Table } from '../src/state/table.ts';
+import { packValue } from '../src/values.ts';
+
+const codec = new ValueCodec({ limits: { bytes: 2 ** 30, items: 2 ** 30 } });
+const copy = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
+
+export const sources = ['log', 'snapshot'] as const;
+export const done = (result?: unknown): Outcome => ({ is: 'completed', result: packValue(result, 'result') });
+export const threw = (message = 'no'): Outcome => ({ is: 'failed', error: { name: 'Error', message } });
+export const crashed: Outcome = { is: 'crashed', error: { name: 'ClusterError', message: 'died' } };
+export const argsOf = ({ args }: Start): unknown => codec.unpack(args as Uint8Array);
+
+/** A queue and its real handle on virtual time, with a log in memory. The test plays the runners. */
+export class Bench {
+  readonly clock: VirtualClock = virtualClock();
+  readonly queue: Queue;
+  table!: Table;
+  desk!: Desk;
+  /** Whether messages of the handle get through, and their answers. */
+  link: 'up' | 'down' | 'one way' = 'up';
+  /** Whether large values are gone, as from a store that evicts. */
+  hasLostValues = false;
+  /** The messages that the handle has sent, by their handlers. */
+  readonly sent: string[] = [];
+  readonly #epoch: number;
+  #options: QueueOptions;
+  #snapshot: Snapshot | undefined;
+  #log: (readonly Fact[])[] = [];
+  #life = 0;
+
+  constructor(options: QueueOptions = {}, start = '2027-01-01T00:00:00Z') {
+    this.#epoch = Date.parse(start);
+    this.#options = options;
+    this.restart();
+    this.queue = new Queues({
+      clock: this.clock,
+      entropy: seededEntropy('handle'),
+      actor: () => ({ call: (handler, message) => this.#call(handler, copy(message) as never) }),
+      unpack: (bytes) => codec.unpack(bytes),
+    }).get('uploads');
+  }
+
+  get now(): number {
+    return this.#epoch + this.clock.now();
+  }
+
+  /** Ends the life of the queue. Time may pass before `restart`. */
+  stop(): void {
+    this.#life += 1;
+  }
+
+  /** Begins a new life from the log, perhaps with other code. */
+  restart(options: QueueOptions = this.#options): void {
+    this.#options = options;
+    const life = (this.#life += 1);
+    this.table = this.replayed();
+    this.desk = new Desk(this.table, settingsOf(options), {
+      entropy: seededEntropy(life),
+      names: ['a', 'b'],
+      now: () => ({ monotonic: this.clock.now(), wall: this.now }),
+      after: (ms, run) => this.clock.after(ms, () => life === this.#life && run()),
+      record: (facts) => void this.#log.push(copy(facts)),
+    });
+  }
+
+  /** Begins a new life from the whole log, or from a snapshot that is taken now. */
+  restartFrom(source: (typeof sources)[number]): void {
+    if (source === 'snapshot') this.snapshot();
+    this.restart();
+  }
+
+  replayed(): Table {
+    const table = new Table(settingsOf(this.#options));
+    if (this.#snapshot !== undefined) restoreInto(table, copy(this.#snapshot));
+    for (const facts of this.#log) for (const fact of copy(facts)) table.apply(fact);
+    return table;
+  }
+
+  snapshot(): void {
+    [this.#snapshot, this.#log] = [copy(snapshotOf(this.table)), []];
+  }
+
+  /** The result of a call of the handle, for which no time has to pass. */
+  async soon<T>(call: Promise<T>): Promise<T> {
+    call.catch(() => undefined);
+    await this.clock.settle();
+    return call;
+  }
+
+  async add(...given: Parameters<Queue['add']>): Promise<string> {
+    return (await this.soon(this.queue.add(...given))).id;
+  }
+
+  runner(name = 'n1', jobs: readonly string[] = ['a', 'b']): PlayedRunner {
+    return new PlayedRunner(this, name, jobs);
+  }
+
+  async #call(handler: string, message: never): Promise<unknown> {
+    this.sent.push(handler);
+    if (this.link === 'down') throw new ClusterError('down', 'The session is lost.');
+    if (handler === 'value' && this.hasLostValues) return { refused: 'lost', detail: 'key' };
+    const { id, of } = message as { id: string; of: string };
+    const job = this.table.find(id);
+    const answer = await (handler === 'value'
+      ? valueOf(of === 'args' ? job!.args : job!.life!.result!)
+      : this.desk[handler as 'add' | 'ask' | 'watch'](message));
+    if (this.link === 'one way') throw new ClusterError('down', 'The session is lost.');
+    return copy(answer);
+  }
+}
+
+export class PlayedRunner {
+  readonly held: Map<number, Start> = new Map();
+  readonly #bench: Bench;
+  readonly #name: string;
+  readonly #jobs: readonly string[];
+  #serial = 0;
+
+  constructor(bench: Bench, name: string, jobs: readonly string[]) {
+    this.#bench = bench;
+    this.#name = name;
+    this.#jobs = jobs;
+  }
+
+  /** Sends a message, and holds what its answer brings. */
+  async say(parts: Partial<WorkMessage> = {}): Promise<WorkAnswer> {
+    const answer = await this.#bench.desk.work(this.message(parts));
+    for (const start of answer.start) this.held.set(start.fence, start);
+    return answer;
+  }
+
+  message(parts: Partial<WorkMessage> = {}): WorkMessage {
+    const serial = (this.#serial += 1);
+    const who = { runner: this.#name, node: this.#name, serial, settled: serial - 1, dying: 10_000 };
+    const holds = [...this.held.keys()];
+    return { ...who, jobs: this.#jobs, holds, killing: [], ended: [], progress: [], wait: false, ...parts };
+  }
+
+  async take(): Promise<readonly Start[]> {
+    return (await this.say()).start;
+  }
+
+  /** Reports an end, and takes nothing. */
+  async end({ id, fence }: Pick<Ended, 'id' | 'fence'>, outcome: Outcome = done()): Promise<void> {
+    this.held.delete(fence);
+    await this.say({ ended: [{ id, fence, outcome }], jobs: [] });
+  }
+
+  /** Completes all that it gets, and returns their arguments in order. */
+  async workOff(): Promise<unknown[]> {
+    const all: unknown[] = [];
+    for (let starts = await this.take(); starts.length > 0; starts = await this.take())
+      for (const start of starts) {
+        all.push(argsOf(start));
+        await this.end(start);
+      }
+    return all;
+  }
+}

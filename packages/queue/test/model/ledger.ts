@@ -1,0 +1,155 @@
+// The promises of a queue. It compares what the log has saved with what has really run, and uses nothing of the queue's own table.
+import { ValueCodec } from '@muster/rexi';
+import type { Outcome, Start } from '../../src/protocol.ts';
+import type { Fact, Finished } from '../../src/state/facts.ts';
+import type { Rate, Settings } from '../../src/state/settings.ts';
+import type { World } from './world.ts';
+
+type Of<Kind> = Extract<Fact, readonly [Kind, ...unknown[]]>;
+
+const codec = new ValueCodec({ limits: { bytes: 2 ** 30, items: 2 ** 30 } });
+export const unpack = (bytes: Uint8Array): unknown => codec.unpack(bytes);
+export const copy = <T>(value: T): T => unpack(codec.pack(value)) as T;
+
+/** Arguments and results. Each add has a number of its own, and a result has the fence of its attempt. */
+export interface Numbered {
+  readonly number: number;
+  readonly padding?: Uint8Array | undefined;
+}
+
+export const numberOf = (value: unknown): number | undefined =>
+  (unpack(value as Uint8Array) as Numbered | undefined)?.number;
+
+export interface Entry {
+  readonly number: number | undefined;
+  readonly key: string | undefined;
+  readonly unique: string | undefined;
+  state: 'open' | Finished;
+  isRemoved: boolean;
+  /** Of its last attempt. */
+  fence: number;
+  /** True time. */
+  startedAt: number;
+}
+
+/** A start that the log has. */
+interface Claim {
+  readonly id: string;
+  readonly runner: string;
+  readonly entry: Entry;
+  isOver: boolean;
+  hasBegun: boolean;
+  outcome?: Outcome;
+}
+
+export class Ledger {
+  readonly jobs: Map<string, Entry> = new Map();
+  /** The numbers of all adds that the log has. */
+  readonly added: Set<number> = new Set();
+  /** The attempts that really run, by fence. */
+  readonly alive: Map<number, Claim> = new Map();
+  begun = 0;
+  /** The last time for which the schedule has added a job. */
+  occurred: number | undefined;
+  readonly #world: World;
+  readonly #settings: Settings;
+  readonly #claims: Map<number, Claim> = new Map();
+  readonly #starts: Map<string, number[]> = new Map();
+
+  constructor(world: World, settings: Settings) {
+    this.#world = world;
+    this.#settings = settings;
+  }
+
+  saved(fact: Fact): void {
+    if (fact[0] === 'add') this.#add(fact);
+    else if (fact[0] === 'start') for (const id of fact[4]) this.#claim(id, fact);
+    else if (fact[0] === 'end') this.#end(fact);
+    else if (fact[0] === 'finish') this.#change(fact[1], { state: fact[3] });
+    else if (fact[0] === 'retry') this.#change(fact[1], { state: 'open' });
+    else if (fact[0] === 'remove') for (const id of fact[1]) this.#change(id, { isRemoved: true });
+  }
+
+  #change(id: string, change: Partial<Entry>): void {
+    this.#world.tell(`log: ${id} ${JSON.stringify(change)}`);
+    Object.assign(this.jobs.get(id) ?? {}, change);
+  }
+
+  #add([, id, , key, , addedAt, , args, , unique]: Of<'add'>): void {
+    const [world, number] = [this.#world, numberOf(args)];
+    world.tell(`log: ${id} is added (number ${number}, key ${key}, unique ${unique})`);
+    if (number === undefined) this.#occur(addedAt);
+    else {
+      world.check(!this.added.has(number), `The add ${number} has made two jobs.`);
+      this.added.add(number);
+    }
+    this.jobs.set(id, { number, key, unique, state: 'open', isRemoved: false, fence: 0, startedAt: -1 });
+  }
+
+  #occur(at: number): void {
+    const [schedule] = this.#settings.schedules.values();
+    const due = this.occurred === undefined ? at : schedule!.next(this.occurred)!;
+    this.#world.check(schedule!.missed === 'all' ? at === due : at >= due, `The schedule gave ${at}, not ${due}.`);
+    this.occurred = at;
+  }
+
+  #claim(id: string, [, runner, , at]: Of<'start'>): void {
+    const [world, entry, fence] = [this.#world, this.jobs.get(id), this.#claims.size + 1];
+    world.tell(`log: ${id} goes to ${runner} as ${fence}`);
+    if (entry?.state !== 'open') return world.check(false, `${id} starts, but is ${entry?.state}.`);
+    Object.assign(entry, { fence, startedAt: world.clock.now() });
+    this.#claims.set(fence, { id, runner, entry, isOver: false, hasBegun: false });
+    this.#count('the queue', this.#settings.rate, at);
+    if (entry.key !== undefined) this.#count(entry.key, this.#settings.perKey.rate, at);
+  }
+
+  /** Rates go by the time of day, so they hold only while that is right. */
+  #count(whose: string, rate: Rate | undefined, at: number): void {
+    if (rate === undefined || !this.#world.isSteady) return;
+    const times = this.#starts.get(whose) ?? [];
+    this.#world.check(at - (times.at(-rate.max) ?? -Infinity) >= rate.ms, `The rate of ${whose} is exceeded.`);
+    this.#starts.set(whose, [...times.slice(-rate.max), at]);
+  }
+
+  #end([, id, , outcome, next, result, error]: Of<'end'>): void {
+    const [world, fence] = [this.#world, this.jobs.get(id)?.fence ?? 0];
+    const claim = this.#claims.get(fence);
+    world.tell(`log: ${fence} of ${id} has ended as ${outcome}`);
+    if (claim === undefined) return world.check(false, `${id} ends, but has not started.`);
+    claim.isOver = true;
+    if (typeof next === 'string') claim.entry.state = next;
+    world.check(!this.alive.has(fence), `The queue has given up ${fence} of ${id}, which still runs.`);
+    // Of a runner that it has given up, the queue knows nothing.
+    if (error?.code === 'down') return;
+    const real = claim.hasBegun ? claim.outcome?.is : 'refused';
+    world.check(outcome === real, `The queue has ${fence} of ${id} as ${outcome}, but it was ${real}.`);
+    if (result !== undefined) world.check(numberOf(result) === fence, `${id} has the result of another attempt.`);
+  }
+
+  /** A job really begins. */
+  begin({ id, fence }: Start, args: Uint8Array, runner: string): void {
+    const [world, claim, { concurrency, perNode, perKey }] = [this.#world, this.#claims.get(fence), this.#settings];
+    world.tell(`${runner}: ${fence} of ${id} begins`);
+    if (claim?.id !== id || claim.runner !== runner || claim.isOver || claim.hasBegun)
+      return world.check(false, `${fence} of ${id} begins, but the log does not have it at ${runner}.`);
+    const { number, key, unique } = claim.entry;
+    world.check(numberOf(args) === number, `${id} begins with the arguments of another add.`);
+    const limit = (max: number, of: string, counts: (other: Claim) => boolean): void =>
+      world.check([...this.alive.values()].filter(counts).length < max, `More than ${max} of ${of} run at once.`);
+    limit(1, id, (other) => other.id === id);
+    limit(concurrency, 'the queue', () => true);
+    limit(perNode, runner, (other) => other.runner === runner);
+    if (key !== undefined) limit(perKey.concurrency, key, ({ entry }) => entry.key === key);
+    if (unique !== undefined) limit(1, unique, ({ entry }) => entry.unique === unique);
+    claim.hasBegun = true;
+    this.alive.set(fence, claim);
+    this.begun += 1;
+  }
+
+  /** Nothing of it runs any more. */
+  die(fence: number, outcome: Outcome): void {
+    this.#world.tell(`${fence} is dead: ${outcome.is}`);
+    Object.assign(this.alive.get(fence) ?? {}, { outcome });
+    this.alive.delete(fence);
+  }
+}

@@ -1,0 +1,124 @@
+// One life of a real runner, and the jobs on its node.
+import { inlineBytes, workHandler, type Outcome, type Start, type WorkAnswer } from '../../src/protocol.ts';
+import { Runner, type AttemptEvents, type RunnerPort, type RunningAttempt } from '../../src/runner/runner.ts';
+import { packValue } from '../../src/values.ts';
+import type { Numbered } from './ledger.ts';
+import type { Lives } from './lives.ts';
+import { Machine, type World } from './world.ts';
+
+/** How long a runner waits for a kill, on its own clock. */
+const confirmMs = 500;
+/** Jobs whose session nobody renews are dead after so long, on the same clock. */
+const orphanMs = 2_500;
+/** For this part of that time, the guardian of a stopped runner still renews the session. */
+const vouchMs = 1_000;
+const dying = confirmMs + orphanMs;
+
+const interrupted: Outcome = { is: 'interrupted' };
+const crashed: Outcome = { is: 'crashed', error: { name: 'Error', message: 'died' } };
+
+export const padding: Uint8Array = new Uint8Array(inlineBytes);
+
+export class SimulatedNode {
+  readonly machine: Machine;
+  readonly #world: World;
+  readonly #lives: Lives;
+  readonly #runner: Runner;
+  /** How each attempt that runs is ended. */
+  readonly #running: Set<(outcome: Outcome) => void> = new Set();
+  #left: (() => void) | undefined;
+  #stoppedAt = 0;
+
+  /** `before`: the earlier runners of this node. */
+  constructor(lives: Lives, node: string, jobs: readonly string[], before: readonly string[]) {
+    const machine = (this.machine = new Machine(lives.world, `${node}/${before.length + 1}`));
+    this.#world = lives.world;
+    this.#lives = lives;
+    const port: RunnerPort = {
+      clock: machine,
+      dying: () => dying,
+      call: (handler, message, timeout) => this.#call(handler, message, timeout) as Promise<never>,
+      run: (start, args, events) => this.#run(start, args, events),
+      left: () => this.#left?.(),
+    };
+    const runner = (this.#runner = new Runner({ runner: machine.name, node, confirmMs }, port));
+    runner.serve(jobs);
+    if (before.length > 0 && lives.world.chance(0.7)) machine.after(dying, () => runner.bury(before));
+  }
+
+  async #call(handler: string, message: unknown, timeout: number): Promise<unknown> {
+    const sentAt = this.machine.now();
+    const answer = await this.#lives.call(this.machine, handler, message, timeout);
+    if (handler !== workHandler || this.#world.bug !== 'the runner counts its lease from the answer') return answer;
+    const { lease } = answer as WorkAnswer;
+    return { ...(answer as WorkAnswer), lease: lease && lease + this.machine.now() - sentAt };
+  }
+
+  get isDraining(): boolean {
+    return this.#left !== undefined && !this.machine.isDead;
+  }
+
+  kill(): void {
+    this.machine.isDead = true;
+    for (const end of this.#running) this.#later(this.#world.upTo(orphanMs), () => end(crashed));
+  }
+
+  /** As by SIGSTOP. Its jobs go on until their session ends. */
+  stop(ms: number): void {
+    const { machine } = this;
+    const { clock } = this.#world;
+    if (clock.now() > machine.stoppedUntil) this.#stoppedAt = clock.now();
+    machine.stoppedUntil = Math.max(machine.stoppedUntil, clock.now() + ms);
+    if ((machine.stoppedUntil - this.#stoppedAt) * machine.speed <= vouchMs) return;
+    const left = orphanMs - (clock.now() - this.#stoppedAt) * machine.speed;
+    for (const end of this.#running) this.#later(this.#world.upTo(Math.max(1, left)), () => end(crashed));
+  }
+
+  drain(ms: number, left: () => void): void {
+    this.#left = () => ((this.#left = undefined), left());
+    this.machine.run(() => this.#runner.leave(ms));
+  }
+
+  /** On the clock of the machine, whatever becomes of the runner. */
+  #later(ms: number, run: () => unknown): void {
+    this.#world.clock.after(ms / this.machine.speed, run);
+  }
+
+  #run(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt {
+    const [world, { machine }, { ledger }] = [this.#world, this, this.#lives];
+    const report = (outcome: Outcome): void => void machine.after(0, () => events.ended(outcome));
+    if (!world.isCalm && world.chance(0.03)) {
+      report({ is: 'refused', ms: 200 });
+      return { kill: () => undefined, abandon: () => undefined };
+    }
+    const end = (outcome: Outcome): void => {
+      if (!this.#running.delete(end)) return;
+      ledger.die(start.fence, outcome);
+      report(outcome);
+    };
+    this.#running.add(end);
+    ledger.begin(start, args, machine.name);
+    const ms = world.int(world.isCalm ? 100 : world.pick([5, 100, 1_000, 10_000, 25_000]));
+    this.#later(ms, () => end(this.#outcomeOf(start)));
+    if (world.chance(0.2)) machine.after(ms / 2, () => events.progress(packValue(ms, 'progress')));
+    return {
+      kill: () => {
+        if (world.bug === 'the runner reports an end before the death') report(interrupted);
+        // A node that hangs does not hear of the kill.
+        if (world.isCalm || world.chance(0.6)) this.#later(world.int(confirmMs), () => end(interrupted));
+      },
+      abandon: () => {
+        if (world.bug === 'the runner waits for a kill for ever') return;
+        this.#later(world.upTo(orphanMs - vouchMs), () => end(interrupted));
+      },
+    };
+  }
+
+  #outcomeOf({ fence }: Start): Outcome {
+    const world = this.#world;
+    if (world.chance(0.1)) return { is: 'failed', error: { name: 'Error', message: 'no' }, isFinal: world.chance(0.2) };
+    if (world.chance(0.1)) return world.pick([crashed, { is: 'later', ms: world.int(2_000) }]);
+    const result: Numbered = { number: fence, padding: world.chance(0.03) ? padding : undefined };
+    return { is: 'completed', result: packValue(result, 'result') };
+  }
+}
