@@ -1,5 +1,5 @@
 // Joins a package's modules into few files, so that a process of a node starts sooner. The package's build calls it
-// in the package's directory, behind the compiler, which writes the types. What entries share stays one instance.
+// in the package's directory. It writes no declarations: the compiler adds them afterwards. What entries share stays one instance.
 //
 //   node ../../scripts/bundle.mjs [MODULE …] [--together MODULE[,MODULE …]] …
 //
@@ -9,7 +9,7 @@
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
 // --flat names an entry that no user sees, and makes one file of it and all that it needs.
 // --inline names an entry of another package that becomes a part of this one. No other package may depend on its state.
-import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { isAbsolute, posix, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -41,8 +41,7 @@ const used = /(new URL\("[^"]+", |\b(?:fileURLToPath|createRequire|take)\()impor
 /** Modules that others start by their place. */
 function* started() {
   for (const file of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
-    // What the compiler wrote types for is what is built.
-    if (!file.endsWith('.ts') || !existsSync(`dist/${file.replace(/ts$/, 'd.ts')}`)) continue;
+    if (!file.endsWith('.ts') || file.endsWith('.test.ts')) continue;
     for (const [, other] of readFileSync(`src/${file}`, 'utf8').matchAll(byPlace)) yield beside(file, other);
   }
 }
@@ -126,6 +125,16 @@ const flatEntry = {
 };
 
 const together = flat ? [flat, ...values.together] : values.together;
+const unknown = [...entries, ...together.flatMap((list) => list.split(','))].find(
+  (name) => !existsSync(`src/${name}.ts`),
+);
+if (unknown !== undefined)
+  throw new Error(
+    `The build of ${description.name} names ${unknown}, but there is no src/${unknown}.ts. If it has moved, use its new name.`,
+  );
+// nx caches whatever is left there.
+rmSync('dist', { recursive: true, force: true });
+
 const groups = together.map((list, at) => {
   const names = list.split(',');
   return {

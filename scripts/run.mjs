@@ -203,11 +203,22 @@ async function nx(words, { quiet = true } = {}) {
   forget();
 }
 
+/** Builds what the task needs. Most need no declarations. */
+async function build() {
+  // These ask nx themselves, or read the sources.
+  if (['check', 'pack', 'streams', 'batches', 'queues', 'runs'].includes(task)) return;
+  if (['build', 'prepare', 'docs', 'test:full', 'test:long'].includes(task)) {
+    // The tests of released builds run only on Linux.
+    const released = task.startsWith('test:') && process.platform === 'linux' ? ['released'] : [];
+    await nx(['run-many', '-t', ['build', 'declarations', ...released].join()]);
+  } else await run(process.execPath, ['scripts/bundle-all.mjs', ...(task === 'start' ? ['@muster/demo'] : [])]);
+}
+
 /** Checks the packages that differ from origin/main and those that use them; all, if there is nothing to compare with. */
 function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
   const which = hasBase && isTracked() ? 'affected' : 'run-many';
-  const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
+  const all = ['build', 'declarations', 'types', 'lint', 'test', 'unused', 'pages'];
   const lists = args.join(' ').matchAll(/(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/g);
   const targets = [...lists].flatMap(([, list]) => list.split(/[ ,]/));
   // nx would succeed without a task, also if it got two lists.
@@ -255,10 +266,7 @@ if (task === 'docs') await install(`${root}scripts/site/`, 'the tools that build
 // on asks anybody beyond this machine. But benchmarks install what they compare with, and long tests give them back to npm.
 if (process.env.NODE_EXTRA_CA_CERTS) process.env.REGISTRY_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
-// The tests of released builds run only on Linux.
-const isTest = (task === 'test' || task === 'test:long') && process.platform === 'linux';
-if (!['check', 'pack', 'streams', 'batches', 'queues', 'runs'].includes(task) && !isBuilt)
-  await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
+if (!isBuilt) await build();
 // Files that the user names are named from where npm was called.
 if (task === 'start')
   await run(process.execPath, [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });

@@ -117,9 +117,9 @@ function declare(folder: string): void {
   }
 }
 
-/** What the package's build runs behind the compiler. */
+/** What the package's build runs, without the compiler. */
 function stepsOf(folder: string): (() => Promise<unknown>)[] {
   const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { scripts: { build: string } };
-  const [, ...steps] = scripts.build.split(' && node ');
+  const steps = scripts.build.split(/(?:^| && )node /).filter((step) => /^\S+\/(bundle|program|page)\.mjs/.test(step));
   return steps.map((words) => () => promisify(execFile)(process.execPath, words.split(' '), { cwd: folder }));
 }

@@ -5,16 +5,12 @@ import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { root } from '../harness/root.ts';
 
-it.each([
-  ['is bundled', ['compile.mjs', 'bundle.mjs']],
-  ['is only compiled', ['compile.mjs']],
-])('A build that %s keeps no code of an earlier one', (_, scripts) => {
-  const dir = mkdtempSync(join(tmpdir(), 'muster-bundle-'));
+/** Bundles a small package that was built before. @returns the files in its dist */
+function bundle(...words: readonly string[]): string[] {
+  const dir = mkdtempSync(join(tmpdir(), 'muster (bundle) '));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const compilerOptions = { rootDir: 'src', outDir: 'dist', declaration: true, sourceMap: true, lib: ['es5'] };
   const files = {
-    'package.json': '{ "exports": "./dist/index.js" }',
-    'tsconfig.build.json': JSON.stringify({ compilerOptions }),
+    'package.json': '{ "name": "small", "exports": "./dist/index.js" }',
     'src/index.ts': 'export const one = 1;',
     'dist/earlier.js': '',
     'dist/earlier.d.ts': '',
@@ -23,6 +19,14 @@ it.each([
     mkdirSync(dirname(join(dir, file)), { recursive: true });
     writeFileSync(join(dir, file), text);
   }
-  for (const script of scripts) execFileSync(process.execPath, [join(root, 'scripts', script)], { cwd: dir });
-  expect(readdirSync(join(dir, 'dist')).toSorted()).toEqual(['index.d.ts', 'index.js', 'index.js.map']);
+  execFileSync(process.execPath, [join(root, 'scripts/bundle.mjs'), ...words], { cwd: dir, stdio: 'pipe' });
+  return readdirSync(join(dir, 'dist')).toSorted();
+}
+
+it('A build keeps neither the code nor the declarations of an earlier one', () => {
+  expect(bundle()).toEqual(['index.js', 'index.js.map']);
+});
+
+it.each(['moved', '--flat=moved', '--together=index,moved'])('A build refuses the unknown module in "%s"', (word) => {
+  expect(() => bundle(word)).toThrow('there is no src/moved.ts');
 });

@@ -23,7 +23,8 @@ const barWidth = 24;
 /** Milliseconds for one job, on a machine that is busy. */
 const timeout = 90_000;
 
-const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+const jobsFile = fileURLToPath(new URL('./jobs.js', import.meta.url));
+const serviceFile = fileURLToPath(new URL('./service.js', import.meta.url));
 
 /** Kills a service that has queued work, and shows that all of it was done. @throws when some was not. */
 export async function queued(stage: Stage, data: DataSet): Promise<void> {
@@ -36,15 +37,9 @@ export async function queued(stage: Stage, data: DataSet): Promise<void> {
   }
   say(`Two more nodes have a queue. A service adds jobs that count the ${data.what} by ${data.group.field} …`);
   const workFile = join(stage.dir, 'work.json');
-  const [nodes] = await Promise.all([
-    stage.startPeers(peers, fileOf('jobs.js')),
-    writeFile(workFile, JSON.stringify(work)),
-  ]);
+  const [nodes] = await Promise.all([stage.startPeers(peers, jobsFile), writeFile(workFile, JSON.stringify(work))]);
   const addresses = nodes.map(({ address }) => address);
-  const service = stage.addCoordinator(
-    { nodes: addresses, secretFile: stage.secretFile, workFile },
-    fileOf('service.js'),
-  );
+  const service = stage.addCoordinator({ nodes: addresses, secretFile: stage.secretFile, workFile }, serviceFile);
   await service.incarnation;
   service.findGuardian();
   service.killCoordinator();
