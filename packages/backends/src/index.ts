@@ -1,6 +1,5 @@
 export { BackendError } from './backend-error.ts';
 export type { BackendErrorCode } from './backend-error.ts';
-export { flush, flushPath, replaceFile, whenFree } from './flush.ts';
 export { importPeer } from './import-peer.ts';
 export type { JetStreamOptions, NatsOptions } from './nats/options.ts';
 export { Outage } from './outage.ts';

@@ -19,11 +19,6 @@ export {
   shown,
   systemClock,
   systemEntropy,
-  CallerContext,
-  fitting,
-  readMemory,
-  SerialMap,
-  TurnoverMap,
 } from '@muster/base';
 export * from './close-code.ts';
 export * from './constants.ts';

@@ -26,14 +26,7 @@ export type { Build, Capability } from './capabilities.ts';
 export { holdProcess, systemClock, systemEntropy } from '@muster/base';
 export { onAbort } from '@muster/base';
 export { placeOf, rendezvous, ringSize } from './key-hash.ts';
-export { CallerContext } from '@muster/base';
-export { makeDirectory } from '@muster/base/files';
-export { readMemory } from '@muster/base';
-export { expectNode, ownFile } from '@muster/base/files';
-export { KeptBuild } from '@muster/base/files';
 export { formatsWritten, storedVersion } from './formats.ts';
-export { SerialMap } from '@muster/base';
-export { TurnoverMap } from '@muster/base';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
@@ -96,7 +89,6 @@ export type {
   ObjectOwnerFacts,
   PartFacts,
 } from './message/observations.ts';
-export { fitting } from '@muster/base';
 export { plainCopy } from './query/reduction/keep.ts';
 export { defaultMaxGroups, Groups } from './query/reduction/combined.ts';
 export {
@@ -162,7 +154,7 @@ export { acceptNodes } from './reverse-dial/accept-nodes.ts';
 export type { AcceptOptions, Entrance, OpenWaiting } from './reverse-dial/accept-nodes.ts';
 export { ReachedNodes } from './reverse-dial/reach-nodes.ts';
 export type { ReachOptions } from './reverse-dial/reach-nodes.ts';
-export { authorityOf, isLoopback } from './handshake/authority.ts';
+export { authorityOf } from './handshake/authority.ts';
 export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
 export { subprotocol } from './handshake/transcript.ts';
@@ -175,8 +167,6 @@ export type { WsLimits } from './transport/ws-limits.ts';
 export { writeAtOnce } from './transport/fast/write-at-once.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
-export { ownUser, privacyOf, readSecretFile, warnOnce } from '@muster/base/files';
-export { privateDirectory } from '@muster/base/files';
 export { changeRoster, digestOfRoster, isRoster, mergeRosters } from './roster.ts';
 export type { Roster, RosterEntry } from './roster.ts';
 export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './parts/queued-part.ts';

@@ -1,6 +1,5 @@
 import { isAbsolute, resolve } from 'node:path';
-import { anything, checkOptions, ClusterError, isObject, type Rules } from '@muster/base';
-import { CallerContext } from '@muster/rexi';
+import { anything, CallerContext, checkOptions, ClusterError, isObject, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from './connector.ts';
 import { StoreError } from './errors.ts';

@@ -1,8 +1,8 @@
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
+import { flush, flushPath } from '@muster/base/files';
 import { os } from '@muster/base/os';
 import { BackendError } from '../backend-error.ts';
-import { flush, flushPath } from '../flush.ts';
 import { importPeer } from '../import-peer.ts';
 import { isFullDisk, reasonOf } from '../reason.ts';
 import type { Database, DatabaseOptions } from './open-file.ts';

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
+import { flush } from '@muster/base/files';
 import type * as Lmdb from 'lmdb';
-import { flush } from '../flush.ts';
 import { checkFile } from './check-file.ts';
 import type { Flag } from './gate.ts';
 import { openFile, type Database } from './open-file.ts';

@@ -1,11 +1,13 @@
 // Tools for files, which work alike on every system. What differs between systems is in `../os`.
 //
+//   flush.ts               replaces a file in one step, and waits until the disk has it
 //   make-directory.ts      creates a directory that only its owner can enter
 //   private-directory.ts   also checks one that exists already
 //   privacy.ts             decides whether others can read a file, and reads secrets
 //   bundled.ts             finds Muster's own files, or says why they cannot run
 //   kept-build.ts          keeps those files for later processes, in case another build is installed
 export { expectNode, ownFile, withRequire } from './bundled.ts';
+export { flush, flushPath, replaceFile, replaceUnflushed, whenFree } from './flush.ts';
 export { KeptBuild } from './kept-build.ts';
 export { makeDirectory } from './make-directory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';

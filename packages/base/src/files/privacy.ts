@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
+import { expectPassed, os, readGiven } from '@muster/base/os';
 import { warn } from '../warn.ts';
-import { expectPassed, os, readGiven } from '../os/index.ts';
 import { chmodSync, statSync, type Stats } from 'node:fs';
 import { ClusterError } from '../cluster-error.ts';
 

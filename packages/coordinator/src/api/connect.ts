@@ -1,5 +1,6 @@
 import { holdProcess, systemClock, systemEntropy } from '@muster/base';
-import { expectNode, checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
+import { expectNode } from '@muster/base/files';
+import { checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
 import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';

@@ -1,7 +1,17 @@
 import type { Clock, Entropy, Rule, Rules } from '@muster/base';
-import { anObject, anything, aSwitch, aText, checkOptions, ClusterError, isInteger, shown } from '@muster/base';
+import {
+  anObject,
+  anything,
+  aSwitch,
+  aText,
+  checkOptions,
+  ClusterError,
+  isInteger,
+  isLoopback,
+  shown,
+} from '@muster/base';
 import type { Constants, TlsOptions, Transport } from '@muster/rexi';
-import { authorityOf, isLoopback, looksLikeRoleKey } from '@muster/rexi';
+import { authorityOf, looksLikeRoleKey } from '@muster/rexi';
 import { resolve } from 'node:path';
 import { countOf, milliseconds } from '../contract/check-options.ts';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';

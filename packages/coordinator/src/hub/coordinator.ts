@@ -1,7 +1,7 @@
-import { ClusterError } from '@muster/base';
+import { CallerContext, ClusterError } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import { CallerContext, constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
+import { constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
 import type { Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';

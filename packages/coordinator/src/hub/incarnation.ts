@@ -1,7 +1,7 @@
 import type { Clock, Entropy, ErrorCode, ErrorContext } from '@muster/base';
-import { ClusterError } from '@muster/base';
+import { ClusterError, TurnoverMap } from '@muster/base';
 import type { Constants, Identity, Message, TlsOptions, Transport, ValueCodec } from '@muster/rexi';
-import { formatRef, TurnoverMap } from '@muster/rexi';
+import { formatRef } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GuardianshipOptions } from '../guardian/guardianship.ts';
 import { Guardianship } from '../guardian/guardianship.ts';

@@ -1,4 +1,4 @@
-import { TurnoverMap } from '@muster/rexi';
+import { TurnoverMap } from '@muster/base';
 
 /** How many requests a coordinator accepts. */
 export interface AdmissionLimits {

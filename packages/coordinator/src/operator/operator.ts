@@ -1,6 +1,7 @@
 import { ClusterError, systemClock, systemEntropy } from '@muster/base';
+import { expectNode } from '@muster/base/files';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
-import { expectNode, isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
+import { isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';

@@ -1,4 +1,5 @@
-import { authorityOf, isLoopback } from '@muster/rexi';
+import { isLoopback } from '@muster/base';
+import { authorityOf } from '@muster/rexi';
 import type { Preference } from '../contract/options.ts';
 import type { ClusterNode } from '../session/node.ts';
 

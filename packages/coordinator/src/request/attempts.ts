@@ -1,7 +1,7 @@
 import type { ErrorCode, ErrorContext } from '@muster/base';
-import { ClusterError } from '@muster/base';
+import { ClusterError, fitting } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
-import { backoff, castTrace, chance, fitting, shardMoved, traceOf, verdictOf } from '@muster/rexi';
+import { backoff, castTrace, chance, shardMoved, traceOf, verdictOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';

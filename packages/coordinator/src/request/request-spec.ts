@@ -1,6 +1,6 @@
 import type { Trace } from '@muster/base';
-import { ClusterError } from '@muster/base';
-import { CallerContext, maxCounter } from '@muster/rexi';
+import { CallerContext, ClusterError } from '@muster/base';
+import { maxCounter } from '@muster/rexi';
 import { Escort, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';

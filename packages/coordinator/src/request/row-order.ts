@@ -1,15 +1,6 @@
-import { ClusterError, shown } from '@muster/base';
+import { CallerContext, ClusterError, shown } from '@muster/base';
 import type { Collation, SortField } from '@muster/rexi';
-import {
-  CallerContext,
-  comparatorOf,
-  hasNullsFirst,
-  isOrdered,
-  kindOf,
-  listComparatorOf,
-  numberIn,
-  plainCopy,
-} from '@muster/rexi';
+import { comparatorOf, hasNullsFirst, isOrdered, kindOf, listComparatorOf, numberIn, plainCopy } from '@muster/rexi';
 import type { Compare, MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
 

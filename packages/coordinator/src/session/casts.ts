@@ -1,6 +1,7 @@
 import type { ClusterError } from '@muster/base';
+import { SerialMap } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
-import { hasEscapedKeys, isBatchPart, tooOld, SerialMap } from '@muster/rexi';
+import { hasEscapedKeys, isBatchPart, tooOld } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;

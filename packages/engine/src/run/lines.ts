@@ -1,5 +1,6 @@
+import { fitting } from '@muster/base';
+
 /** The log of a run: one list of lines from all processes, with a position each. */
-import { fitting } from '@muster/rexi';
 
 export const levels = ['debug', 'info', 'warn', 'error'] as const;
 export type Level = (typeof levels)[number];

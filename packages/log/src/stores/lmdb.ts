@@ -1,10 +1,10 @@
 import { watch, type FSWatcher } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { privateDirectory } from '@muster/base/files';
 import type { Key } from 'lmdb';
 import { BackendError, isFullDisk, reasonOf } from '@muster/backends';
 import { LmdbConnection } from '@muster/backends/lmdb';
 import { aSwitch, aText, ClusterError, systemClock, type Clock, type Timer } from '@muster/base';
-import { privateDirectory } from '@muster/rexi';
 import type { Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';

@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { BackendError, flush, isFullDisk, reasonOf } from '@muster/backends';
+import { BackendError, isFullDisk, reasonOf } from '@muster/backends';
 import type { Clock, Timer } from '@muster/base';
+import { flush } from '@muster/base/files';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import { hasId, readRecord } from '../backend/record.ts';
 import type { LogErrorCode } from '../errors.ts';

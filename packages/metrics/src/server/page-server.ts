@@ -1,5 +1,4 @@
-import { ClusterError } from '@muster/base';
-import { isLoopback } from '@muster/rexi';
+import { ClusterError, isLoopback } from '@muster/base';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';

@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
-import { constants, makeDirectory } from '@muster/rexi';
+import { makeDirectory } from '@muster/base/files';
+import { constants } from '@muster/rexi';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { readdir, readFile, realpath, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';

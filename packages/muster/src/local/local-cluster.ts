@@ -1,9 +1,10 @@
 /* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
 import { ClusterError, isInteger, isObject, shown } from '@muster/base';
+import { expectNode } from '@muster/base/files';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen, LogKeepers } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import { constants as tableOf, expectNode } from '@muster/rexi';
+import { constants as tableOf } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,4 @@
-import * as rexi from '@muster/rexi';
+import * as files from '@muster/base/files';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ afterEach(() => void vi.restoreAllMocks());
 describe('a node for which there is no process', () => {
   it('has ended, says why, and leaves no error that nobody catches', async () => {
     // Here the sources run, which have no program to start.
-    vi.spyOn(rexi, 'ownFile').mockImplementation(String);
+    vi.spyOn(files, 'ownFile').mockImplementation(String);
     const uncaught = vi.fn();
     process.on('unhandledRejection', uncaught);
     const { execPath } = process;
@@ -44,7 +44,7 @@ it('What a node cannot do on this system, or finds open to others, becomes a war
     program,
     `require('node:fs').writeSync(4, ${JSON.stringify(text)}); process.on('message', () => process.exit());`,
   );
-  vi.spyOn(rexi, 'ownFile').mockReturnValue(program);
+  vi.spyOn(files, 'ownFile').mockReturnValue(program);
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   const node = new NodeProcess({ id: 'n1', dataDir: join(dir, 'n1'), secretFile: 'secret', jobs: 'j.mjs' });
   await node.line(({ event }) => event === 'ready', 30_000);

@@ -1,4 +1,5 @@
-import { constants, ownFile, warnOnce } from '@muster/rexi';
+import { ownFile, warnOnce } from '@muster/base/files';
+import { constants } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';

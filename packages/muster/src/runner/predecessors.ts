@@ -1,5 +1,6 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { replaceUnflushed } from '@muster/base/files';
 
 /** A runner that has used a data directory. */
 export interface Predecessor {
@@ -30,8 +31,7 @@ export class Predecessors {
   /** May be called again with another time. */
   note(own: Predecessor): void {
     try {
-      writeFileSync(`${this.#file}.new`, JSON.stringify([...this.all, own].slice(-maxKept)));
-      renameSync(`${this.#file}.new`, this.#file);
+      replaceUnflushed(this.#file, JSON.stringify([...this.all, own].slice(-maxKept)));
     } catch {
       // Its jobs wait for their lease then.
     }

@@ -1,6 +1,5 @@
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { onAbort } from '@muster/base';
-import { authority, hostAndPort } from '../handshake/authority.ts';
+import { authority, hostAndPort, onAbort } from '@muster/base';
 import { nonceBytes } from '../handshake/transcript.ts';
 import type { Clock, Entropy, Refusal, Timer } from '../seams.ts';
 import { listenFailed } from '../transport/failure.ts';

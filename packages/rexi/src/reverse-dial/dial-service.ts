@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
+import { authority, hostAndPort, isLoopback } from '@muster/base';
 import { backoff } from '../backoff.ts';
-import { authority, hostAndPort, isLoopback } from '../handshake/authority.ts';
 import type { ServiceDial, Timer } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
 import { WaitingLine, type WaitingLineOptions } from './waiting-line.ts';

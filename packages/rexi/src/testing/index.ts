@@ -11,7 +11,8 @@ export { Stoppable } from './stoppable.ts';
 export { virtualClock, type VirtualClock } from './virtual-clock.ts';
 
 // Both sides of the handshake, for simulated networks.
-export { authority, authorityOf, authoritySet, hostAndPort } from '../handshake/authority.ts';
+export { authority, hostAndPort } from '@muster/base';
+export { authorityOf, authoritySet } from '../handshake/authority.ts';
 export { plain, type Underlay } from '../handshake/certificate.ts';
 export { reply, refusalOf as unwelcome, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 export { Gate } from '../handshake/gate.ts';

@@ -1,5 +1,5 @@
 import { connect, type OnReadOpts, type Socket } from 'node:net';
-import { authority, hostAndPort } from '../handshake/authority.ts';
+import { authority, hostAndPort } from '@muster/base';
 
 /** The names that a machine has for itself. A listener at one of them is reached by all. */
 const loopback: readonly string[] = ['127.0.0.1', '::1', 'localhost'];

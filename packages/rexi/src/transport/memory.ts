@@ -1,5 +1,6 @@
+import { authority, hostAndPort } from '@muster/base';
 import { defaults } from '../constants.ts';
-import { authority, authorityOf, authoritySet, hostAndPort } from '../handshake/authority.ts';
+import { authorityOf, authoritySet } from '../handshake/authority.ts';
 import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 import { Gate, type UpgradeRequest } from '../handshake/gate.ts';
 import { subprotocol } from '../handshake/transcript.ts';

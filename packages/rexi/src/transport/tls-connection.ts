@@ -1,8 +1,7 @@
 import type { Socket } from 'node:net';
 import { isIP } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
-import { ClusterError } from '@muster/base';
-import { hostAndPort } from '../handshake/authority.ts';
+import { ClusterError, hostAndPort } from '@muster/base';
 import { pinOf, plain, type CertificateFlaw, type Underlay } from '../handshake/certificate.ts';
 import { uncertified } from '../handshake/client.ts';
 import { isWaitingName } from '../reverse-dial/waiting-name.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
-import { ClusterError } from '@muster/base';
+import { ClusterError, isLoopback } from '@muster/base';
 import { WebSocket } from 'ws';
-import { authorityOf, isLoopback, schemeOf } from '../handshake/authority.ts';
+import { authorityOf, schemeOf } from '../handshake/authority.ts';
 import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import type { Clock, DialOptions, Entropy, Link, Peer } from '../seams.ts';

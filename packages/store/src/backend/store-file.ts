@@ -1,6 +1,6 @@
+import { readSecretFile } from '@muster/base/files';
 import { isPipe } from '@muster/base/os';
 import { ClusterError } from '@muster/base';
-import { readSecretFile } from '@muster/rexi';
 
 /** A connector or a log store: its kind, beside the options of that kind. */
 interface StoreFile {

@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { ClusterError, systemClock } from '@muster/base';
-import { ownBuild, readSecretFile } from '@muster/rexi';
+import { readSecretFile } from '@muster/base/files';
+import { ownBuild } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
 import { objectServer } from '../server/settings.ts';
 import type { FirstWord, OwnedSettings } from '../server/start.ts';

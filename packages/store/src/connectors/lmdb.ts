@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path';
 import { BackendError } from '@muster/backends';
 import { LmdbConnection } from '@muster/backends/lmdb';
 import { aSwitch, aText, ClusterError, systemClock, type Clock } from '@muster/base';
-import { privateDirectory } from '@muster/rexi';
+import { privateDirectory } from '@muster/base/files';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, plainKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';

@@ -12,7 +12,7 @@ import {
   type Stats,
 } from 'node:fs';
 import { statfs } from 'node:fs/promises';
-import { readMemory } from '@muster/rexi';
+import { readMemory } from '@muster/base';
 
 const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
 /** Does not follow symbolic links, and does not wait for the other end of a pipe. */

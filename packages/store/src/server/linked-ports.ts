@@ -1,5 +1,6 @@
+import { CallerContext } from '@muster/base';
 import type { Clock, Entropy, Identity, Link, Transport } from '@muster/rexi';
-import { CallerContext, ClusterError, newIdentity, onAbort } from '@muster/rexi';
+import { ClusterError, newIdentity, onAbort } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import { Line } from './line.ts';

@@ -1,19 +1,12 @@
 import { availableParallelism } from 'node:os';
 // oxlint-disable-next-line no-restricted-imports -- here a clock is made
 import { nextTick } from 'node:process';
+import { isLoopback } from '@muster/base';
+import { ownUser } from '@muster/base/files';
 import { MetricsSnapshot, Registry } from '@muster/metrics';
 import type { PageAddress } from '@muster/metrics/server';
 import type { Clock, TlsOptions } from '@muster/rexi';
-import {
-  authorityOf,
-  ClusterError,
-  isLoopback,
-  ownUser,
-  systemClock,
-  systemEntropy,
-  wsTransport,
-  type Transport,
-} from '@muster/rexi';
+import { authorityOf, ClusterError, systemClock, systemEntropy, wsTransport, type Transport } from '@muster/rexi';
 import type { ConnectorConfig } from '../connector.ts';
 import { serveObjects, type ObjectServer, type ServerSeams } from './object-server.ts';
 import type { WhenFull } from './room.ts';

@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import { privateDirectory } from '@muster/rexi';
+import { privateDirectory } from '@muster/base/files';
 import type { Connector, ConnectorConfig } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { openConnector } from '../backend/open-connector.ts';

@@ -1,4 +1,4 @@
-import { CallerContext } from '@muster/rexi';
+import { CallerContext } from '@muster/base';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, swap } from './breaking.ts';

@@ -1,5 +1,6 @@
+import { readSecretFile } from '@muster/base/files';
 import { readInput } from '@muster/base/os';
-import { ClusterError, readSecretFile } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
 
 /**
  * Reads the cluster secret from a file, or for `-` from standard input. White space around it is removed.

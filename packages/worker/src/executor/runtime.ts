@@ -1,5 +1,6 @@
+import { SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { isBatchPart, SerialMap, ValueCodec, valueLimits } from '@muster/rexi';
+import { isBatchPart, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import { lackedValues } from '../job/load.ts';

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
-import { onOtherBuild } from '@muster/base';
+import { onOtherBuild, readMemory } from '@muster/base';
 import type { Reader } from '@muster/rexi';
-import { formatsWritten, onJobWaits, readMemory, spoil, systemClock } from '@muster/rexi';
+import { formatsWritten, onJobWaits, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';

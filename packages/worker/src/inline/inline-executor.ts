@@ -1,5 +1,5 @@
+import { SerialMap } from '@muster/base';
 import type { Clock, HoldFacts } from '@muster/rexi';
-import { SerialMap } from '@muster/rexi';
 import { outside } from '../executor/job-contexts.ts';
 import type { Executor, ExecutorEvents, Task, Totals } from '../contract/executor.ts';
 import { jobOver } from '../wire/refusal.ts';

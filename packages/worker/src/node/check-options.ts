@@ -1,4 +1,5 @@
-import { ClusterError, looksLikeRoleKey, makeDirectory } from '@muster/rexi';
+import { makeDirectory } from '@muster/base/files';
+import { ClusterError, looksLikeRoleKey } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';

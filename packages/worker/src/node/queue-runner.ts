@@ -1,8 +1,9 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 import { backoffDelay, holdProcess, pause } from '@muster/base';
+import { ownFile } from '@muster/base/files';
 import { expectPassed, withPipeTexts } from '@muster/base/os';
 import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
-import { checkTls, ClusterError, ownFile, shownJobs, workHandler } from '@muster/rexi';
+import { checkTls, ClusterError, shownJobs, workHandler } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { readFile } from 'node:fs/promises';

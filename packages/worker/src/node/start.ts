@@ -1,6 +1,7 @@
+import { expectNode, ownFile } from '@muster/base/files';
 import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
-import { expectNode, ownFile, shownJobs } from '@muster/rexi';
+import { shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
 import { checkOptions, withAbsoluteFiles } from './check-options.ts';
 import type { NodeOptions } from './options.ts';

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
+import { SerialMap } from '@muster/base';
 import type { Clock, Reader } from '@muster/rexi';
-import { SerialMap, writeAtOnce } from '@muster/rexi';
+import { writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../contract/limits.ts';
 import { describeBreach } from '../contract/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';

@@ -2,8 +2,9 @@ import { closeSync, mkdirSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { debuglog } from 'node:util';
+import { KeptBuild } from '@muster/base/files';
 import type { Clock } from '@muster/rexi';
-import { KeptBuild, loadDialling } from '@muster/rexi';
+import { loadDialling } from '@muster/rexi';
 import { keptFolder } from '../imprint/own-build.ts';
 
 /** Delay before a node copies its build, in ms, because other things are more urgent at its start. */

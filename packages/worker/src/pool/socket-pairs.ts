@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
+import { readMemory } from '@muster/base';
 import { os, type HeldName } from '@muster/base/os';
-import { readMemory, spoil, systemEntropy } from '@muster/rexi';
+import { spoil, systemEntropy } from '@muster/rexi';
 
 /** Two connected sockets. */
 export interface SocketPair {

@@ -1,5 +1,6 @@
+import { CallerContext } from '@muster/base';
 import type { Clock, Entropy, Timer } from '@muster/rexi';
-import { CallerContext, ClusterError, holdProcess, systemClock, systemEntropy } from '@muster/rexi';
+import { ClusterError, holdProcess, systemClock, systemEntropy } from '@muster/rexi';
 import { checkRules, checkSpec } from './check-rules.ts';
 import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';
 import type {

@@ -1,8 +1,8 @@
 /* oxlint-disable no-restricted-globals -- a command may read the date */
+import { makeDirectory, readSecretFile } from '@muster/base/files';
 import { table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
-import { makeDirectory, readSecretFile } from '@muster/rexi';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Authority, Issued, Validity } from './authority.ts';

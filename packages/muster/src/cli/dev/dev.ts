@@ -1,10 +1,11 @@
+import { makeDirectory } from '@muster/base/files';
 import { descriptorIn, isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
 import { badUsage, storePath } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError, onAbort } from '@muster/base';
 import type { Constants } from '@muster/rexi';
-import { constants, makeDirectory } from '@muster/rexi';
+import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flush, whenFree } from '@muster/backends';
 import { ClusterError } from '@muster/base';
+import { flush, replaceFile, whenFree } from '@muster/base/files';
 import type { LogStoreConfig } from '@muster/log';
 
 /** Where a node remembers which log store has its actors. That has to be outside the store. */
@@ -21,11 +21,8 @@ export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig)
   return {
     read: async () => (existsSync(path) ? parse(path, await readFile(path, 'utf8')) : undefined),
     async write(store) {
-      if (store === undefined) await whenFree(() => rm(path, { force: true }));
-      else {
-        await writeFile(`${path}.new`, JSON.stringify({ version: 1, store }), { mode: 0o600, flush: true });
-        await whenFree(() => rename(`${path}.new`, path));
-      }
+      if (store !== undefined) return replaceFile(path, JSON.stringify({ version: 1, store }));
+      await whenFree(() => rm(path, { force: true }));
       await flush(dataDir);
     },
     isUnused: () => kind === 'lmdb' && typeof directory === 'string' && !existsSync(directory) && !existsSync(path),

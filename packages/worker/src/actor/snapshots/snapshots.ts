@@ -1,9 +1,9 @@
 // oxlint-disable-next-line no-restricted-imports -- names of temporary files
 import { createHash, randomUUID } from 'node:crypto';
-import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flush, replaceFile, whenFree } from '@muster/backends';
-import { ClusterError, makeDirectory, storedVersion } from '@muster/rexi';
+import { flush, makeDirectory, replaceFile, whenFree } from '@muster/base/files';
+import { ClusterError, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
 
 /**
@@ -95,14 +95,7 @@ function fileSnapshot(dir: string, path: string, written: (path: string) => Prom
     async write(snapshot) {
       if (snapshot === undefined) return remove(dir, path);
       await makeDirectory(dir);
-      const part = `${path}.${randomUUID()}`;
-      try {
-        await writeFile(part, snapshot, { mode: 0o600, flush: true });
-        await replaceFile(part, path);
-      } catch (error) {
-        await rm(part, { force: true });
-        throw error;
-      }
+      await replaceFile(path, snapshot, `${path}.${randomUUID()}`);
       await written(path);
     },
   };

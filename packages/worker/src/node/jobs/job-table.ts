@@ -1,5 +1,5 @@
+import { SerialMap } from '@muster/base';
 import type { Ref } from '@muster/rexi';
-import { SerialMap } from '@muster/rexi';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import { Counters } from './counters.ts';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flush, whenFree } from '@muster/backends';
 import { ClusterError } from '@muster/base';
+import { replaceFile } from '@muster/base/files';
 import type { Holdings } from '@muster/rexi';
 
 /** Where a node keeps the shard map, and what it knows of its replicas. */
@@ -29,9 +29,7 @@ export async function holdingsFile(dataDir: string): Promise<HoldingsStore> {
         ...rest,
         map: map && { term: map.term, base64: Buffer.from(map.bytes).toString('base64') },
       };
-      await writeFile(`${path}.new`, JSON.stringify(written), { mode: 0o600, flush: true });
-      await whenFree(() => rename(`${path}.new`, path));
-      await flush(dataDir);
+      await replaceFile(path, JSON.stringify(written));
     },
   };
 }

@@ -1,7 +1,9 @@
-import { realpath, rename, stat } from 'node:fs/promises';
+import { renameSync, writeFileSync } from 'node:fs';
+import { realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { retry, systemClock, systemEntropy } from '@muster/base';
 import { os } from '@muster/base/os';
+import { systemClock, systemEntropy } from '../system.ts';
+import { retry } from '../retry.ts';
 
 const forbidden: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EBUSY', 'EROFS']);
 
@@ -21,10 +23,29 @@ export function whenFree<T>(work: () => Promise<T>): Promise<T> {
   });
 }
 
-/** Gives a flushed file the name of another in the same directory, and waits until the disk knows. */
-export async function replaceFile(draft: string, path: string): Promise<void> {
-  await whenFree(() => rename(draft, path));
+/**
+ * Writes a file that only its owner can read, and waits until the disk has it. After a crash it has the old content or the new.
+ * Writers that may overlap each need their own `draft`, in the same directory.
+ */
+export async function replaceFile(
+  path: string,
+  content: string | Uint8Array,
+  draft: string = `${path}.new`,
+): Promise<void> {
+  try {
+    await writeFile(draft, content, { mode: 0o600, flush: true });
+    await whenFree(() => rename(draft, path));
+  } catch (error) {
+    await rm(draft, { force: true }).catch(() => undefined); // The first error says more.
+    throw error;
+  }
   await flush(dirname(path));
+}
+
+/** Readers see the old content or the new, but a power failure may lose both. */
+export function replaceUnflushed(path: string, content: string, mode?: number): void {
+  writeFileSync(`${path}.new`, content, { mode });
+  renameSync(`${path}.new`, path);
 }
 
 /**
