@@ -33,4 +33,4 @@ export { SerialMap } from './serial-map.ts';
 export { Slots } from './slots.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
 export { TurnoverMap } from './turnover-map.ts';
-export { warn } from './warn.ts';
+export { messageOf, warn } from './warn.ts';

@@ -1,4 +1,4 @@
-import { isInteger, isObject, shown, systemClock } from '@muster/base';
+import { isInteger, isObject, shown, systemClock, warn } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
 import { Claim, holderOf, partitionOf } from './claim.ts';
@@ -379,12 +379,7 @@ export class BatchClient {
 function warnOnce(task: string): NonNullable<StageOptions['onError']> {
   let hasWarned = false;
   return (error, [row]) => {
-    if (!hasWarned)
-      // oxlint-disable-next-line no-restricted-globals -- nobody else would hear of it
-      process.emitWarning(
-        `The stage "${task}" has failed on row ${row}: ${reasonOf(error ?? 'no reason')}`,
-        'MusterWarning',
-      );
+    if (!hasWarned) warn(`The stage "${task}" has failed on row ${row}: ${reasonOf(error ?? 'no reason')}`);
     hasWarned = true;
   };
 }

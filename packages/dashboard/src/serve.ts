@@ -3,7 +3,7 @@ import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { checkOptions, ClusterError, systemClock } from '@muster/base';
+import { checkOptions, ClusterError, systemClock, warn } from '@muster/base';
 import { aListOfHosts, openDashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';
@@ -51,8 +51,7 @@ export async function serveDashboard(options: ServeOptions): Promise<DashboardSe
     { ...rest, may: (request) => (gate === undefined ? ownRole : gate.who(request as IncomingMessage)) },
     warning,
   );
-  // oxlint-disable-next-line no-restricted-globals -- this server is the shell
-  if (warning !== undefined) process.emitWarning(warning, 'MusterDashboardWarning');
+  if (warning !== undefined) warn(warning, 'MusterDashboardWarning');
   const answer: RequestListener = async (request, response) => {
     try {
       if (!isOwnHost(request.headers.host, [host, ...hosts], rest.publicUrl))

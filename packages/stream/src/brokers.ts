@@ -1,4 +1,4 @@
-import { ClusterError, type Clock, type Timer } from '@muster/base';
+import { ClusterError, messageOf, type Clock, type Timer } from '@muster/base';
 import type { DurablePublisher, Subscriber, TopicSettings } from './events.ts';
 import { holding, isRetryable } from './pause.ts';
 
@@ -102,7 +102,7 @@ export function inTime<T>(work: Promise<T>, clock: Clock, name: string, ms: numb
 
 /** The warning for a `close` that has not reached the broker. */
 export function notHandedBack(topic: string, error: unknown): string {
-  const cause = error instanceof Error ? error.message : String(error);
+  const cause = messageOf(error);
   return `A consumer of "${topic}" has closed without handing back its events, so its group gets them later. ${cause}`;
 }
 

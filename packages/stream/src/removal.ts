@@ -1,7 +1,7 @@
-import { pause, retry, type Clock } from '@muster/base';
+import { messageOf, pause, retry, type Clock } from '@muster/base';
 import { StoreError, type ObjectRef } from '@muster/store';
 import { endsWithin, Pending, untilAborted } from './stopping.ts';
-import { messageOf, warn } from './warning.ts';
+import { warn } from './warning.ts';
 
 /** Milliseconds for which a removal is repeated while its store is away. */
 const patience = 600_000;

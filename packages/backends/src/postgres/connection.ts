@@ -1,4 +1,4 @@
-import { aText, checkOptions, onAbort, systemClock, type Clock } from '@muster/base';
+import { aText, checkOptions, onAbort, systemClock, warn, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
@@ -213,11 +213,6 @@ function left(): BackendError {
 
 function closed(): BackendError {
   return new BackendError('refused', 'the connection to PostgreSQL was closed');
-}
-
-function warn(text: string): void {
-  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-  process.emitWarning(text, 'MusterWarning');
 }
 
 /** @throws like `importPeer` */

@@ -1,4 +1,4 @@
-import { backoffDelay, pause, Slots, systemClock, systemEntropy, type Clock, type Timer } from '@muster/base';
+import { backoffDelay, pause, Slots, systemClock, systemEntropy, warn, type Clock, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { Outage } from '../outage.ts';
 import { timeoutOf } from '../timeout.ts';
@@ -309,9 +309,4 @@ export class RedisConnection {
       for (const socket of this.#lane.sockets.values()) socket.probe();
     });
   }
-}
-
-function warn(text: string): void {
-  // oxlint-disable-next-line no-restricted-globals -- the default way to report
-  process.emitWarning(text, 'MusterWarning');
 }

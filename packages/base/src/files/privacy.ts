@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
 import { expectPassed, os, readGiven } from '@muster/base/os';
-import { warn } from '../warn.ts';
+import { messageOf, warn } from '../warn.ts';
 import { chmodSync, statSync, type Stats } from 'node:fs';
 import { ClusterError } from '../cluster-error.ts';
 
@@ -61,7 +61,7 @@ export function readSecretFile(path: string): string {
     return readGiven(path);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    throw bad(`The file "${path}" cannot be read: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw bad(`The file "${path}" cannot be read: ${messageOf(error)}`, error);
   }
 }
 

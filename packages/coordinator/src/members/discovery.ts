@@ -1,5 +1,5 @@
 import type { Clock, Entropy, Timer } from '@muster/base';
-import { ClusterError, pause } from '@muster/base';
+import { ClusterError, messageOf, pause } from '@muster/base';
 import { backoff } from '@muster/rexi';
 import type { NodeList } from './member-list.ts';
 import type { NodeSource } from './node-source.ts';
@@ -101,7 +101,7 @@ export class Discovery {
 
   #fail(error: unknown): void {
     if (this.#stop.signal.aborted) return;
-    this.trouble = error instanceof ClusterError ? error : noList(messageOf(error), error);
+    this.trouble = error instanceof ClusterError ? error : noList(clauseOf(error), error);
     if (this.#failedSince === undefined) this.#startReportTimer();
     this.#options.failed();
   }
@@ -120,6 +120,6 @@ function noList(why: string, cause?: unknown): ClusterError {
   return new ClusterError('unreachable', `There is no list of nodes: ${why}.`, { cause });
 }
 
-function messageOf(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).replace(/\.$/, '');
+function clauseOf(error: unknown): string {
+  return messageOf(error).replace(/\.$/, '');
 }

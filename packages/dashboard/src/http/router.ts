@@ -1,4 +1,4 @@
-import { ClusterError, type Clock } from '@muster/base';
+import { ClusterError, messageOf, type Clock } from '@muster/base';
 import type { ServiceCluster } from '../service/cluster.ts';
 import type { Actions } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
@@ -89,7 +89,7 @@ function failure(error: unknown): Reply {
   if (error instanceof WrongAction) return text(400, error.message);
   if (error instanceof ClusterError) return text(error.code === 'bad_options' ? 400 : 502, error.text);
   // Whatever it is, it must not end the service that shows the page.
-  return text(500, error instanceof Error ? error.message : String(error));
+  return text(500, messageOf(error));
 }
 
 function placeOf(url: string): { readonly path: string; readonly query: URLSearchParams } {

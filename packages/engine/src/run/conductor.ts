@@ -1,6 +1,6 @@
 /** Executes a run: performs what `Execution` decides, and keeps the owner of the run up to date. */
 import { shared } from '@muster/metrics';
-import { ClusterError, onAbort, pause, wallClock, type Clock, type Timer } from '@muster/base';
+import { ClusterError, messageOf, onAbort, pause, wallClock, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { Operation } from '../document/operations.ts';
 import { EngineError } from '../errors.ts';
@@ -377,8 +377,7 @@ export class Conductor {
   #explain(name: string, error: unknown): boolean {
     const isSure = error instanceof EngineError ? error.code !== 'taken_over' : !isUnanswered(error);
     if (!isSure) this.abandon(error);
-    else if (!(error instanceof EngineError))
-      this.#complain(name, { message: error instanceof Error ? error.message : String(error) });
+    else if (!(error instanceof EngineError)) this.#complain(name, { message: messageOf(error) });
     else if (error.code !== 'cancelled') {
       const { text: message, todo, conflicts } = error;
       const isRepeated = error.code === 'conflict' && this.#execution.repeatsConflict(name);

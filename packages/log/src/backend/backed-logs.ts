@@ -1,5 +1,5 @@
 import { BackendError } from '@muster/backends';
-import { holdProcess, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
+import { holdProcess, messageOf, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { LogError } from '../errors.ts';
 import { LogFigures } from '../log-figures.ts';
 import type { Log, LogStore } from '../log.ts';
@@ -171,7 +171,7 @@ export class BackedLogs implements LogStore {
     return new LogError(code, {
       log,
       store,
-      detail: error instanceof Error ? error.message : String(error),
+      detail: messageOf(error),
       cause: error,
     });
   }

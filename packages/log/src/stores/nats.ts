@@ -17,7 +17,7 @@ import {
   type StoredMessage,
   type WantedStream,
 } from '@muster/backends/nats';
-import { aFunction, ClusterError, type Rules, type Timer } from '@muster/base';
+import { aFunction, ClusterError, warn as warnAs, type Rules, type Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs, logErrorOf } from '../backend/backed-logs.ts';
@@ -500,8 +500,7 @@ function lostUpTo(log: string, position: number): LogError {
 }
 
 function warn(text: string): void {
-  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-  process.emitWarning(text, 'MusterLogWarning');
+  warnAs(text, 'MusterLogWarning');
 }
 
 /** Names may have dots, spaces and whatever else means something in a subject. */

@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import { ownFile, warnOnce } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -208,7 +209,7 @@ export class NodeProcess {
   async #fail(error: unknown): Promise<void> {
     if (this.pid !== 0) return void (await once(this.#child, 'close').catch(() => undefined));
     this.#missing = true;
-    this.#errors = `its process cannot be started: ${error instanceof Error ? error.message : String(error)}`;
+    this.#errors = `its process cannot be started: ${messageOf(error)}`;
   }
 
   #warnOfDeath(): void {

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 // The process beside an agent that works off its node's queues. It is told everything over its pipe.
-import { holdProcess, pause, systemClock as clock } from '@muster/base';
+import { holdProcess, messageOf, pause, systemClock as clock } from '@muster/base';
 import type { FromRunner, RunnerSetup, ToRunner } from '@muster/rexi';
 import { NodeRunner } from './node-runner.ts';
 
@@ -9,7 +9,7 @@ function say(message: FromRunner): void {
 }
 
 function fail(error: unknown): never {
-  process.stderr.write(error instanceof Error ? error.message : String(error));
+  process.stderr.write(messageOf(error));
   process.exit(1);
 }
 

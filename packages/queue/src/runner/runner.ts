@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
+import { messageOf } from '@muster/base';
 import { QueueError } from '../errors.ts';
 import type { Handlers, Outcome, Start } from '../protocol.ts';
 import { workHandler } from '../protocol.ts';
@@ -127,7 +128,7 @@ export class Runner {
     const { clock } = this.#port;
     await this.#port.call(workHandler, message, Math.ceil(timeout)).then(
       (answer) => this.#core.answered(message.serial, answer, clock.now()),
-      (error: unknown) => this.#core.failed(message.serial, textOf(error), clock.now()),
+      (error: unknown) => this.#core.failed(message.serial, messageOf(error), clock.now()),
     );
     // At once: the lease that allows these jobs was checked now.
     this.#step();
@@ -176,8 +177,4 @@ export class Runner {
     this.#core.ended(fence, outcome, this.#port.clock.now());
     this.#stepSoon();
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

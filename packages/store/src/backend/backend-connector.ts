@@ -1,6 +1,14 @@
 import { isFullDisk, Outage, reasonOf } from '@muster/backends';
 import { types } from 'node:util';
-import { ClusterError, shown, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
+import {
+  ClusterError,
+  shown,
+  systemClock,
+  systemEntropy,
+  warn as warnAs,
+  type Clock,
+  type Entropy,
+} from '@muster/base';
 import { after, settleEach, type MaybePromise, type Backend, type BackendItem } from './backend.ts';
 import type {
   CallOptions,
@@ -412,6 +420,5 @@ export function checkConnectorName(name: string): string {
 
 /** Node prints it to stderr, or passes it to listeners of `warning`. */
 export function warn(text: string): void {
-  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-  process.emitWarning(text, 'MusterStoreWarning');
+  warnAs(text, 'MusterStoreWarning');
 }

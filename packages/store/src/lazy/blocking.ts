@@ -1,5 +1,6 @@
 import { receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
 import type { Clock } from '@muster/base';
+import { messageOf } from '@muster/base';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
 /*
@@ -87,5 +88,5 @@ function bytesOf(told: Told, key: string): Uint8Array {
 
 function failureOf(error: unknown): { code: StoreErrorCode; detail: string | undefined } {
   if (error instanceof StoreError) return { code: error.code, detail: error.detail };
-  return { code: 'lost', detail: error instanceof Error ? error.message : String(error) };
+  return { code: 'lost', detail: messageOf(error) };
 }

@@ -1,4 +1,4 @@
-import { ClusterError, Slots, type Clock } from '@muster/base';
+import { ClusterError, messageOf, Slots, type Clock } from '@muster/base';
 import { StoreError, type ObjectRef, type Store } from '@muster/store';
 import { checkTopic } from '../arguments.ts';
 import { homeOf } from '../borrowed.ts';
@@ -8,7 +8,7 @@ import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Verbatim } from '../producer/drafts.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { endsWithin } from '../stopping.ts';
-import { messageOf, warn } from '../warning.ts';
+import { warn } from '../warning.ts';
 import type { StreamEvent } from './stream-event.ts';
 
 /** The group for which dead letters are kept. */

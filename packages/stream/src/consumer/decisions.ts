@@ -1,8 +1,8 @@
-import { ClusterError, retry, type Clock } from '@muster/base';
+import { ClusterError, messageOf, retry, type Clock } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { endsWithin, Pending, untilAborted } from '../stopping.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
-import { messageOf, warn } from '../warning.ts';
+import { warn } from '../warning.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import type { DeadLetters } from './dead-letters.ts';
 import type { Arrival, StreamEvent } from './stream-event.ts';

@@ -7,6 +7,7 @@ import {
   ClusterError,
   isInteger,
   isObject,
+  messageOf,
   systemClock,
   type Clock,
   type Rule,
@@ -45,7 +46,7 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { messageOf, warn, warnOfAsync } from '../warning.ts';
+import { warn, warnOfAsync } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { Decisions } from './decisions.ts';
 import { Intake } from './intake.ts';

@@ -9,6 +9,7 @@ import {
   checkOptions,
   ClusterError,
   JobError,
+  messageOf,
   MusterError,
   pause,
   shown,
@@ -24,7 +25,7 @@ import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../argu
 import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
 import { endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
-import { messageOf, warn } from '../warning.ts';
+import { warn } from '../warning.ts';
 import { LookAhead } from './look-ahead.ts';
 
 /** A job of a cluster, such as `cluster.jobs.resize`, or any function like it. */

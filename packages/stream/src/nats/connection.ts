@@ -11,6 +11,7 @@ import {
   type Rules,
 } from '@muster/base';
 import type { Msg } from '@nats-io/transport-node';
+import { warn } from '../warning.ts';
 import { inTime } from '../brokers.ts';
 import type { NatsEventsOptions } from './options.ts';
 
@@ -134,10 +135,4 @@ function errorOf(name: string, cause: unknown): unknown {
   if (!(cause instanceof BackendError)) return cause;
   const { code, detail } = cause;
   return new ClusterError(codes[code], `The event system "${name}" has failed: ${detail}.`, { detail, cause });
-}
-
-/** Node prints it to stderr, or passes it to listeners of `warning`. */
-function warn(text: string): void {
-  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-  process.emitWarning(text, 'MusterStreamWarning');
 }

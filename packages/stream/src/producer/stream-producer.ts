@@ -1,4 +1,13 @@
-import { anything, backoffDelay, ClusterError, pause, shown, systemClock, systemEntropy } from '@muster/base';
+import {
+  anything,
+  backoffDelay,
+  ClusterError,
+  messageOf,
+  pause,
+  shown,
+  systemClock,
+  systemEntropy,
+} from '@muster/base';
 import type { Clock, Rules, Timer } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
 import { aFlag, aSignal, checkKnown, checkTopic } from '../arguments.ts';
@@ -12,7 +21,7 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { messageOf, warn } from '../warning.ts';
+import { warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
 import { Drafts, putBody, Verbatim, withKey } from './drafts.ts';
 import { checked, type StreamProducerOptions } from './options.ts';

@@ -2,6 +2,7 @@ import { BackendError, type BackendErrorCode } from '@muster/backends';
 import { RedisConnection, redisRules, type Argument, type RedisOptions, type Script } from '@muster/backends/redis';
 import { aFunction, anything, aText, checkOptions, ClusterError, systemClock } from '@muster/base';
 import type { Clock, ErrorCode, Rules } from '@muster/base';
+import { warn } from '../warning.ts';
 import * as scripts from './scripts.ts';
 
 export interface RedisEventsOptions extends RedisOptions {
@@ -111,8 +112,7 @@ export class EventsConnection {
   }
 
   warn(text: string): void {
-    // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-    if (this.#options.report === undefined) process.emitWarning(text, 'MusterStreamWarning');
+    if (this.#options.report === undefined) warn(text);
     else this.#options.report(text);
   }
 

@@ -1,5 +1,5 @@
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
-import { onAbort } from '@muster/base';
+import { messageOf, onAbort } from '@muster/base';
 import type { ActorFacts } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ActorRole, JobEntry } from '../contract/executor.ts';
@@ -327,6 +327,6 @@ function roleOf({ entry }: Job): ActorRole {
 }
 
 function unusable(name: string, cause: unknown): ClusterError {
-  const text = cause instanceof Error ? cause.message : String(cause);
+  const text = messageOf(cause);
   return new ClusterError('unavailable', `The log of actor ${name} cannot be used: ${text}`, { cause });
 }

@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
-import { backoffDelay, holdProcess, pause } from '@muster/base';
+import { backoffDelay, holdProcess, messageOf, pause } from '@muster/base';
 import { ownFile } from '@muster/base/files';
 import { expectPassed, withPipeTexts } from '@muster/base/os';
 import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
@@ -119,7 +119,7 @@ export class QueueRunner {
       if (this.#life === undefined) await this.check(table);
       this.#serve(table);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = messageOf(error);
       this.#queues = queuesIn(table);
       this.#down ??= { why, since: this.#around.clock.now() };
       this.#around.log.write('error', 'no queue is worked off until the node restarts with other options', { why });
@@ -170,7 +170,7 @@ export class QueueRunner {
     try {
       this.#life = this.#follow(forkRunner());
     } catch (error) {
-      return this.#died(error instanceof Error ? error.message : String(error));
+      return this.#died(messageOf(error));
     }
     const { child } = this.#life;
     const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { pause } from '@muster/base';
+import { messageOf, pause } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Refusal, Transport } from '@muster/rexi';
 import {
   checkTls,
@@ -162,7 +162,7 @@ export class NodeTree {
     try {
       await this.executors.reload?.();
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = messageOf(error);
       this.#log.write('error', 'the jobs module was not reloaded; the previous one stays in use', { why });
       throw error;
     }

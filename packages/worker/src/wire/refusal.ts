@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import type { ErrorCode } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { StoreErrorCode } from '@muster/store';
@@ -46,5 +47,5 @@ function refusalOf(error: unknown): Refusal {
     const { code, message, detail } = error;
     return { of: 'cluster', code, text: message, detail };
   }
-  return { of: 'other', text: error instanceof Error ? error.message : String(error) };
+  return { of: 'other', text: messageOf(error) };
 }

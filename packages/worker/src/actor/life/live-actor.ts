@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import type { ActorFacts, Timer } from '@muster/rexi';
 import { Alarm } from './alarm.ts';
 import { ClusterError, ValueCodec } from '@muster/rexi';
@@ -392,7 +393,7 @@ export class LiveActor {
       [this.#life, this.#journal] = [life, life.journal];
       await life.journal.begin();
     } catch (cause) {
-      const text = cause instanceof Error ? cause.message : String(cause);
+      const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
     return codec.pack({ key, confirms: true, plans: true });

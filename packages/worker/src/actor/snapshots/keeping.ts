@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { maxFrameBytes } from '../../wire/inbox.ts';
 import type { ActorsOptions } from '../actors-options.ts';
@@ -63,7 +64,7 @@ export class SnapshotWriter {
     const { key } = this.#options;
     if (!keeps) return codec.pack({ key });
     const snapshot = await this.#newest().catch((cause: unknown) => {
-      throw new ClusterError('unavailable', `its snapshot cannot be read: ${textOf(cause)}`, { cause });
+      throw new ClusterError('unavailable', `its snapshot cannot be read: ${messageOf(cause)}`, { cause });
     });
     if (snapshot === undefined) await beginsAnew?.();
     return codec.pack({ key, snapshot, checks: true });
@@ -101,12 +102,8 @@ export class SnapshotWriter {
       await this.#snapshot.write(snapshot?.length === 0 ? undefined : snapshot);
     } catch (error) {
       this.#failedSnapshot = snapshot;
-      note('snapshot-lost', { actor: name, cause: textOf(error) });
+      note('snapshot-lost', { actor: name, cause: messageOf(error) });
     }
     this.#writes -= 1;
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

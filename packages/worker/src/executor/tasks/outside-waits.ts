@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a warning is the process's */
+import { warn } from '@muster/base';
 import type { JobWaits } from '@muster/rexi';
 import type { Host, HostedTask } from '../host.ts';
 
@@ -14,7 +15,7 @@ export function outsideWaits(host: Pick<Host, 'ask'>, running: () => HostedTask 
     const count = (waits.get(task) ?? 0) + by;
     waits.set(task, count);
     if (task.state === 'ended') return;
-    if (by === 1 && count === 1) host.ask(task, 'wait', nothing).catch(warn);
+    if (by === 1 && count === 1) host.ask(task, 'wait', nothing).catch(warnOfKeptSlot);
     if (by === -1 && count === 0) host.ask(task, 'go-on', nothing).catch(() => undefined);
   };
   return () => {
@@ -26,9 +27,8 @@ export function outsideWaits(host: Pick<Host, 'ask'>, running: () => HostedTask 
 }
 
 /** The job keeps its slot, and the jobs that it waits for may need that. */
-function warn(error: Error): void {
-  process.emitWarning(
+function warnOfKeptSlot(error: Error): void {
+  warn(
     `A job waits for a cluster that it connected to, and keeps its executor meanwhile: ${error.message} Use ctx.cluster instead of connect() in jobs.`,
-    'MusterWarning',
   );
 }

@@ -1,4 +1,5 @@
 /** What observers are told of a node's recent past and of its parts. Nothing changes, and every list has a maximum length. */
+import { messageOf } from '@muster/base';
 import type { ExecutorFacts, NodeEvents, OperationAnswers, PartFacts, Peer } from '@muster/rexi';
 import { mostListed } from '@muster/rexi';
 import type { Executor, ExecutorProcess, Usage } from '../../contract/executor.ts';
@@ -98,7 +99,7 @@ function partOf(part: ChildInfo, now: number, trouble: (id: string) => string | 
     state,
     restarts,
     ...(startsAt !== undefined && { startsIn: Math.max(0, Math.round(startsAt - now)) }),
-    ...(lastError !== undefined && causeOf(lastError instanceof Error ? lastError.message : String(lastError))),
+    ...(lastError !== undefined && causeOf(messageOf(lastError))),
     ...(listed && { children: listed, more }),
   };
 }
