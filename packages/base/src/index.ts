@@ -6,6 +6,7 @@ export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { fitting } from './fitting.ts';
 export { Heap } from './heap.ts';
+export { LruCache } from './lru-cache.ts';
 export { explained, hideRetryable, MusterError } from './muster-error.ts';
 export { encodeName, hasLoneSurrogate } from './names.ts';
 export { ofBuild, onOtherBuild } from './one-build.ts';

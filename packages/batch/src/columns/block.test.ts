@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
+import { LruCache } from '@muster/base';
 import { Life } from '@muster/rexi/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { BlockCache } from '../storage/block-cache.ts';
 import { blocksOf, giveRows, readBlock } from './block.ts';
 import { builderFor, formOf, type Column } from './column.ts';
 
@@ -33,7 +33,7 @@ function cellsIn(bytes: Buffer, count: number): unknown[] {
 
 it('Blocks have the cells that were put, over the long life of their codec and their cache', { timeout: 60_000 }, () =>
   Life.run((life) => {
-    const cache = new BlockCache(100_000);
+    const cache = new LruCache(100_000);
     const read: unknown[] = [];
     for (let n = 0; n < 6_000; n++) {
       const column = life.list(1 + life.int(5), n % 5 === 0 ? () => life.key() : () => life.value());

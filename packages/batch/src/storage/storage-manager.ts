@@ -1,3 +1,4 @@
+import { LruCache } from '@muster/base';
 import type { Begun, BlockList, Change, ColumnForm, Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
@@ -14,7 +15,6 @@ import { proveUnits, whileUnitsStay, withOwnUnits } from './own-units.ts';
 import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } from './packed.ts';
 import { moveAll, settle, type Mover } from './settle.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
-import { BlockCache } from './block-cache.ts';
 import { ChangedRows } from './changed-rows.ts';
 import { rowFigures } from '../row-figures.ts';
 import { handedOut } from '../some-rows.ts';
@@ -81,7 +81,8 @@ export class StorageManager {
   readonly #given: BlockStore;
   /** Puts whose rows the catalog does not expect yet, and that do not wait for room. */
   readonly beginning: Set<Promise<void>> = new Set();
-  readonly #cache: BlockCache;
+  /** Consumers often take a few rows of a block at a time. */
+  readonly #cache: LruCache<number, ReadBlock>;
   readonly changed: ChangedRows = new ChangedRows();
   /** What the names of blocks begin with. */
   #born: string;
@@ -93,7 +94,7 @@ export class StorageManager {
   private constructor(options: StorageManagerOptions, { born, units }: Joined) {
     this.#given = options.blocks;
     this.#options = { ...options, blocks: withOwnUnits(options.blocks) };
-    this.#cache = new BlockCache(options.cacheBytes);
+    this.#cache = new LruCache(options.cacheBytes);
     this.#born = born;
     if (units !== undefined) this.#learn(units);
   }

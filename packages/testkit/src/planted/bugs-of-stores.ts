@@ -1,4 +1,5 @@
-import { ByteCache, Store } from '@muster/store';
+import { LruCache } from '@muster/base';
+import { Store } from '@muster/store';
 import type { Planted } from './breaking.ts';
 import { swap } from './breaking.ts';
 
@@ -7,7 +8,7 @@ export const bugsOfStores: readonly Planted[] = [
   {
     name: 'dropped-value-comes-back',
     breaks: 'A dropped value cannot be read any more, not even from a cache.',
-    plant: () => swap(ByteCache.prototype, 'delete', () => () => undefined),
+    plant: () => swap(LruCache.prototype, 'delete', () => () => undefined),
   },
   {
     name: 'refused-put-succeeds',
