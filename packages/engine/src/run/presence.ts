@@ -3,6 +3,7 @@
  * the run. So an owner keeps asking whether it has its log, and starts again if not; and a new one waits for that before it gives the run away.
  */
 import { pause, systemClock } from '@muster/base';
+import { livenessOf } from '@muster/base/os';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
 import type { LiveRun, Taken } from './live-run.ts';
@@ -57,13 +58,7 @@ export function thisProcess(): string {
 /** True only if this machine knows that. `by`: what `thisProcess` has returned there. */
 export function hasEnded(by: string): boolean {
   const pid = Number.parseInt(by, 10);
-  if (by !== `${pid}@${hostname()}`) return false;
-  try {
-    // oxlint-disable-next-line no-restricted-globals -- the signal 0 only asks
-    return !process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ESRCH';
-  }
+  return by === `${pid}@${hostname()}` && livenessOf(pid) === 'ended';
 }
 
 interface Saving {

@@ -8,6 +8,7 @@ import { isObject, pause, systemClock, wallClock } from '@muster/base';
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
+import { startMarkOf } from '@muster/base/os';
 import { canBeKey, isPlain } from '../document/values.ts';
 import { propertyOf, shown } from './failure.ts';
 import type { JobLine, Level } from './lines.ts';
@@ -106,7 +107,7 @@ export class Spool {
     const { pid } = process;
     fs.writeFileSync(
       this.#file,
-      `${JSON.stringify({ ...this.#attempt, pid, start: startOf(pid) } satisfies Header)}\n`,
+      `${JSON.stringify({ ...this.#attempt, pid, start: startMarkOf(pid) } satisfies Header)}\n`,
     );
     return this.#file;
   }
@@ -293,18 +294,9 @@ function sweep(path: string): void {
   if (wallClock() - fs.statSync(path).mtimeMs > keptMs && !isAlive(headerOf(path))) fs.rmSync(path);
 }
 
-/** In another container, another process may have the writer's id. */
+/** In another container, another process may have the writer's id. Without /proc, a reused id costs a reader `dyingMs`. */
 function isAlive(writer: Header | undefined): boolean {
-  return writer?.start !== undefined && startOf(writer.pid) === writer.start;
-}
-
-/** When a process has started. Undefined: it has ended. Empty: only /proc tells at once; a reused id then costs a reader `dyingMs`. */
-function startOf(pid: number): string | undefined {
-  // oxlint-disable-next-line no-restricted-globals -- the signal 0 only asks
-  if (!fs.existsSync('/proc/self/stat')) return quietly(() => (process.kill(pid, 0), ''));
-  const stat = quietly(() => fs.readFileSync(`/proc/${pid}/stat`, 'latin1')) ?? '';
-  const facts = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return facts[0] === 'Z' ? undefined : facts[19];
+  return writer?.start !== undefined && startMarkOf(writer.pid) === writer.start;
 }
 
 function quietly<T>(work: () => T): T | undefined {
