@@ -4,12 +4,15 @@ import { defineConfig } from 'vitest/config';
 import type { ProjectConfig, TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
 import { plainExports } from './test/harness/plain-exports.ts';
+import { Progress } from './test/harness/progress.ts';
 import { Report } from './test/harness/report.ts';
 
 const source = ['@muster/source', 'module', 'node', 'default'];
 
-export const reporters = ['default', new Report()];
-const setupFiles = ['processor-time', 'empty-tables', 'assertions'].map((name) => `test/harness/${name}.ts`);
+export const reporters = [new Progress(), new Report()];
+const setupFiles = ['processor-time', 'empty-tables', 'assertions', 'patience'].map(
+  (name) => `test/harness/${name}.ts`,
+);
 /** By default `expect.poll` gives up after a second, for which a busy machine may stand still. */
 const expect = { poll: { timeout: 20_000 } };
 
@@ -23,7 +26,10 @@ export const endToEnd = {
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
 };
 
-const unitFiles = ['packages/*/{src,test}/**/*.test.ts', 'apps/*/src/**/*.test.ts'];
+const unitFiles = (ending: string): string[] => [`{packages,apps}/*/{src,test}/**/*${ending}`];
+
+/** Unit tests that need a server, a process or real time, or that compute for more than about a second. */
+const fullUnitFiles = unitFiles('.full.test.ts');
 
 /** Unit tests read the packages' sources, so they need no build. */
 export const unitTests = (options: ProjectConfig) => ({
@@ -52,10 +58,14 @@ export const unitTests = (options: ProjectConfig) => ({
 /** Each file would load Muster anew, so they share their processes. A file fails if it leaves something for the next one. */
 const sharingProcesses = { isolate: false, setupFiles: [...endToEnd.setupFiles, 'test/harness/same-process.ts'] };
 
-const filesIn = (...folders: readonly string[]): string[] => folders.map((name) => `test/${name}/*.e2e.ts`);
+/** Tests with real processes look into /proc, so other systems run only the unit tests. */
+export const isLinux = process.platform === 'linux';
+
+const filesIn = (...folders: readonly string[]): string[] =>
+  isLinux ? folders.map((name) => `test/${name}/*.e2e.ts`) : [];
 
 /** Folders whose files run side by side. Those with long files come first, so that no processor is idle at the end. */
-const sideBySide = ['browser', 'packaging', 'faults', 'behaviour'];
+const sideBySide = ['models', 'browser', 'packaging', 'faults', 'behaviour'];
 
 /** Files named `large-*` come before all others. Node collects its whole heap for every 64 MB of buffers, and that heap is still small then. */
 const rank = ({ moduleId }: TestSpecification): number =>
@@ -74,32 +84,32 @@ const processors = Math.max(2, availableParallelism() - 1);
  * These files wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
  * more of those at once would starve the other files.
  */
-const crowded = { ...endToEnd, maxWorkers: processors + 3, maxConcurrency: processors, sequence: { groupOrder: 1 } };
+const crowded = { ...endToEnd, maxWorkers: processors + 3, maxConcurrency: processors, sequence: { groupOrder: 2 } };
 
-/** Tests with real processes look into /proc, so other systems run only the unit tests. */
-export const isLinux = process.platform === 'linux';
+const short = { maxWorkers: processors, sequence: { groupOrder: 0 } };
+const alone = { maxWorkers: 1, sequence: { groupOrder: 3 } };
 
+/** `npm test` runs the first two projects, and `npm run test:full` the others. */
 export default defineConfig({
   test: {
     reporters,
     sequence: { sequencer: ByFolder },
     projects: [
-      // More than processors: those with servers wait most of the time, and they come first.
-      unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors + 2, sequence: { groupOrder: 0 } }),
+      unitTests({ ...short, name: 'unit', include: unitFiles('.test.ts'), exclude: fullUnitFiles }),
+      { test: { ...endToEnd, ...sharingProcesses, ...short, name: 'smoke', include: filesIn('smoke') } },
+      // More than processors: those with servers wait most of the time.
+      unitTests({ name: 'unit-full', include: fullUnitFiles, maxWorkers: processors + 2, sequence: { groupOrder: 1 } }),
       // One project for these folders: each project starts its own processes.
-      { test: { ...crowded, ...sharingProcesses, name: 'e2e', include: filesIn('packaging', 'faults', 'behaviour') } },
-      { test: { ...crowded, name: 'browser', include: filesIn('browser') } },
-      // Few at a time, and nothing beside them. They wait for a third of their time.
       {
         test: {
-          ...endToEnd,
+          ...crowded,
           ...sharingProcesses,
-          name: 'timing',
-          include: filesIn('timing'),
-          maxWorkers: processors + 1,
-          sequence: { groupOrder: 2 },
+          name: 'e2e',
+          include: filesIn('models', 'packaging', 'faults', 'behaviour'),
         },
       },
-    ].slice(0, isLinux ? undefined : 1),
+      { test: { ...crowded, name: 'browser', include: filesIn('browser') } },
+      { test: { ...endToEnd, ...alone, name: 'timing', include: filesIn('timing') } },
+    ],
   },
 });

@@ -1,20 +1,10 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import type { TestSpecification } from 'vitest/node';
-import { BaseSequencer } from 'vitest/node';
 import { root } from './test/harness/root.ts';
 import { endToEnd, isLinux, reporters, unitTests } from './vitest.config.ts';
 
-/** The hunt for planted bugs takes many times as long as any other file. */
-class PlantedFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (moduleId.endsWith('/planted.long.ts') ? 0 : 1);
-    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
-  }
-}
-
-/** The files below a folder that `npm test` runs with few rounds. */
+/** The files below a folder that the other tiers run with few rounds. */
 function withRounds(folder: string): string[] {
   const files = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
   const tests = files.filter((file) => /\.(test|e2e)\.ts$/.test(file)).map((file) => join(folder, file));
@@ -33,7 +23,6 @@ export default defineConfig({
   test: {
     reporters,
     maxWorkers: 2,
-    sequence: { sequencer: PlantedFirst },
     projects: [
       // Last and alone: on a busy machine Wine stalls a node for longer than its reaper waits.
       { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 1 } } },
@@ -46,7 +35,7 @@ export default defineConfig({
           testTimeout: 3_600_000,
         },
       },
-      ...['behaviour', 'faults'].map((name) => ({
+      ...['smoke', 'behaviour', 'faults', 'models'].map((name) => ({
         test: { ...endToEnd, ...again, name, include: withRounds(`test/${name}`) },
       })),
       unitTests({ ...again, name: 'unit', include: sources.flatMap(withRounds) }),

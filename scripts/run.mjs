@@ -245,8 +245,11 @@ async function pack() {
 function model(folder, variable) {
   const options = Object.fromEntries(['minutes', 'seed', 'programs', 'on'].map((name) => [name, { type: 'string' }]));
   const env = { [variable]: JSON.stringify(parseArgs({ args, options }).values) };
-  return run(...tool('vitest', 'run', '--project=unit', `packages/${folder}/test/model`), { env });
+  return run(...tool('vitest', 'run', `packages/${folder}/test/model`), { env });
 }
+
+/** Runs these projects of vitest.config.ts. */
+const testProjects = (...names) => run(...tool('vitest', 'run', ...names.map((name) => `--project=${name}`), ...args));
 
 checkNode();
 // As npm does for its scripts, for those who call this one directly.
@@ -270,7 +273,8 @@ if (!isBuilt) await build();
 // Files that the user names are named from where npm was called.
 if (task === 'start')
   await run(process.execPath, [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
-else if (task === 'test') await run(...tool('vitest', 'run', ...args));
+else if (task === 'test') await testProjects('unit', 'smoke');
+else if (task === 'test:full') await testProjects('unit-full', 'e2e', 'browser', 'timing');
 else if (task === 'test:long') await run(...tool('vitest', 'run', '--config=vitest.long.config.ts', ...args));
 else if (task === 'check') await check();
 else if (task === 'pack') await pack();
@@ -297,7 +301,7 @@ else if (task === 'queues') await model('queue', 'MUSTER_QUEUES');
 else if (task === 'runs') await model('engine', 'MUSTER_RUNS');
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, install, build, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
+    `There is no task "${task}"; there are start, test, test:full, test:long, check, install, build, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
   );
   process.exit(2);
 }

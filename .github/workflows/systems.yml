@@ -32,7 +32,7 @@ jobs:
         run: npm run test:long
       - name: Unit tests
         if: ${{ !cancelled() }}
-        run: npm test
+        run: npm test && npm run test:full
         env:
           # These machines have no Redis or NATS, and where CI is set a skipped test fails the run.
           CI: ''

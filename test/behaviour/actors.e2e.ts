@@ -11,7 +11,7 @@ import { isAlive } from '../harness/machine.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const codec = new ValueCodec();
 const jobs = fileURLToPath(new URL('../fixtures/jobs/actors.mjs', import.meta.url));
 const snapshots = join(lab.dir, 'snapshots');

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
-import { beating, deathsAfter } from '../harness/evidence.ts';
+import { beating, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { command, jobsFile, type Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 /** Runs the command to its end. */
@@ -119,11 +119,11 @@ describe('muster-worker asked to end', () => {
     await beating(beat, 1);
     c.signal('SIGTERM');
     await until('the node drains', () => cluster.nodes()[0]?.state === 'draining');
-    const since = c.signal('SIGTERM');
+    c.signal('SIGTERM');
     // One that follows at once is taken for a copy of the first.
     const again = setInterval(() => c.signal('SIGTERM'), 100);
     void c.ended.then(() => clearInterval(again));
-    await deathsAfter(since, 10_000, { workers: [c], incarnation: cluster.incarnation, beat });
+    await untilDead({ workers: [c], incarnation: cluster.incarnation, beat });
     expect(await within('the node has ended', 25_000, c.ended)).toMatchObject({ code: 1 });
     expect(['down', 'executor_lost']).toContain((await spun).code);
     expect(c.errors).not.toContain('has drained');

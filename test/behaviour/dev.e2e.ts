@@ -23,7 +23,7 @@ import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const started: Child[] = [];
 afterAll(async () => {
   // Those of failed tests.

@@ -11,7 +11,7 @@ import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/engine.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 let cluster: Cluster;
 beforeAll(async () => {
   const nodes = await lab.nodes(['a', 'b'], { jobs });

@@ -10,7 +10,7 @@ import { afterAll, expect, it, vi } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 
 const script = fileURLToPath(new URL('../fixtures/cluster/hosted.mjs', import.meta.url));

@@ -4,7 +4,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 const jobs = join(lab.dir, 'lanes.mjs');
 writeFileSync(

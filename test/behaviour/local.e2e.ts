@@ -11,7 +11,7 @@ import { root } from '../harness/pages.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { jobsFile } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 
 const script = fileURLToPath(new URL('../fixtures/cluster/local.mjs', import.meta.url));

@@ -6,7 +6,7 @@ import { until, within } from '../harness/wait.ts';
 import { command, jobsFile } from '../harness/worker.ts';
 import { join } from 'node:path';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';

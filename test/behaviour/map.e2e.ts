@@ -7,7 +7,7 @@ import { Lab } from '../harness/lab.ts';
 import { lacksRelease, released, releasedBuild } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const jobs = fileURLToPath(new URL('../fixtures/jobs/map.mjs', import.meta.url));
 let nodes: Awaited<ReturnType<Lab['nodes']>>;
 let cluster: Cluster;

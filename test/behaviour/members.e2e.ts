@@ -7,7 +7,7 @@ import { nameServer } from '../../packages/coordinator/test/name-server.ts';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 const up = (cluster: Cluster): string[] =>

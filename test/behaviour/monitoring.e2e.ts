@@ -16,7 +16,7 @@ import { pages, readPage } from '../harness/pages.ts';
 import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const closing: (() => Promise<unknown>)[] = [];
 afterAll(async () => {
   for (const close of closing) await close();

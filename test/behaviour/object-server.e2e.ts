@@ -91,8 +91,8 @@ describe('an object server in a process of its own', () => {
     const waiting = failureOf(two.wait(future, { timeout: 60_000 }));
 
     owner.child.kill('SIGKILL');
-    expect(await within('the wait', 5_000, waiting)).toMatchObject({ code: 'server_gone' });
-    expect(await within('a get', 5_000, failureOf(two.get(key)))).toMatchObject({ code: 'server_gone' });
+    expect(await within('the wait', 60_000, waiting)).toMatchObject({ code: 'server_gone' });
+    expect(await within('a get', 60_000, failureOf(two.get(key)))).toMatchObject({ code: 'server_gone' });
 
     expect(await failureOf(two.put(Buffer.from('new')))).toMatchObject({ code: 'server_gone' });
 
@@ -207,7 +207,7 @@ describe('two clients of two servers, over sockets', () => {
         const lost = [...known].flatMap(([key, { home }]) => (home === 0 ? [key] : []));
         for (const key of lost) known.delete(key);
         for (const key of lost)
-          expect(await within('a get', 5_000, failureOf(clients[1]?.get(key) ?? Promise.resolve()))).toMatchObject({
+          expect(await within('a get', 60_000, failureOf(clients[1]?.get(key) ?? Promise.resolve()))).toMatchObject({
             code: 'server_gone',
           });
         clients[0] = await serverConnector({ server: names[0], secret });

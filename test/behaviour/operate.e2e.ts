@@ -10,13 +10,13 @@ import { holdPort } from '@muster/rigs/held-port';
 import { Child, now } from '../harness/child.ts';
 import type { Said } from '../harness/command.ts';
 import { muster } from '../harness/command.ts';
-import { beating, deathsAfter, lastBeat } from '../harness/evidence.ts';
+import { beating, untilDead, lastBeat } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const program = join(root, 'packages/muster/dist/bin/muster.js');
 const started: Child[] = [];
 let [a, b]: (Worker | undefined)[] = [];
@@ -214,7 +214,8 @@ describe('muster kills', () => {
         '',
         0,
       ]);
-      await deathsAfter(since, 500, { workers: [a, b] as Worker[], incarnation: cluster.incarnation, beat });
+      const { beats } = await untilDead({ workers: [a, b] as Worker[], incarnation: cluster.incarnation, beat });
+      expect(beats, 'no job beats after the command has ended').toBeLessThanOrEqual(since);
       expect(await failed).toMatchObject({ code: 'killed', detail: 'operator ann', ref });
       expect((await failed).message).toContain('Killed by the operator "ann": enough of it');
       expect(a?.lines('operator').at(-1)).toMatchObject({ by: 'ann', did: 'kill', refs: [ref], why: 'enough of it' });
@@ -262,7 +263,8 @@ describe('muster kills', () => {
     const killed = await muster('kill', '--coordinator', cluster.incarnation, ...there(), '--json');
     const since = now();
     expect(json(killed)).toEqual({ killed: 4, left: [], unknown: [], failures: [] });
-    await deathsAfter(since, 500, { workers: [a, b] as Worker[], incarnation: cluster.incarnation, beat });
+    const { beats } = await untilDead({ workers: [a, b] as Worker[], incarnation: cluster.incarnation, beat });
+    expect(beats, 'no job beats after the command has ended').toBeLessThanOrEqual(since);
     expect((await Promise.all(failed)).map(({ code }) => code)).toEqual(Array(4).fill('killed'));
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     const { jobs } = json(await muster('ps', ...there(), '--json')) as unknown as { jobs: { coordinator: string }[] };

@@ -10,7 +10,7 @@ import { childrenOf, isAlive } from '../harness/machine.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 1 });
+const lab = new Lab({ spares: 1, timeouts: 'real' });
 afterAll(() => lab.close());
 const jobs = join(lab.dir, 'reloaded.mjs');
 

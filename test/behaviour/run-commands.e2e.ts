@@ -16,7 +16,7 @@ const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.met
 const withActor = fileURLToPath(new URL('../fixtures/engine/with-actor.mjs', import.meta.url));
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
 const engineJobs = fileURLToPath(new URL('../../packages/engine/dist/jobs.js', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 describe('An attempt on a node with one executor', () => {

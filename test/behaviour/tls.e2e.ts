@@ -4,12 +4,12 @@ import { connect as connectTls } from 'node:tls';
 import type { TlsOptions } from '@muster/rexi';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { muster } from '../harness/command.ts';
-import { beating, deathsAfter, quiet } from '../harness/evidence.ts';
+import { beating, endedBy, untilDead, quiet } from '../harness/evidence.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const dir = join(lab.dir, 'certs');
 afterAll(() => lab.close());
 
@@ -72,10 +72,9 @@ describe('A cluster over wss', () => {
     const words =
       readFileSync(`/proc/${guardian}/cmdline`, 'latin1') + readFileSync(`/proc/${guardian}/environ`, 'latin1');
     expect(words).not.toContain('.pem');
-    const died = coordinator.signal('SIGKILL');
-    await deathsAfter(died, 4_000, { workers: nodes, incarnation, beat });
-    const ends = nodes.map((node) => node.lines('session-ended').find((line) => line['incarnation'] === incarnation));
-    expect(ends.map((line) => line?.['by'])).toEqual(['fence', 'fence']);
+    coordinator.signal('SIGKILL');
+    await untilDead({ workers: nodes, incarnation, beat });
+    expect(await endedBy({ workers: nodes, incarnation })).toEqual(['fence', 'fence']);
     await until('the guardian has gone', () => guardiansIn(lab).length === 0);
     await quiet(lab);
   });

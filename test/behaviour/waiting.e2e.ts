@@ -7,7 +7,7 @@ import { guardiansOf } from '../harness/coordinator.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const main = fileURLToPath(new URL('../fixtures/cluster/waiting.mjs', import.meta.url));
 let first: string;
 

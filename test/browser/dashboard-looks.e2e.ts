@@ -10,7 +10,7 @@ import { serviceWithPage, views } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
 
 describe.skipIf(lacksBrowser)('The page of the dashboard', () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   let browser: Browser;
   let cluster: Cluster;
   let observer: Operator;

@@ -23,7 +23,7 @@ import { serviceWithPage, views } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 let nodes: Worker[] = [];
 let cluster: Cluster;
 let observer: Operator;

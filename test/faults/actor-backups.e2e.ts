@@ -9,7 +9,7 @@ import { root } from '../harness/root.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/durable.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 /** The exit code of `muster actors`, and what it has printed. */

@@ -10,7 +10,7 @@ import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/reminded.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 /** The exit code of `muster actors`, and what it has printed. */

@@ -11,7 +11,7 @@ import { failureOf } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/durable.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 /** The exit code of `muster actors`, and what it has printed. */

@@ -12,7 +12,7 @@ import { skipsFor } from '../harness/skips.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import { command, jobsFile } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/deployed.mjs', import.meta.url));

@@ -15,7 +15,7 @@ import { failureOf, until, within } from '../harness/wait.ts';
 const labs: Lab[] = [];
 afterEach(() => Promise.all(labs.splice(0).map((lab) => lab.close())));
 
-// How soon its jobs end is in test/timing/dial.e2e.ts.
+// How its jobs end is in test/faults/dial.e2e.ts.
 describe('A node that dials a service', () => {
   it('runs its jobs and streams rows, whoever started first', async () => {
     const { lab, port, accept } = await place(labs);

@@ -36,7 +36,7 @@ async function add(cluster: Cluster, name: string, until: AbortSignal, acknowled
 it.skipIf(lacks('redis-server'))(
   'Two services that a partition shows different nodes lose no acknowledged change of a durable actor, and make none twice',
   async () => {
-    const [lab, server, stop] = [new Lab({ spares: 0 }), await startRedis(), new AbortController()];
+    const [lab, server, stop] = [new Lab({ spares: 0, timeouts: 'real' }), await startRedis(), new AbortController()];
     onTestFinished(async () => {
       stop.abort(); // Calls of a closed cluster fail at once, and would leave no time for anything else.
       await lab.close();

@@ -5,7 +5,7 @@ import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 const jobs = fileURLToPath(new URL('../fixtures/jobs/groups.mjs', import.meta.url));
 

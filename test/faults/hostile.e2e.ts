@@ -10,7 +10,7 @@ import { frame, RawPeer, samples, sendText, upgrade } from '../harness/raw.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const peers: RawPeer[] = [];
 let proxy: Proxy;
 let node: Worker;

@@ -8,7 +8,7 @@ import type { NodeOptions } from '../harness/lab.ts';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 const linked = join(lab.dir, 'linked');

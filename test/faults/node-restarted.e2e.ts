@@ -8,7 +8,7 @@ import { scratchOf } from '../harness/leftovers.ts';
 import { childrenOf, isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 describe('A node that is restarted at its address', () => {
@@ -33,7 +33,7 @@ describe('A node that is restarted at its address', () => {
   });
 });
 
-// How soon their jobs end is in test/timing/node-killed.e2e.ts.
+// How their jobs end is in test/faults/node-killed.e2e.ts.
 describe('A node whose agent and reaper are killed', () => {
   it('while its executors are stopped, leaves them to the next node on its directory, and to no other', async () => {
     const node = await lab.node('a3');

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const jobs = fileURLToPath(new URL('../fixtures/jobs/owners.mjs', import.meta.url));
 let store: RegisteredStore;
 let owners: Owners;

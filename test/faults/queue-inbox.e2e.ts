@@ -10,7 +10,7 @@ import { Lab } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/inbox.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 it.skipIf(lacksPgBouncer())(

@@ -78,7 +78,7 @@ async function addStuck(queue: Queue<unknown>, options = {}) {
 describe('A job that misbehaves', () => {
   let queue: Queue<unknown>;
   beforeAll(async () => {
-    lab = new Lab({ spares: 0 });
+    lab = new Lab({ spares: 0, timeouts: 'real' });
     ({ queue } = await startQueue(['a'], {}));
   });
   afterAll(() => lab.close());
@@ -110,7 +110,7 @@ describe('A job that misbehaves', () => {
 });
 
 describe('A queue', () => {
-  beforeEach(() => void (lab = new Lab({ spares: 0 })));
+  beforeEach(() => void (lab = new Lab({ spares: 0, timeouts: 'real' })));
   afterEach(() => lab.close());
 
   it('that has begun on two nodes is reported by both when they meet', async () => {

@@ -9,7 +9,7 @@ import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/engine.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 let proxy: Proxy;
 let cluster: Cluster;
 beforeAll(async () => {

@@ -11,7 +11,7 @@ import { root } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 const jobs = join(root, 'test/fixtures/jobs/exits-on-signals.mjs');

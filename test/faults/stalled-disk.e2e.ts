@@ -7,7 +7,7 @@ import { Lab } from '../harness/lab.ts';
 import { childrenOf } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 /** The calls of the system that change a disk. One that stalls makes them wait, and their thread with them. */

@@ -10,7 +10,7 @@ export interface Place {
 }
 
 export async function place(labs: Lab[]): Promise<Place> {
-  const lab = new Lab({ spares: 0 });
+  const lab = new Lab({ spares: 0, timeouts: 'real' });
   labs.push(lab);
   const port = await freePort();
   return { lab, port, accept: { listen: `127.0.0.1:${port}` } };

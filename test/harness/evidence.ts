@@ -1,4 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
+import { expect } from 'vitest';
 import { now } from './child.ts';
 import type { Coordinator } from './coordinator.ts';
 import { strays } from './leftovers.ts';
@@ -13,13 +14,13 @@ const beatLateness = 150;
 /** Looking at all processes takes its time on a busy machine; when jobs died is told by their files and their nodes. */
 const lateLook = 1_000;
 
-/** When the last job was alive by each of three sources, in milliseconds after a moment. */
-export interface Deaths {
+/** When the last job was alive by each of three sources. */
+interface Deaths {
   /** Processes that had begun a job of the incarnation, and what they had started: when they were seen to be gone. */
   readonly processes: number;
   /** When the nodes said that the last job of the session was dead; absent where nobody asks them. */
   readonly nodes?: number;
-  /** When a job last touched its file; below 0: before the death. */
+  /** When a job last touched its file. */
   readonly beats: number;
 }
 
@@ -91,34 +92,36 @@ export function scatterBy(coordinator: Coordinator, beat: string): (job: string)
   return (job) => coordinator.begin(job, 'scatter', job, { beat }, { over: 'nodes' });
 }
 
-/**
- * Waits until nothing of an incarnation runs, by all three sources, and tells how long after `since` each has seen the
- * last of it. @throws when one of them says that something was alive after `bound` milliseconds.
- */
-export async function deathsAfter(since: number, bound: number, scene: Scene): Promise<Deaths> {
+/** Waits until nothing of an incarnation runs, by all three sources. */
+export async function untilDead(scene: Scene, ms?: number): Promise<Deaths> {
   const { workers, incarnation, beat } = scene;
-  const patience = since + bound + lateLook - now();
   const silent = (): boolean => runners(workers, incarnation).length === 0;
-  const processes = await until(`no process of ${incarnation} is left`, () => silent() && now(), patience).catch(
-    (cause: Error) => {
-      throw new Error(`${cause.message} The nodes say: ${JSON.stringify(endsOf(scene))}.`, { cause });
-    },
-  );
-  const nodes = scene.observer && (await saidGone(scene.observer, scene));
-  const beats = lastBeat(beat);
-  await until('the files are silent', () => now() > Math.max(beats, processes) + beatLateness);
-  // What the nodes tell of their starts has been read by now.
-  if (!silent() || lastBeat(beat) > beats)
-    throw new Error(`A job of ${incarnation} was alive after all was said to be dead.`);
-  const deaths = {
-    processes: round(processes - since),
-    ...(nodes && { nodes: round(nodes - since) }),
-    beats: round(beats - since),
+  const dead = async (): Promise<Deaths | false> => {
+    if (!silent()) return false;
+    const deaths = { processes: now(), beats: lastBeat(beat) };
+    await until('the files had time to change', () => now() > deaths.processes + beatLateness);
+    // What the nodes tell of their starts has been read by now.
+    return silent() && lastBeat(beat) === deaths.beats && deaths;
   };
-  const late = Math.max(deaths.beats, deaths.nodes ?? 0) > bound;
-  if (late)
-    throw new Error(`A job was alive after ${bound} ms: ${JSON.stringify(deaths)}, ${JSON.stringify(endsOf(scene))}.`);
-  return deaths;
+  const deaths = await until(`no process of ${incarnation} is left`, dead, ms).catch((cause: Error) => {
+    throw new Error(`${cause.message} The nodes say: ${JSON.stringify(endsOf(scene))}.`, { cause });
+  });
+  return scene.observer === undefined ? deaths : { ...deaths, nodes: await saidGone(scene.observer, scene) };
+}
+
+/** For test/timing: fails if a source says that a job was alive `bound` milliseconds after `since`. */
+export async function expectDeadWithin(bound: number, since: number, scene: Scene): Promise<void> {
+  const { processes, nodes = 0, beats } = await untilDead(scene, bound + 30_000);
+  const ms = Math.round(Math.max(beats, nodes, processes - lateLook) - since);
+  tell('the last job died', { ms, bound });
+  expect(ms, JSON.stringify(endsOf(scene))).toBeLessThanOrEqual(bound);
+}
+
+/** What has ended the session of an incarnation at each node, once all have told. */
+export function endedBy({ workers, incarnation }: Omit<Scene, 'beat'>): Promise<unknown[]> {
+  const causeAt = (worker: Worker): unknown =>
+    worker.lines('session-ended').find((line) => line['incarnation'] === incarnation)?.['by'];
+  return until('each node has ended the session', () => workers.every(causeAt) && workers.map(causeAt));
 }
 
 /** How the sessions of an incarnation have ended, for who wonders why it took so long. */
@@ -150,8 +153,4 @@ export async function quiet(lab: Lab, ms = 30_000): Promise<void> {
 export function tell(what: string, figures: object): void {
   const text = Object.entries(figures).map(([name, value]) => `${name} ${String(value)}`);
   console.log(`    ${what}: ${text.join(', ')}`);
-}
-
-function round(ms: number): number {
-  return Math.round(ms * 10) / 10;
 }

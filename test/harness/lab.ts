@@ -16,7 +16,21 @@ import { Worker } from './worker.ts';
 /** For programs that start nodes themselves: those keep no executors ready. */
 export const withoutSpares = `--import=${new URL('no-spares.mjs', import.meta.url).href}`;
 
+const tenMinutes = 600_000;
+
+/** Constants with which no pause of a busy machine looks like a death. Whatever ends under them was not ended by a timeout. */
+export const patient = {
+  lease: tenMinutes,
+  vouch: tenMinutes,
+  connect: tenMinutes,
+  write: tenMinutes,
+  closedGrace: tenMinutes,
+  suspectAfter: 600,
+} as const;
+
 export interface LabOptions {
+  /** A test that waits for a timeout, as after the loss of a node, needs the real ones. Default: those of `patient`. */
+  readonly timeouts?: 'patient' | 'real';
   /** How many executors its nodes keep ready. Each is a process that a short-lived node starts in vain. Default: that of a node. */
   readonly spares?: number;
 }
@@ -58,9 +72,11 @@ export class Lab {
   readonly known: Set<number> = new Set();
   readonly #clusters: { readonly cluster: Cluster; readonly ports: readonly number[] }[] = [];
   readonly #args: readonly string[];
+  readonly #isPatient: boolean;
   #handles = 0;
 
-  constructor({ spares }: LabOptions = {}) {
+  constructor({ spares, timeouts = 'patient' }: LabOptions = {}) {
+    this.#isPatient = timeouts === 'patient';
     this.#args = spares === undefined ? [] : ['--spares', String(spares)];
     for (const dir of [this.beats, this.temporary]) mkdirSync(dir);
     writeFileSync(this.secretFile, this.secret, { mode: 0o600 });
@@ -81,7 +97,10 @@ export class Lab {
     id: string,
     { args = [], proxy, set = {}, dataDir = join(this.dir, `data-${id}`), ...given }: NodeOptions = {},
   ): Worker {
-    const settings = Object.entries(set).flatMap(([name, value]) => ['--set', `${name}=${value}`]);
+    const settings = Object.entries({ ...(this.#isPatient && patient), ...set }).flatMap(([name, value]) => [
+      '--set',
+      `${name}=${value}`,
+    ]);
     const advertise = proxy === undefined ? [] : ['--advertise', proxy.authority];
     const all = [...this.#args, ...args, ...settings, ...advertise];
     const { secretFile, env } = this;
@@ -120,7 +139,8 @@ export class Lab {
 
   /** What a coordinator of this lab needs to connect. */
   options(nodes: readonly string[], more: Partial<ConnectOptions> = {}): ConnectOptions {
-    return { nodes, secret: this.secret, minNodes: nodes.length, ...more };
+    const constants = this.#isPatient && { constants: { ...patient, ...more.constants } };
+    return { nodes, secret: this.secret, minNodes: nodes.length, ...more, ...constants };
   }
 
   /** A coordinator in this process. */
@@ -152,7 +172,12 @@ export class Lab {
   async close(): Promise<void> {
     await Promise.all(this.#clusters.map(({ cluster }) => cluster.close()));
     // While the nodes can still answer them: a guardian that is not answered stays until the leases have run out.
-    const unguarded = until('all guardians of this process have gone', () => guardiansOf(process.pid).length === 0);
+    const others = this.#isPatient ? this.coordinators.flatMap(({ pid }) => guardiansOf(pid)) : [];
+    for (const coordinator of this.coordinators) coordinator.signal('SIGKILL');
+    const unguarded = until(
+      'all guardians have gone',
+      () => guardiansOf(process.pid).length === 0 && !others.some(isAlive),
+    );
     // Nodes that stayed would fail the later files of this process too.
     await unguarded.finally(() => this.#endProcesses());
     await Promise.all(this.proxies.map((proxy) => proxy.close()));
@@ -166,7 +191,6 @@ export class Lab {
   }
 
   async #endProcesses(): Promise<void> {
-    for (const coordinator of this.coordinators) coordinator.signal('SIGKILL');
     for (const worker of this.workers) {
       for (const { pid, command } of childrenOf(worker.pid)) if (command.includes('reaper')) this.known.add(pid);
       if (worker.ending !== undefined) continue;

@@ -3,7 +3,7 @@ import { basename, dirname, relative, resolve } from 'node:path';
 import type { UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule, Vitest } from 'vitest/node';
 import { root } from './root.ts';
-import { skips, whyNotHere, wineCrashed } from './skips.ts';
+import { skips, whyNotHere } from './skips.ts';
 
 /** Says at the end of a run what took its time, and what was skipped. Where `CI` is set, a skip that is not listed fails the run. */
 export class Report implements Reporter {
@@ -33,6 +33,8 @@ export class Report implements Reporter {
     if (this.#isFiltered) {
       const hasRun = modules.some(({ children }) => [...children.allTests()].some((test) => test.diagnostic()));
       if (!hasRun) fail('No test has run: none fits the filter, or all that do are skipped.');
+      if (process.env['CI'] && this.#reasons.size > 0)
+        fail(`CI is set, so nothing may be missing:\n${indented([...this.#reasons])}`);
       return;
     }
     const unlisted = modules.flatMap(unlistedSkips);
@@ -61,7 +63,6 @@ function unlistedSkips(module: TestModule): string[] {
   const tests = [...module.children.allTests('skipped')].filter(
     (test) =>
       !skips.some((skip) => skip.file === file && test.fullName.includes(skip.test)) &&
-      (test.result() as { note?: string }).note !== wineCrashed &&
       whyNotHere(file, test.fullName) === undefined,
   );
   // A group that is still to do, or is empty, has no test that could be skipped.
@@ -77,7 +78,7 @@ function tellTimes(modules: readonly TestModule[], timesFile: string): void {
   const times = modules.map((module) => {
     const { duration, collectDuration } = module.diagnostic();
     const [processor, wall] = [module.meta().processorTime ?? 0, (duration + collectDuration) / 1_000];
-    const folder = module.project.name === 'unit' ? 'unit' : basename(dirname(module.moduleId));
+    const folder = module.project.name.startsWith('unit') ? 'unit' : basename(dirname(module.moduleId));
     return { processor, wall, name: relative(root, module.moduleId), folder };
   });
   const folders = [...new Set(times.map(({ folder }) => folder))].map((name) => {

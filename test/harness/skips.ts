@@ -30,9 +30,6 @@ export const skips: readonly Skip[] = [
   },
 ];
 
-/** So may the one test under which this happens. It says so in its note. */
-export const wineCrashed = "Wine's own server has crashed";
-
 const [both, windows] = [['macos', 'windows'], ['windows']] as const;
 const [modes, proc, cgroups] = ['Windows has no modes', 'it looks into /proc', 'only Linux has cgroups'];
 const wholeRead = 'one read of a pipe takes all that was written';

@@ -31,9 +31,6 @@ export interface System {
   close(): Promise<void>;
 }
 
-/** Wine's server has died under a program, which says nothing about that program. The next one gets a new server. */
-export class WineCrash extends Error {}
-
 type Variables = Readonly<Record<string, string | undefined>>;
 
 const fixtures = join(root, 'test/fixtures/systems');
@@ -184,7 +181,7 @@ const tellServer = (dir: string, option: string, variables: Variables): Promise<
     () => false,
   );
 
-/** The server of Wine 8 crashes now and then, and its programs then wait for ever. @throws WineCrash */
+/** The server of Wine 8 crashes now and then, and its programs then wait for ever. */
 function underWine(dir: string, first: readonly string[], variables: Variables): Run {
   const hasServer = (): Promise<boolean> => tellServer(dir, '-k0', variables);
   return async (cwd, ...words) => {
@@ -202,7 +199,7 @@ function underWine(dir: string, first: readonly string[], variables: Variables):
       if (await hasServer()) throw cause;
       for (const { pid } of processesWith(`WINEPREFIX=${variables['WINEPREFIX']}\0`))
         spawnSync('kill', ['-KILL', String(pid)]);
-      throw new WineCrash(`Wine's server has died during ${words.join(' ')}.`, { cause });
+      throw new Error(`Wine's server has died during ${words.join(' ')}.`, { cause });
     } finally {
       over.abort();
     }

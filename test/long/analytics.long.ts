@@ -26,7 +26,7 @@ interface Example {
   readonly differenceOf: (rows: Rows, official: Rows | undefined) => string | undefined;
 }
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const project = join(lab.dir, 'analytics');
 const programs: Child[] = [];
 const ten = [1, 3, 5, 6, 10, 12, 13, 14, 18, 19].map((number) => `q${number}`);

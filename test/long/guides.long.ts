@@ -8,7 +8,7 @@ import { firstPrograms, isSlow, Printed, root } from '../harness/pages.ts';
 import { expectPrints, readerIn } from '../harness/prints.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const printed = new Printed(join(lab.dir, 'pages'));
 beforeAll(() => void printed.compile(), 300_000);
 afterAll(() => lab.close());

@@ -10,7 +10,7 @@ import { root } from '../harness/root.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { until, within } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const programs: Child[] = [];
 afterAll(() => {
   for (const program of programs) program.signal('SIGKILL');

@@ -12,7 +12,7 @@ import { lacksMachines } from '../harness/machines.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 
 /** A project as the guide has it, and a service in it that asks three nodes. */

@@ -11,7 +11,7 @@ import { root } from '../harness/pages.ts';
 import { forRegistry } from '../harness/registry.ts';
 import { until, within } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 const project = join(lab.dir, 'project');
 // Next.js asks the registry for newer versions of itself, and tests talk to this machine only: nobody listens there.
 const env = { ...lab.env, NEXT_TELEMETRY_DISABLED: '1', npm_config_registry: 'http://127.0.0.1:9' };

@@ -13,15 +13,13 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { TestContext } from 'vitest';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { assemble } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, root, shownIn } from '../harness/pages.ts';
-import { wineCrashed } from '../harness/skips.ts';
 import type { Platform, System } from '../harness/systems.ts';
-import { lacksSystem, openSystem, ownNpm, WineCrash } from '../harness/systems.ts';
+import { lacksSystem, openSystem, ownNpm } from '../harness/systems.ts';
 
 /** Linux imitates both. The real ones test themselves. */
 const isImitated = process.platform === 'linux';
@@ -66,23 +64,10 @@ for (const platform of platforms)
   describe.skipIf(lacksSystem(platform))(`On ${platform}${isImitated ? ', imitated' : ''}`, () => {
     let [dir, project] = ['', ''];
     let system: System;
-    let test: TestContext | undefined;
-    let crashes = 0;
 
-    /** One crash of Wine is its own bug. With more, Muster may have begun to cause them. */
-    const skipsAtCrash =
-      (run: System['node']): System['node'] =>
-      (...words) =>
-        run(...words).catch((error: unknown) => {
-          if (error instanceof WineCrash && (crashes += 1) === 1) test?.skip(wineCrashed);
-          throw error;
-        });
-
-    beforeEach((context) => void (test = context));
     beforeAll(async () => {
       dir = realpathSync.native(mkdtempSync(join(tmpdir(), 'muster-')));
-      const opened = await openSystem(platform, dir);
-      system = { ...opened, node: skipsAtCrash(opened.node), npm: skipsAtCrash(opened.npm) };
+      system = await openSystem(platform, dir);
       project = await install(system, platform, dir);
       for (const page of ['durable-state', 'run-from-a-terminal']) copyPrograms(`docs/guides/${page}.md`, project);
       cpSync(fixtures, project, { recursive: true });
@@ -130,7 +115,7 @@ for (const platform of platforms)
     ])('%s', (_, name) => expectCase('storage.mjs', name));
 
     it.runIf(isImitated)('a service calls a job on a Linux node', async () => {
-      const lab = new Lab({ spares: 0 });
+      const lab = new Lab({ spares: 0, timeouts: 'real' });
       try {
         const { address } = await lab.node('linux', { jobs: join(project, 'jobs.mjs') });
         const own = join(project, 'remote');
@@ -175,7 +160,7 @@ for (const platform of platforms)
 
     // The real systems run all unit tests.
     it.runIf(isImitated)('the suites of the interface to the system pass', async () => {
-      const options = ['--project=unit', '--reporter=dot', '--maxWorkers=1', '--no-cache'];
+      const options = ['--reporter=dot', '--maxWorkers=1', '--no-cache'];
       const output = await system.node(root, 'node_modules/vitest/vitest.mjs', 'run', ...options, 'base/src/os/');
       expect(output).toMatch(/Tests +\d+ passed/);
     });

@@ -16,7 +16,7 @@ describe.each(released)('The release %s', (release) => {
   const isMissing = lacksRelease(release);
   let lab: Lab;
   beforeEach(() => {
-    lab = new Lab();
+    lab = new Lab({ timeouts: 'real' });
   });
   afterEach(() => lab.close());
 
@@ -73,7 +73,7 @@ describe.each(released)('The release %s', (release) => {
 const [newest = ''] = released.slice(-1);
 
 it.skipIf(lacksRelease(newest))('Busy actors lose no message while a node is upgraded and goes back', async () => {
-  const lab = new Lab({ spares: 0 });
+  const lab = new Lab({ spares: 0, timeouts: 'real' });
   onTestFinished(() => lab.close(), 120_000);
   await expectUpgradeAndBack(lab, newest, { rest: 200, between: 5 });
 });

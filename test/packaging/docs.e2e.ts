@@ -24,7 +24,7 @@ import {
 import { expectPrints, readerIn } from '../harness/prints.ts';
 import { until, within } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const printed = new Printed(join(lab.dir, 'pages'));
 let said = '';
 // The compiler has half a minute to do on a small machine, also where that has other things to do.

@@ -24,7 +24,7 @@ const [release = ''] = released.slice(-1);
 const isMissing = lacksRelease(release);
 
 describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
-  const lab = new Lab({ spares: 0 });
+  const lab = new Lab({ spares: 0, timeouts: 'real' });
   afterAll(() => lab.close());
   const jobs = join(lab.dir, 'jobs.mjs');
   writeFileSync(jobs, source);

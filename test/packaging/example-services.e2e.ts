@@ -8,7 +8,7 @@ import { examplesIn } from '../harness/examples.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { until, within } from '../harness/wait.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 const { copies, start, compile } = examplesIn(lab);
 

@@ -6,7 +6,7 @@ import { Lab } from '../harness/lab.ts';
 import { packedIn } from '../harness/packed.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 const { outputOf } = packedIn(lab);
 

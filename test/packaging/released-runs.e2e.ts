@@ -23,7 +23,7 @@ export const migrate = checkpoint(async ({ file, name }, ctx) => {
 `;
 
 describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} has begun`, () => {
-  const lab = new Lab({ spares: 0 });
+  const lab = new Lab({ spares: 0, timeouts: 'real' });
   afterAll(() => lab.close());
   const [jobs, file, link] = ['jobs.mjs', 'database', 'node_modules/@muster'].map((name) => join(lab.dir, name)) as [
     string,

@@ -113,7 +113,7 @@ function load(cluster: Cluster): () => Promise<unknown[]> {
 }
 
 describe.skipIf(isMissing)('While a node works', () => {
-  const lab = new Lab({ spares: 1 });
+  const lab = new Lab({ spares: 1, timeouts: 'real' });
   let old: Build;
   beforeAll(async () => {
     old = await releasedBuild(release);

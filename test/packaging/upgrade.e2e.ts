@@ -8,7 +8,7 @@ const isMissing = lacksRelease(release);
 
 // All releases, and more of everything: test/long/upgrade.long.ts.
 describe.skipIf(isMissing)(`A cluster of ${release} and this build`, () => {
-  const lab = new Lab({ spares: 0 });
+  const lab = new Lab({ spares: 0, timeouts: 'real' });
   afterAll(() => lab.close());
 
   it('answers services of both builds as the release did, while a node is upgraded and goes back', async () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Child, now } from '../harness/child.ts';
-import { beating, deathsAfter, runners, tell } from '../harness/evidence.ts';
+import { beating, endedBy, runners, tell, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { lacksMachines } from '../harness/machines.ts';
 import { throughout, until } from '../harness/wait.ts';
@@ -19,6 +19,7 @@ interface Step {
   readonly sum?: number;
 }
 
+// Each case sets a delay or a cut against a default timeout, so a pause of the machine would change its outcome.
 describe.skipIf(lacksMachines)('A service on another machine than its nodes', () => {
   let lab: Lab;
   let machines: Machines;
@@ -26,7 +27,7 @@ describe.skipIf(lacksMachines)('A service on another machine than its nodes', ()
   const services: CoordinatorProcess[] = [];
 
   beforeAll(async () => {
-    lab = new Lab();
+    lab = new Lab({ timeouts: 'real' });
     // Nobody has the first address of this name.
     machines = Machines.open(['a', 'b', 's'], {
       hosts: { 'twice.internal': ['fd77::99', '10.77.0.99', '10.77.0.11'] },
@@ -122,35 +123,37 @@ describe.skipIf(lacksMachines)('A service on another machine than its nodes', ()
     return { one, beat, alive: runners(nodes, one.incarnation) };
   }
 
-  const cuts = [2_000, 3_500].flatMap((ms) => (['drop', 'reset'] as const).map((how) => ({ ms, how })));
+  it.each(['drop', 'reset'] as const)(
+    'keeps its jobs while all its connections are cut for 3.5 s (%s)',
+    async (how) => {
+      const { one, beat, alive } = await working();
+      const restore = machines.cut('s', 'both', how);
+      await throughout('its jobs live', 3_500, () => runners(nodes, one.incarnation).length === alive.length);
+      restore();
+      const { rows } = await one.state('tick');
+      await until('rows go on', async () => {
+        const state = await one.state('tick');
+        expect(state.error).toBeUndefined();
+        return state.rows > rows + 100;
+      });
+      expect(runners(nodes, one.incarnation)).toEqual(alive);
+      // Its guardian has returned as well.
+      const { incarnation } = one;
+      one.signal('SIGKILL');
+      await untilDead({ workers: nodes, incarnation, beat });
+      expect(await endedBy({ workers: nodes, incarnation })).toEqual(['fence', 'fence']);
+    },
+  );
 
-  it.each(cuts)('keeps its jobs while all its connections are cut for $ms ms ($how)', async ({ ms, how }) => {
-    const { one, beat, alive } = await working();
-    const restore = machines.cut('s', 'both', how);
-    await throughout('its jobs live', ms, () => runners(nodes, one.incarnation).length === alive.length);
-    restore();
-    const { rows } = await one.state('tick');
-    await until('rows go on', async () => {
-      const state = await one.state('tick');
-      expect(state.error).toBeUndefined();
-      return state.rows > rows + 100;
-    });
-    expect(runners(nodes, one.incarnation)).toEqual(alive);
-    // Its guardian has returned as well.
-    const { incarnation } = one;
-    const killedAt = one.signal('SIGKILL');
-    tell(`killed after a cut of ${ms} ms`, await deathsAfter(killedAt, 1_000, { workers: nodes, incarnation, beat }));
-  });
-
-  it('leaves no job for long if its container is stopped and then killed, with unread data on its connections', async () => {
+  it('loses its jobs before the lease ends if its container is stopped and then killed, with unread data on its connections', async () => {
     const { one, beat } = await working();
     const { incarnation } = one;
     const all = [one.pid, ...one.guardians];
     for (const pid of all) process.kill(pid, 'SIGSTOP');
     await throughout('its jobs live', 1_500, () => runners(nodes, incarnation).length > 0);
-    const killedAt = now();
     for (const pid of all) process.kill(pid, 'SIGKILL');
-    tell('a stopped container', await deathsAfter(killedAt, 1_500, { workers: nodes, incarnation, beat }));
+    await untilDead({ workers: nodes, incarnation, beat });
+    expect(await endedBy({ workers: nodes, incarnation })).toEqual(['closed links', 'closed links']);
   });
 
   it('waits for nodes that refuse all connections for 1.5 s, and runs its calls then', async () => {
@@ -170,7 +173,7 @@ describe.skipIf(lacksMachines)('A service on another machine than its nodes', ()
     const one = await service('a', 'b');
     const asleep = [...one.guardians, one.pid];
     for (const pid of asleep) process.kill(pid, 'SIGSTOP');
-    await until('the nodes have given it up', () => nodes.every((node) => endedBy(node, one.incarnation) === 'lease'));
+    expect(await endedBy({ workers: nodes, incarnation: one.incarnation })).toEqual(['lease', 'lease']);
     const sum = one.tell('call', 'add', { a: 1, b: 2 });
     const began = now();
     for (const pid of asleep) process.kill(pid, 'SIGCONT');
@@ -178,9 +181,6 @@ describe.skipIf(lacksMachines)('A service on another machine than its nodes', ()
     tell('after a sleep', { ms: Math.round(now() - began) });
     await one.tell('close');
   });
-
-  const endedBy = (node: Worker, incarnation: string): unknown =>
-    node.lines('session-ended').find((line) => line['incarnation'] === incarnation)?.['by'];
 
   it('ends soon after its close, although its nodes are silent', async () => {
     const one = caller('a');

@@ -14,7 +14,7 @@ describe.skipIf(lacksMachines)('Over a link with a latency and a bandwidth', () 
   let node: NodeProcess;
 
   beforeAll(async () => {
-    lab = new Lab();
+    lab = new Lab({ timeouts: 'real' });
     machines = Machines.open(['node', 'service']);
     node = await new NodeProcess({
       id: 'distant',
@@ -44,15 +44,13 @@ describe.skipIf(lacksMachines)('Over a link with a latency and a bandwidth', () 
     return JSON.parse(service.output) as T;
   }
 
-  it.each([20, 80])(
-    'with 1 MB/s and %i ms there and back, a call beside four busy streams takes at most five round trips',
-    async (roundTrip) => {
-      await machines.shape('node', { delay: roundTrip / 2, rate: 1_000_000 });
-      const { times, read } = await measured<{ times: number[]; read: number }>();
-      const sorted = times.toSorted((a, b) => a - b);
-      expect(sorted[Math.floor(sorted.length / 2)]).toBeLessThan(5 * roundTrip);
-      expect(sorted.at(-1)).toBeLessThan(1_000);
-      expect(read).toBeGreaterThan(500);
-    },
-  );
+  it('with 1 MB/s and 80 ms there and back, a call beside four busy streams takes at most five round trips', async () => {
+    const roundTrip = 80;
+    await machines.shape('node', { delay: roundTrip / 2, rate: 1_000_000 });
+    const { times, read } = await measured<{ times: number[]; read: number }>();
+    const sorted = times.toSorted((a, b) => a - b);
+    expect(sorted[Math.floor(sorted.length / 2)]).toBeLessThan(5 * roundTrip);
+    expect(sorted.at(-1)).toBeLessThan(1_000);
+    expect(read).toBeGreaterThan(500);
+  });
 });

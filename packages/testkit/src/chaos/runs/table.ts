@@ -477,10 +477,10 @@ export const skipped: readonly Skipped[] = [
     name: 'clocks that drift',
     why: 'all processes of a machine share one clock; in the simulation, clocks differ by up to 1 %',
   },
-  { name: 'a death at each step of the protocol', why: 'tested in test/timing/coordinator-failpoints.e2e.ts' },
+  { name: 'a death at each step of the protocol', why: 'tested in test/faults/coordinator-failpoints.e2e.ts' },
   {
     name: 'misbehaving jobs and poisoned arguments',
-    why: 'tested one by one in test/timing/misbehaving-jobs.e2e.ts',
+    why: 'tested one by one in test/faults/misbehaving-jobs.e2e.ts',
   },
   { name: 'crash loops under supervisors', why: "tested under virtual time in the supervisor's tests" },
   { name: 'readers that stop reading', why: 'their cost is measured in test/behaviour/memory.e2e.ts' },

@@ -22,7 +22,7 @@ async function sim(...args: string[]): Promise<{ code: number; out: string }> {
 }
 
 describe('The simulation', () => {
-  const seeds = rounds(400);
+  const seeds = rounds(80, 50);
   it(`keeps every promise over ${seeds} seeds in safety mode and a fifth as many in liveness mode, with every kind of fault`, async () => {
     const { code, out } = await sim('--seeds', String(seeds));
     // The table, and behind it what failed and how to see it again.

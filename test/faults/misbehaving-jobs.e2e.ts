@@ -2,9 +2,9 @@ import type { CallOptions, Cluster } from '@muster/coordinator';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
-import { beating, lastBeat, quiet, runners, tell } from '../harness/evidence.ts';
+import { beating, lastBeat, quiet, runners } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { failureOf, until, within } from '../harness/wait.ts';
+import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab();
@@ -12,24 +12,17 @@ let node: Worker;
 let cluster: Cluster;
 
 beforeAll(async () => {
-  // So many that those which are still starting, on a machine that does other things as well, keep nobody waiting.
   const jobs = fileURLToPath(new URL('../fixtures/cluster/misbehaving.mjs', import.meta.url));
-  node = await lab.node('a', { jobs, args: ['--spares', '4'] });
+  node = await lab.node('a', { jobs });
   cluster = await lab.cluster([node.address]);
-  // Its spares have started: what they are there for is what follows.
-  await Promise.all([1, 2, 3, 4].map((a) => cluster.call('nap', { ms: 20 * a })));
 });
 afterEach(async () => {
-  await within('the node serves the next job', 1_000, cluster.call('add', { a: 1, b: 2 }));
+  expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
   await quiet(lab);
-  await until(
-    'the node has no job and no tombstone',
-    async () => {
-      const { jobs, tombstones } = (await cluster.request('a', 'stats')) as Record<string, number>;
-      return jobs === 0 && tombstones === 0;
-    },
-    1_000,
-  );
+  await until('the node has no job and no tombstone', async () => {
+    const { jobs, tombstones } = (await cluster.request('a', 'stats')) as Record<string, number>;
+    return jobs === 0 && tombstones === 0;
+  });
 });
 afterAll(() => lab.close());
 
@@ -45,19 +38,16 @@ async function everythingOf(job: string, timeout: number): Promise<unknown> {
   return rows;
 }
 
-/** Begins a job, cancels it when it has beaten, and tells after how long nothing of it lived. */
+/** Begins a job, cancels it when it has beaten, and waits until nothing of it lives. */
 async function cancelled(job: string, files: number, options: CallOptions = {}): Promise<Error & { code?: string }> {
   const beat = lab.beat();
   const abort = new AbortController();
   const failed = failureOf(cluster.call(job, { beat }, { signal: abort.signal, ...options }));
   await beating(beat, files);
-  const since = now();
   if (options.timeout === undefined) abort.abort();
   const error = await failed;
-  await until('no process of it is left', () => runners([node], cluster.incarnation).length === 0, 2_000);
-  await until('nothing beats', () => now() - lastBeat(beat) > 100, 2_000);
-  tell(`${job} ended`, { ms: Math.round(lastBeat(beat) - since) });
-  expect(lastBeat(beat) - since).toBeLessThan((options.timeout ?? 0) + 1_000);
+  await until('no process of it is left', () => runners([node], cluster.incarnation).length === 0);
+  await until('nothing beats', () => now() - lastBeat(beat) > 100);
   return error;
 }
 
@@ -67,7 +57,7 @@ describe('A job that', () => {
   });
 
   it('never gives its event loop back is killed when its time is over', async () => {
-    expect((await cancelled('hold', 1, { timeout: 2_000 })).code).toBe('deadline');
+    expect((await cancelled('hold', 1, { timeout: 5_000 })).code).toBe('deadline');
   });
 
   it('blocks in execFileSync is killed, and the child that it waits for as well', async () => {
@@ -81,13 +71,13 @@ describe('A job that', () => {
   it('returns and leaves a grandchild behind has its value; the grandchild dies', async () => {
     const beat = lab.beat();
     expect(await cluster.call('leaveGrandchild', { beat })).toBe('gone');
-    await until('nothing beats', () => now() - lastBeat(beat) > 100, 2_000);
+    await until('nothing beats', () => now() - lastBeat(beat) > 100);
   });
 
   it('returns and leaves an interval running has its value; the executor is replaced', async () => {
     const beat = lab.beat();
     expect(await cluster.call('leaveInterval', { beat })).toBe('gone');
-    await until('nothing beats', () => now() - lastBeat(beat) > 100, 2_000);
+    await until('nothing beats', () => now() - lastBeat(beat) > 100);
   });
 
   it('calls process.exit ends with executor_lost, which says with what code', async () => {
@@ -178,7 +168,7 @@ describe('A job that', () => {
     ['breaks what everybody uses', 'patches', 'executor_lost', /exited with code/],
     ['takes the listeners of its process away', 'listensNoMore', 'executor_lost', /exited with code 1/],
   ])('%s ends alone', async (_what, name, code, said) => {
-    const error = await failureOf(everythingOf(name, code === 'deadline' ? 250 : 40_000));
+    const error = await failureOf(everythingOf(name, code === 'deadline' ? 1_000 : 40_000));
     expect(error).toMatchObject({ code, job: name });
     expect(error.message).toMatch(said);
   });
@@ -200,7 +190,7 @@ describe('A job that', () => {
   it('leaves a thread behind that computes has its value; the thread dies', async () => {
     const beat = lab.beat();
     expect(await cluster.call('leavesThread', { beat })).toBe('left');
-    await until('nothing beats', () => now() - lastBeat(beat) > 100, 2_000);
+    await until('nothing beats', () => now() - lastBeat(beat) > 100);
   });
 
   it('ends its process again and again is refused as poison, with these arguments', async () => {

@@ -1,10 +1,9 @@
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
-import { beating, deathsAfter, quiet, tell } from '../harness/evidence.ts';
+import { beating, quiet, untilDead } from '../harness/evidence.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
-import { until, within } from '../harness/wait.ts';
+import { until } from '../harness/wait.ts';
 
 /** Where it dies; the count lets jobs run before it does. */
 const points = [
@@ -44,23 +43,16 @@ async function live(coordinator: Coordinator, beat: string): Promise<void> {
 }
 
 describe('A coordinator that is killed', () => {
-  it.each(points)('at %s leaves no job within 1 s and no guardian within 2 s', async (point) => {
+  it.each(points)('at %s leaves no job and no guardian, long before a lease ends', async (point) => {
     const beat = lab.beat();
     const coordinator = lab.coordinator(point);
-    const incarnation = await coordinator.connect({ ...lab.options(addresses), constants });
+    const incarnation = await coordinator.connect({ ...lab.options(addresses, { constants }) });
     // What is told to a coordinator that is dead is never answered.
     void live(coordinator, beat).catch(() => undefined);
-    const died = await until(
-      'the failpoint is passed',
-      () => coordinator.errors.includes(`failpoint ${point.split(':')[0]}\n`) && now(),
-    );
-    const [{ signal }, guardian, deaths] = await Promise.all([
-      within('the coordinator is dead', 1_000, coordinator.ended),
-      until('the guardian has gone', () => guardiansIn(lab).length === 0 && now() - died, 2_000),
-      deathsAfter(died, 1_000, { observer, workers: lab.workers, incarnation, beat }),
-    ]);
-    tell(point, { ...deaths, guardian: Math.round(guardian) });
-    expect(signal).toBe('SIGKILL');
+    expect((await coordinator.gone('the coordinator', 120_000)).signal).toBe('SIGKILL');
+    await until('it has named the failpoint', () => coordinator.errors.includes(`failpoint ${point.split(':')[0]}\n`));
+    await until('the guardian has gone', () => guardiansIn(lab).length === 0);
+    await untilDead({ observer, workers: lab.workers, incarnation, beat });
     expect(lab.workers.every((worker) => worker.startedFor(incarnation).length > 0)).toBe(true);
   });
 

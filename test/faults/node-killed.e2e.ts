@@ -1,6 +1,6 @@
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { callBadJobs, deathsAfter, tell } from '../harness/evidence.ts';
+import { callBadJobs, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { scratchOf } from '../harness/leftovers.ts';
 import { isAlive } from '../harness/machine.ts';
@@ -8,7 +8,7 @@ import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 /** An agent that dies together with the reaper that would have cleaned up behind it. */
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 interface Scene {
@@ -27,9 +27,10 @@ async function busy(id: string): Promise<Scene> {
   return { node, reaper: node.reaper ?? 0, cluster, beat };
 }
 
-async function deadWithin(ms: number, since: number, { node, cluster, beat }: Scene): Promise<void> {
-  tell('node killed', await deathsAfter(since, ms, { workers: [node], incarnation: cluster.incarnation, beat }));
-  await until('no executor is left, spares included', () => executorsOf(node).length === 0, 1_000);
+async function killAgent({ node, cluster, beat }: Scene): Promise<void> {
+  node.signal('SIGKILL');
+  await untilDead({ workers: [node], incarnation: cluster.incarnation, beat });
+  await until('no executor is left, spares included', () => executorsOf(node).length === 0);
   await cluster.close();
 }
 
@@ -44,10 +45,10 @@ function restart({ id, address }: Worker): Promise<Worker> {
 }
 
 describe('A node whose agent and reaper are killed', () => {
-  it('at once loses its spinning, blocked and forking jobs to their watchdogs within 1 s', async () => {
+  it('at once loses its spinning, blocked and forking jobs to their watchdogs', async () => {
     const scene = await busy('a1');
     process.kill(scene.reaper, 'SIGKILL');
-    await deadWithin(1_000, scene.node.signal('SIGKILL'), scene);
+    await killAgent(scene);
     const [left = ''] = scratchOf(scene.node);
     const again = await restart(scene.node);
     expect(scratchOf(again)).toHaveLength(1);
@@ -58,9 +59,9 @@ describe('A node whose agent and reaper are killed', () => {
     const scene = await busy('a2');
     process.kill(scene.reaper, 'SIGSTOP');
     onTestFinished(() => void (isAlive(scene.reaper) && process.kill(scene.reaper, 'SIGKILL')));
-    await deadWithin(1_000, scene.node.signal('SIGKILL'), scene);
+    await killAgent(scene);
     expect(isAlive(scene.reaper)).toBe(true);
     await restart(scene.node);
-    await until('the reaper is gone', () => !isAlive(scene.reaper), 1_000);
+    await until('the reaper is gone', () => !isAlive(scene.reaper));
   });
 });

@@ -8,7 +8,7 @@ import { isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 
 const jobs = jobsFile('misbehaving.mjs');
 
@@ -49,13 +49,13 @@ async function startNode(args: readonly string[] = []) {
       onTestFinished(() => Object.values(left).forEach((pid) => isAlive(pid) && process.kill(pid, 'SIGKILL')));
       return left;
     },
-    /** Kills agent and reaper, and returns the names of the processes that live a second later. */
-    async survivors(left: Record<string, number>): Promise<string[]> {
-      const alive = () => Object.entries(left).flatMap(([name, pid]) => (isAlive(pid) ? [name] : []));
-      expect(alive()).toEqual(Object.keys(left));
+    /** Kills agent and reaper, and returns the names of the processes that live when those in `left` have died. */
+    async survivors(left: Record<string, number>, others: Record<string, number> = {}): Promise<string[]> {
+      const alive = () => Object.entries({ ...left, ...others }).flatMap(([name, pid]) => (isAlive(pid) ? [name] : []));
+      expect(alive()).toEqual(Object.keys({ ...left, ...others }));
       process.kill(node.reaper ?? 0, 'SIGKILL');
       node.signal('SIGKILL');
-      await until('all are dead', () => alive().length === 0, 1_000).catch(() => undefined);
+      await until('all are dead', () => !Object.values(left).some(isAlive)).catch(() => undefined);
       return alive();
     },
   };
@@ -72,7 +72,7 @@ describe.each([
     const env = { MUSTER_EXECUTOR: `${markOf(left.executor)}0` };
     const similar = spawn('/bin/sleep', ['1000'], { stdio: 'ignore', env });
     onTestFinished(() => void similar.kill('SIGKILL'));
-    expect(await node.survivors({ ...left, similar: similar.pid ?? 0 })).toEqual(['similar']);
+    expect(await node.survivors(left, { similar: similar.pid ?? 0 })).toEqual(['similar']);
   });
 
   it('continues to watch after its executor was stopped for a while', async () => {

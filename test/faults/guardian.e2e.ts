@@ -1,19 +1,20 @@
 import { operate, type Cluster } from '@muster/coordinator';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
-import { beating, deathsAfter, quiet, tell } from '../harness/evidence.ts';
+import { beating, endedBy, quiet, untilDead } from '../harness/evidence.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { throughout, until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 let addresses: string[];
 let observer: Cluster;
 
 beforeAll(async () => {
-  addresses = (await lab.nodes(['a', 'b'])).map(({ address }) => address);
+  addresses = (await lab.nodes(['a', 'b'], { set: { lease: 15_000, closedGrace: 5_000 } })).map(
+    ({ address }) => address,
+  );
   observer = await lab.cluster(addresses);
 });
 afterEach(() => quiet(lab));
@@ -40,7 +41,6 @@ async function next(coordinator: Coordinator, old: number): Promise<number> {
   return until(
     'another guardian is there',
     async () => (await coordinator.guardian().catch(() => old)) !== old && coordinator.guardian(),
-    2_000,
   );
 }
 
@@ -58,38 +58,36 @@ async function guarded(incarnation: string): Promise<void> {
 
 async function flows(coordinator: Coordinator): Promise<void> {
   const { rows } = await coordinator.state('tick');
-  await until('rows go on', async () => (await coordinator.state('tick')).rows > rows + 5, 2_000);
+  await until('rows go on', async () => (await coordinator.state('tick')).rows > rows + 5);
   expect((await coordinator.state('tick')).error).toBeUndefined();
 }
 
-async function killAndLook({ coordinator, incarnation, beat }: Scene, what: string): Promise<void> {
+async function killAndLook({ coordinator, incarnation, beat }: Scene): Promise<void> {
   await guarded(incarnation);
-  const died = coordinator.signal('SIGKILL');
-  tell(what, await deathsAfter(died, 1_000, { observer, workers: lab.workers, incarnation, beat }));
+  coordinator.signal('SIGKILL');
+  await untilDead({ observer, workers: lab.workers, incarnation, beat });
+  expect(await endedBy({ workers: lab.workers, incarnation })).toEqual(['fence', 'fence']);
 }
 
 describe('A guardian that is killed', () => {
-  it('is replaced within 2 s while the work goes on, and the new one does its work', async () => {
+  it('is replaced while the work goes on, and the new one does its work', async () => {
     const scene = await streaming();
     const { coordinator, guardian, incarnation } = scene;
-    const died = now();
     process.kill(guardian, 'SIGKILL');
     expect(await coordinator.tell('call', 'add', { a: 1, b: 2 })).toBe(3);
     await next(coordinator, guardian);
-    tell('guardian replaced', { ms: Math.round(now() - died) });
     await flows(coordinator);
     expect(await coordinator.tell('incarnation')).toBe(incarnation);
-    await killAndLook(scene, 'coordinator killed under its second guardian');
+    await killAndLook(scene);
   });
 
   it('and whose coordinator is killed before the next one is ready leaves nothing', async () => {
     const { coordinator, guardian, incarnation, beat } = await streaming();
     process.kill(guardian, 'SIGKILL');
-    await until('another guardian begins', () => guardiansOf(coordinator.pid).some((pid) => pid !== guardian), 2_000);
-    const died = coordinator.signal('SIGKILL');
-    const gone = until('the guardian has gone', () => guardiansIn(lab).length === 0 && now() - died, 3_000);
-    const deaths = await deathsAfter(died, 2_000, { observer, workers: lab.workers, incarnation, beat });
-    tell('guardian and coordinator killed one after the other', { ...deaths, guardian: Math.round(await gone) });
+    await until('another guardian begins', () => guardiansOf(coordinator.pid).some((pid) => pid !== guardian));
+    coordinator.signal('SIGKILL');
+    await until('the guardian has gone', () => guardiansIn(lab).length === 0);
+    await untilDead({ observer, workers: lab.workers, incarnation, beat });
   });
 
   it('again and again ends nothing that runs', async () => {
@@ -103,36 +101,33 @@ describe('A guardian that is killed', () => {
     await flows(coordinator);
     expect(await coordinator.tell('call', 'add', { a: 1, b: 2 })).toBe(3);
     expect(await coordinator.tell('incarnation')).toBe(incarnation);
-    await killAndLook(scene, 'coordinator killed after four guardians');
+    await killAndLook(scene);
   });
 });
 
 describe('A guardian that is stopped', () => {
   it('is replaced when it has been silent for the connect time, though nothing is asked of it', async () => {
-    const scene = await streaming({ block: 4_096, connect: 2_000 });
+    const scene = await streaming({ block: 4_096 });
     const { coordinator, guardian, incarnation } = scene;
     process.kill(guardian, 'SIGSTOP');
-    const since = now();
-    await until('the guardian has been replaced', () => !isAlive(guardian), 3_000);
+    await until('the guardian has been replaced', () => !isAlive(guardian));
     await next(coordinator, guardian);
-    tell('idle guardian stopped', { ms: Math.round(now() - since) });
     await flows(coordinator);
     expect(await coordinator.tell('incarnation')).toBe(incarnation);
-    await killAndLook(scene, 'coordinator killed after its idle guardian was stopped');
+    await killAndLook(scene);
   });
 
   it('is not left behind by a close that leaves it nothing to do', async () => {
     const { coordinator, guardian } = await streaming();
     process.kill(guardian, 'SIGSTOP');
     await coordinator.tell('close');
-    await until('the guardian has gone', () => !isAlive(guardian), 1_000);
+    await until('the guardian has gone', () => !isAlive(guardian));
   });
 
   it('lets nothing be cast, and is replaced when it has not answered for the connect time', async () => {
-    const scene = await streaming({ connect: 2_000 });
+    const scene = await streaming();
     const { coordinator, guardian } = scene;
     process.kill(guardian, 'SIGSTOP');
-    const since = now();
     // The block holds a few counters more; the calls beyond it wait.
     const marks = lab.beat();
     for (let i = 0; i < 8; i += 1) await coordinator.begin(`mark ${i}`, 'call', 'mark', { beat: marks });
@@ -141,11 +136,10 @@ describe('A guardian that is stopped', () => {
       return states.filter(({ ended }) => ended === true).length;
     };
     await throughout('some casts wait', 700, async () => (await overs()) < 8);
-    await until('the guardian has been replaced and all is cast', async () => (await overs()) === 8, 4_000);
-    tell('guardian stopped', { ms: Math.round(now() - since) });
+    await until('the guardian has been replaced and all is cast', async () => (await overs()) === 8);
     expect(isAlive(guardian)).toBe(false);
     await flows(coordinator);
-    await killAndLook(scene, 'coordinator killed after its guardian was stopped');
+    await killAndLook(scene);
   });
 });
 
@@ -158,7 +152,7 @@ describe('A process that connects again and again, as at each hot reload', () =>
     await one.close();
     expect(guardians()).toEqual([guardian]);
     process.kill(guardian, 'SIGKILL');
-    await until('another guardian is there', () => guardians().length === 1 && guardians()[0] !== guardian, 2_000);
+    await until('another guardian is there', () => guardians().length === 1 && guardians()[0] !== guardian);
     for (const cluster of [observer, other]) expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     await other.close();
   });

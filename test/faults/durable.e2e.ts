@@ -26,7 +26,7 @@ function accountIn(cluster: Cluster, key: string, kind = 'account') {
 }
 
 describe('A durable actor with its log in LMDB on its node', () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   let cluster: Cluster;
   beforeAll(async () => {
     const { address } = await lab.node('a', { jobs });
@@ -70,7 +70,7 @@ describe('A durable actor with its log in LMDB on its node', () => {
 });
 
 it('A durable actor with its log on its node lives only there: while that is away, messages end in `unavailable`', async () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   const nodes = await lab.nodes(['a', 'b'], { jobs });
   const cluster = await lab.cluster(nodes.map(({ address }) => address));
   const account = accountIn(cluster, 'resident');
@@ -92,7 +92,7 @@ it('A durable actor with its log on its node lives only there: while that is awa
 });
 
 it('A node that drains hands the logs of its durable actors over, also of those that nobody asks for', async () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   const nodes = await lab.nodes(['a', 'b'], { jobs });
   const cluster = await lab.cluster(nodes.map(({ address }) => address));
   const accounts = Array.from({ length: 6 }, (_, n) => accountIn(cluster, `moves-${n}`));
@@ -113,7 +113,7 @@ describe.each([
   ['NATS JetStream', 'nats-server', startNats, (url: string) => ({ kind: 'nats', servers: [url] })],
 ])('A durable actor with its log in %s', (_, command, start, store) => {
   const skips = lacks(command);
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   let server: TestServer;
   let args: string[];
   beforeAll(async () => {

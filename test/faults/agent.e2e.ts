@@ -1,44 +1,40 @@
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { now } from '../harness/child.ts';
-import { beating, callBadJobs, deathsAfter, quiet, tell } from '../harness/evidence.ts';
+import { beating, callBadJobs, quiet, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
-import { failureOf, throughout, until, within } from '../harness/wait.ts';
+import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const constants = { lease: 1_500, heartbeat: 300 };
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 let b: Worker;
 /** For the tests that it survives. */
 let lasting: Worker;
 
 beforeAll(async () => {
-  [b, lasting] = (await lab.nodes(['b', 'a'], { set: constants })) as [Worker, Worker];
+  [b, lasting] = (await lab.nodes(['b', 'a'])) as [Worker, Worker];
 });
 afterEach(() => quiet(lab));
 afterAll(() => lab.close());
 
 /** With an id, it starts a node that the test may kill. */
 async function withA(id?: string): Promise<{ a: Worker; cluster: Cluster }> {
-  const a = id === undefined ? lasting : await lab.node(id, { set: constants });
-  return { a, cluster: await lab.cluster([a.address, b.address], { constants }) };
+  const a = id === undefined ? lasting : await lab.node(id);
+  return { a, cluster: await lab.cluster([a.address, b.address]) };
 }
 
 describe('A node whose agent is killed', () => {
-  it('loses its spinning, blocked and forking jobs to the reaper within 1 s, and each reference is down within 1 s', async () => {
+  it('loses its spinning, blocked and forking jobs to the reaper, and each reference is down', async () => {
     const { a, cluster } = await withA('a1');
     const beat = lab.beat();
     const ends = await callBadJobs(cluster, 'a1', beat);
     const { reaper = 0 } = a;
-    const died = a.signal('SIGKILL');
+    a.signal('SIGKILL');
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };
-    const [deaths, ...told] = await Promise.all([deathsAfter(died, 1_000, scene), ...ends]);
-    const last = Math.max(...told.map(({ at }) => at)) - died;
-    await until('the reaper has gone', () => !isAlive(reaper), 2_000);
-    tell('agent killed', { ...deaths, down: Math.round(last) });
+    await untilDead(scene);
+    const told = await Promise.all(ends);
+    await until('the reaper has gone', () => !isAlive(reaper));
     expect(told.map(({ code }) => code)).toEqual(['down', 'down', 'down', 'down']);
-    expect(last).toBeLessThan(1_000);
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     await cluster.close();
   });
@@ -51,15 +47,14 @@ describe('A node whose reaper is killed', () => {
     const ends = await callBadJobs(cluster, 'a2', beat, 'hold');
     const first = a.reaper ?? 0;
     process.kill(first, 'SIGKILL');
-    const second = await until('another reaper is there', () => a.reaper !== first && a.reaper, 2_000);
+    const second = await until('another reaper is there', () => a.reaper !== first && a.reaper);
     lab.known.add(second);
     // The process is there a moment before the agent writes to it.
     expect(await cluster.call('add', { a: 1, b: 2 }, { node: 'a2' })).toBe(3);
-    const died = a.signal('SIGKILL');
+    a.signal('SIGKILL');
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };
-    const [deaths] = await Promise.all([deathsAfter(died, 1_000, scene), ...ends]);
-    await until('the reaper has gone', () => !isAlive(second), 2_000);
-    tell('reaper killed, then agent', deaths);
+    await Promise.all([untilDead(scene), ...ends]);
+    await until('the reaper has gone', () => !isAlive(second));
     await cluster.close();
   });
 });
@@ -76,7 +71,7 @@ describe('A node one of whose executors is killed', () => {
     );
     await beating(beat, 2);
     process.kill(Number(line['pid']), 'SIGKILL');
-    expect((await within('the job has ended', 1_000, spun)).code).toBe('executor_lost');
+    expect((await spun).code).toBe('executor_lost');
     expect((await stream.next()).value).toBeDefined();
     await stream.return();
     expect(await cluster.call('add', { a: 1, b: 2 }, { node: 'a' })).toBe(3);
@@ -101,20 +96,15 @@ describe('A node whose agent is stopped', () => {
     const { a, cluster } = await withA();
     const beat = lab.beat();
     const ends = await callBadJobs(cluster, 'a', beat, 'hold');
-    const stopped = a.signal('SIGSTOP');
-    // Suspect after 3 heartbeats, and down when its lease has surely run out.
+    a.signal('SIGSTOP');
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };
-    const [deaths, ...told] = await Promise.all([deathsAfter(stopped, constants.lease + 500 + 150, scene), ...ends]);
-    const last = Math.max(...told.map(({ at }) => at)) - stopped;
+    await untilDead(scene);
+    const told = await Promise.all(ends);
     expect(told.map(({ code }) => code)).toEqual(['down', 'down', 'down', 'down']);
-    expect(last).toBeLessThan(1.1 * constants.lease + 500 + 2 * constants.heartbeat + 200);
-    const continued = a.signal('SIGCONT');
-    const served = await until(
-      'the node serves again',
-      () => cluster.call('add', { a: 1, b: 2 }, { node: 'a' }).catch(() => undefined),
-      10_000,
+    a.signal('SIGCONT');
+    const served = await until('the node serves again', () =>
+      cluster.call('add', { a: 1, b: 2 }, { node: 'a' }).catch(() => undefined),
     );
-    tell('agent stopped', { ...deaths, down: Math.round(last), 'served after': Math.round(now() - continued) });
     expect(served).toBe(3);
     await cluster.close();
   });

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 
 it.each([
   // More programs on a cluster: test/long/differ.long.ts.
-  ['on a cluster', rounds(4, 2), false],
+  ['on a cluster', rounds(4, 12), false],
   // The first ten have no reduction.
   ['on a cluster in one process', rounds(20, 15), true],
 ])('Ordinary programs come to the same %s as in plain JavaScript, and leave nothing over', async (_, count, memory) => {

@@ -10,7 +10,7 @@ import type { Worker } from '../harness/worker.ts';
 const jobs = fileURLToPath(new URL('../fixtures/jobs/batch.mjs', import.meta.url));
 
 it('Jobs on several nodes fill the columns of the same rows', async () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   const storage = { kind: 'file', directory: join(lab.dir, 'cells') };
   const nodes = await lab.nodes(['a', 'b'], { jobs });
   const cluster = await lab.cluster(nodes.map(({ address }) => address));
@@ -30,7 +30,7 @@ it('Jobs on several nodes fill the columns of the same rows', async () => {
 });
 
 it('A job reads a column of rows that it was told of, also while their cells move to another node', async () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   const nodes = await lab.nodes(['a', 'b', 'c'], { jobs });
   const cluster = await lab.cluster(nodes.map(({ address }) => address));
   const args = { storage: { name: 'moved', node: 'a', units: ['a', 'b'] } };
@@ -63,7 +63,7 @@ it('A job reads a column of rows that it was told of, also while their cells mov
 });
 
 it('A pipeline loses nothing and repeats nothing while its catalog, a unit, producers and consumers are killed', async () => {
-  const lab = new Lab();
+  const lab = new Lab({ timeouts: 'real' });
   const nodes = await lab.nodes(['a', 'b', 'c', 'd'], { jobs });
   const [a, b, c] = nodes as [Worker, Worker, Worker, Worker];
   const cluster = await lab.cluster(nodes.map(({ address }) => address));

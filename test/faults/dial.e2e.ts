@@ -8,7 +8,7 @@ import { Child, now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { edge, place } from '../harness/edge.ts';
 import type { Scene } from '../harness/evidence.ts';
-import { beginBadJobs, deathsAfter, quiet, scatterBy, tell } from '../harness/evidence.ts';
+import { beginBadJobs, endedBy, quiet, scatterBy, tell, untilDead } from '../harness/evidence.ts';
 import { killBoth } from '../harness/kill-both.ts';
 import { guardiansIn, type Lab } from '../harness/lab.ts';
 import type { Proxy } from '../harness/proxy.ts';
@@ -18,6 +18,9 @@ import type { Worker } from '../harness/worker.ts';
 
 const labs: Lab[] = [];
 afterEach(() => Promise.all(labs.splice(0).map((lab) => lab.close())));
+
+/** Otherwise a guardian that waits a second for a processor would find its work done. */
+const onlyByFence = ['--set', 'closedGrace=600000'];
 
 interface Death {
   /** Done while the jobs run. */
@@ -40,22 +43,23 @@ async function killed(
   const beat = lab.beat();
   await beginBadJobs(scatterBy(coordinator, beat), { beat, nodes: workers.length, busy });
   await before?.(coordinator);
-  const died = both ? await killBoth(coordinator) : coordinator.signal('SIGKILL');
+  if (both) await killBoth(coordinator);
+  else coordinator.signal('SIGKILL');
   const scene: Scene = { workers, incarnation, beat };
-  tell('service killed', await deathsAfter(died, both ? 2_000 : 1_000, scene));
+  await untilDead(scene);
   const by = both ? 'closed links' : 'fence';
-  expect(workers.map((worker) => worker.lines('session-ended')[0]?.['by'])).toEqual(workers.map(() => by));
-  await until('the guardian has gone', () => guardiansIn(lab).length === 0, 2_000);
+  expect(await endedBy(scene)).toEqual(workers.map(() => by));
+  await until('the guardian has gone', () => guardiansIn(lab).length === 0);
   await quiet(lab);
 }
 
 describe('A node that dials a service', () => {
-  it('has no job of a service 1 s after that was killed: its guardian has a connection of its own', async () => {
+  it('has no job of a service after that was killed: its guardian has a connection of its own', async () => {
     const { lab, port, accept } = await place(labs);
-    await killed(lab, await edge(lab, port, ['a', 'b']), { accept }, { busy: 'spin' });
+    await killed(lab, await edge(lab, port, ['a', 'b'], onlyByFence), { accept }, { busy: 'spin' });
   });
 
-  it('has none 2 s after the service and its guardian were killed at once: both links are closed', async () => {
+  it('has none after the service and its guardian were killed at once: both links are closed', async () => {
     const { lab, port, accept } = await place(labs);
     await killed(lab, await edge(lab, port, ['a']), { accept }, { both: true });
   });
@@ -64,7 +68,7 @@ describe('A node that dials a service', () => {
     const { lab, port, accept } = await place(labs);
     const proxy = await lab.proxy();
     proxy.target = port;
-    const [node] = await lab.nodes(['a'], { args: ['--dial', proxy.authority] });
+    const [node] = await lab.nodes(['a'], { args: ['--dial', proxy.authority, ...onlyByFence] });
     if (node === undefined) throw new Error('There is no node.');
     const observer = await lab.cluster([node.address]);
     /** With that of the observer. */
@@ -96,7 +100,12 @@ describe('A node that dials a service', () => {
       key: join(dir, `${id}.key`),
     });
     const { ca, cert, key } = files('a');
-    const workers = await edge(lab, port, ['a'], ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key]);
+    const workers = await edge(
+      lab,
+      port,
+      ['a'],
+      [...onlyByFence, '--tls-ca', ca, '--tls-cert', cert, '--tls-key', key],
+    );
     await killed(lab, workers, { accept, tls: files('coordinator') });
   });
 });

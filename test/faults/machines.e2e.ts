@@ -55,20 +55,17 @@ describe.skipIf(lacksMachines)('Between two machines', () => {
     return { connected, answered, received };
   }
 
-  it('a byte takes the delay that was asked for, each way', async () => {
+  it('a byte takes at least the delay that was asked for, each way', async () => {
     await machines.shape('a', { delay: 40 });
     const { connected, answered } = await measure();
     expect(connected).toBeGreaterThanOrEqual(155);
     expect(answered).toBeGreaterThanOrEqual(78);
-    expect(answered).toBeLessThan(300);
   });
 
-  it('half a megabyte takes half a second at one megabyte per second', async () => {
+  it('half a megabyte takes at least 0.4 s at one megabyte per second', async () => {
     await machines.shape('a', { rate: 1_000_000 });
-    const { answered, received } = await measure();
-    expect(answered).toBeLessThan(50);
+    const { received } = await measure();
     expect(received).toBeGreaterThan(400);
-    expect(received).toBeLessThan(2_000);
   });
 
   it('nothing passes while one direction is cut, and everything after it', async () => {

@@ -24,7 +24,7 @@ beforeAll(() => {
   all = listed('--cached', '--others').filter((file) => !deleted.includes(file));
 });
 
-it('Each test file is in npm test or in the long run', () => {
+it('Each test file is in a tier', () => {
   // kafka.long.ts runs this one, as its users do.
   const ofExample = 'examples/kafka/kafka-events.test.js';
   const tests = all.filter((file) => /\.(test|spec|e2e|long)\.[cm]?[jt]sx?$/.test(file) && file !== ofExample);

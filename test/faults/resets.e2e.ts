@@ -6,7 +6,7 @@ import type { Proxy } from '../harness/proxy.ts';
 import type { Direction, Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ timeouts: 'real' });
 let proxy: Proxy;
 let node: Worker;
 

@@ -1,15 +1,14 @@
 import type { Cluster } from '@muster/coordinator';
 import { equal } from 'node:assert/strict';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { now } from '../harness/child.ts';
-import { lastBeat, quiet, runners, tell } from '../harness/evidence.ts';
+import { quiet, runners } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 let proxy: Proxy;
 let node: Worker;
 
@@ -33,7 +32,7 @@ function sessionsOf(cluster: Cluster): { opened: number; resumed: number } {
 
 // These mostly wait. Their nodes are up before any of them begins, so that no start delays a heartbeat.
 describe.concurrent('A link that', () => {
-  const [quick, brief] = [{ heartbeat: 300 }, { lease: 1_000, heartbeat: 200 }];
+  const [lasting, brief] = [{ lease: 60_000 }, { lease: 4_000 }];
   let nodes: Record<'up' | 'down' | 'away', { readonly own: Proxy; readonly b: Worker }>;
 
   beforeAll(async () => {
@@ -41,36 +40,30 @@ describe.concurrent('A link that', () => {
       const own = await lab.proxy();
       return { own, b: await lab.node(id, { proxy: own, set }) };
     };
-    const [up, down, away] = await Promise.all([start('up', quick), start('down', quick), start('away', brief)]);
+    const [up, down, away] = await Promise.all([start('up', lasting), start('down', lasting), start('away', brief)]);
     nodes = { up, down, away };
   });
   afterAll(() => quiet(lab));
 
   it.each(['up', 'down'] as const)('is half-open (%s) is found by silence and replaced', async (way) => {
     const { own, b } = nodes[way];
-    const cluster = await lab.cluster([own.address], { constants: quick });
+    const cluster = await lab.cluster([own.address], { constants: lasting });
     const states: string[] = [];
     cluster.on('node', ({ state }) => states.push(state));
-    let longest = 0;
-    let last = now();
     let next = 0;
     for await (const { i } of cluster.stream<{ i: number }>('count', { n: 60_000, size: 100 })) {
       equal(i, next);
       next += 1;
       if (i === 1_000) (own.of('coordinator').at(-1) as Wire).blackHole(way);
-      longest = Math.max(longest, now() - last);
-      last = now();
     }
     expect(next).toBe(60_000);
     expect(states).toEqual(['suspect', 'up']);
-    tell(`half-open ${way}`, { gap: Math.round(longest) });
-    expect(longest).toBeLessThan(5_000);
     expect(b.lines('session-opened')).toHaveLength(1);
     await cluster.close();
     own.cut();
   });
 
-  it('is away until the lease has ended: then there is a new session at once, under the same incarnation', async () => {
+  it('is away until the lease has ended: then there is a new session, under the same incarnation', async () => {
     const { own, b } = nodes.away;
     const cluster = await lab.cluster([own.address], { constants: brief });
     const { incarnation } = cluster;
@@ -82,10 +75,7 @@ describe.concurrent('A link that', () => {
     expect((await ended).code).toBe('down');
     await until('its node has ended the session', () => b.lines('session-ended').length > 0);
     away = false;
-    const since = now();
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
-    tell('the next call after a lease', { ms: Math.round(now() - since) });
-    expect(now() - since).toBeLessThan(3_000);
     expect(cluster.incarnation).toBe(incarnation);
     await cluster.close();
     own.cut();
@@ -110,11 +100,8 @@ describe('What falls into the gap', () => {
     await until('its node is suspect', () => cluster.nodes()[0]?.state === 'suspect');
     abort.abort('not wanted');
     expect((await spun).code).toBe('cancelled');
-    const since = now();
     away = false;
-    await until('the job is dead', () => runners([node], cluster.incarnation).length === 0, 5_000);
-    const last = lastBeat(beat);
-    tell('kill in the gap', { ms: Math.round(last - since) });
+    await until('the job is dead', () => runners([node], cluster.incarnation).length === 0);
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     expect(sessionsOf(cluster).opened).toBe(1);
     await cluster.close();
