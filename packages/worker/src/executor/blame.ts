@@ -1,3 +1,5 @@
+import type { JobContexts, Owner } from './job-contexts.ts';
+
 /** What is known about an uncaught error or a printed line. */
 export interface ErrorScene<T> {
   /** The job that caused it. `everybody`: a resource that outlives jobs. Undefined: unknown. */
@@ -31,3 +33,30 @@ function blameOf<T>({ owner, running, isShared, isUntracked, hasStrays }: ErrorS
 
 /** An object, so that a test build can replace the rule. */
 export const blaming: { of: <T>(scene: ErrorScene<T>) => Blame<T> } = { of: blameOf };
+
+/** Remembers what ended jobs have left in an executor, as far as it decides whose a later error is. */
+export class BlameTracker {
+  readonly #contexts: JobContexts;
+  /** Ended jobs whose connections others may use. */
+  readonly #lenders: WeakSet<Owner> = new WeakSet();
+  #hasStrays = false;
+
+  constructor(contexts: JobContexts) {
+    this.#contexts = contexts;
+  }
+
+  ended(job: Owner): void {
+    this.#hasStrays ||= this.#contexts.wasUntracked(job);
+  }
+
+  leftConnections(job: Owner): void {
+    this.#lenders.add(job);
+  }
+
+  /** `sharesPool`: whether the owner ran beside other jobs, and any of them has left a connection. */
+  of(owner: ErrorScene<Owner>['owner'], running: readonly Owner[], sharesPool: () => boolean): Blame<Owner> {
+    const isShared = (): boolean => (typeof owner === 'object' && this.#lenders.has(owner)) || sharesPool();
+    const isUntracked = (job: Owner): boolean => this.#contexts.wasUntracked(job);
+    return blaming.of({ owner, running, isShared, isUntracked, hasStrays: this.#hasStrays });
+  }
+}

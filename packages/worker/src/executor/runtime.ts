@@ -11,8 +11,7 @@ import { agentConnector } from './agent-connector.ts';
 import type { Holder, Owner } from './job-contexts.ts';
 import { JobContexts, noJob } from './job-contexts.ts';
 import { BatchTask } from './tasks/batch-task.ts';
-import type { Blame } from './blame.ts';
-import { blaming } from './blame.ts';
+import { type Blame, BlameTracker } from './blame.ts';
 import type { Crowd } from './busy-signs.ts';
 import { BusySigns } from './busy-signs.ts';
 import type { Failure } from '../contract/executor.ts';
@@ -112,10 +111,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly #counts: Counts;
   readonly #heldObjects: HeldObjects;
   readonly #tasks: SerialMap<RunningTask> = new SerialMap();
-  /** Whether a job has ended that was not tracked all the time. */
-  #hasUntracked = false;
-  /** Ended jobs whose connections others may use, see `ErrorScene`. */
-  readonly #sharedConnections: WeakSet<Owner> = new WeakSet();
+  readonly #blame: BlameTracker = new BlameTracker(this.contexts);
   /** The last job that was not tracked all the time. */
   #untracked: RunningTask | undefined;
   /** Number of turns of the single running stream. */
@@ -126,20 +122,9 @@ export class Runtime implements Host, Tenants, Crowd {
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
-  constructor({
-    node,
-    dataDir,
-    clock,
-    turn,
-    jobs,
-    quiet,
-    lazyValues,
-    escapes = true,
-    cpuMs = () => clock.now(),
-    send,
-    flush = () => undefined,
-    congested,
-  }: RuntimeOptions) {
+  constructor(options: RuntimeOptions) {
+    const { node, dataDir, clock, turn, jobs, quiet, lazyValues, send, congested } = options;
+    const { escapes = true, cpuMs = () => clock.now(), flush = () => undefined } = options;
     this.node = node;
     this.dataDir = dataDir;
     this.clock = clock;
@@ -318,7 +303,7 @@ export class Runtime implements Host, Tenants, Crowd {
     if (task.actor === undefined) this.#quiet.ended?.(task.alone, task.hasFailed);
     this.step(task);
     this.#turns = 0;
-    if (this.contexts.wasUntracked(task)) this.#hasUntracked = true;
+    this.#blame.ended(task);
     // After the job's remaining work in this turn, and written together with its end.
     if (task.alone) this.turn.atEnd(() => this.#checkLeftovers(task));
     else if (this.#tasks.size === 0) this.flush(); // No other job could share the write.
@@ -326,22 +311,16 @@ export class Runtime implements Host, Tenants, Crowd {
 
   #checkLeftovers(task: RunningTask): void {
     this.#quiet.check((verdict, why, hasOpened) => {
-      if (hasOpened) this.#sharedConnections.add(task);
+      if (hasOpened) this.#blame.leftConnections(task);
       this.send({ type: 'fit', verdict, why });
     });
   }
 
   #blameOf(owner: Owner | typeof noJob | undefined): Blame<Owner> {
-    const isLender = (task: Owner): boolean =>
-      this.#sharedConnections.has(task) ||
-      (task instanceof RunningTask && !task.alone && this.#quiet.hasConnections === true);
-    return blaming.of<Owner>({
-      owner: owner === noJob ? 'everybody' : owner,
-      running: [...this.#tasks.values(), ...this.#validations.values()],
-      isShared: () => typeof owner === 'object' && isLender(owner),
-      isUntracked: (task) => this.contexts.wasUntracked(task),
-      hasStrays: this.#hasUntracked,
-    });
+    const sharesPool = (): boolean =>
+      owner instanceof RunningTask && !owner.alone && this.#quiet.hasConnections === true;
+    const running = [...this.#tasks.values(), ...this.#validations.values()];
+    return this.#blame.of(owner === noJob ? 'everybody' : owner, running, sharesPool);
   }
 
   #run(message: RunMessage): void {

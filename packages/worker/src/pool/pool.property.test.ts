@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { FakeExecutor } from '../../test/pool-bench.ts';
 import { PoolBench } from '../../test/pool-bench.ts';
-import { keyOf } from './starts.ts';
+import { keyOf } from './demand.ts';
 import type { Isolation, Make } from '../contract/executor.ts';
 
 const limits = { executors: 5, shared: 2 };

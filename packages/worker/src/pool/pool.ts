@@ -1,12 +1,11 @@
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../contract/executor.ts';
-import { changedMeanwhile } from '../imprint/imprint.ts';
-import { Demand } from './demand.ts';
+import { Demand, keyOf } from './demand.ts';
 import { Launcher } from './launcher.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
-import { processOf, isUp } from './pool-slot.ts';
-import { keyOf, Starts, Trial } from './starts.ts';
+import { processOf } from './pool-slot.ts';
+import { Starts } from './starts.ts';
 import { toErrorStream } from './error-stream.ts';
 import { oneLine } from '../log/log.ts';
 import type { PoolOptions, PoolSettings } from './pool-options.ts';
@@ -14,7 +13,7 @@ import { poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { choose, willBeFree, executorsFor, isBeyondLimit, isIdle, findSlot, tasksOf } from './slots.ts';
+import { choose, willBeFree, isIdle, findSlot, roomOf, tasksOf } from './slots.ts';
 import { Suspensions } from './suspensions.ts';
 import { Trim } from './trim.ts';
 import { Waiters } from './waiters.ts';
@@ -22,9 +21,6 @@ import type { Verdict } from '../wire/messages.ts';
 
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
 const settleTimeoutMs = 1_000;
-
-/** Warn if the jobs module takes longer than this to load, in ms. */
-const slowLoadMs = 5_000;
 
 /**
  * Starts a pool of executors with its reaper. Resolves when the first executor has loaded the jobs module and reported its
@@ -48,7 +44,7 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
   }
 }
 
-/** Assigns executors to jobs, and starts, reuses and ends them. */
+/** Assigns executors to jobs, and reuses or ends them afterwards. `Starts` adds as many as `Demand` asks for. */
 export class Pool<E extends PooledExecutor = PooledExecutor> implements Executors {
   readonly #settings: PoolSettings;
   readonly #launcher: ExecutorSource<E>;
@@ -60,12 +56,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #suspensions: Suspensions;
   readonly #trim: Trim;
   readonly #metrics: PoolMetrics;
-  readonly #defaultMake: string;
   readonly #demand: Demand;
-  #jobs: ReadonlyMap<string, JobEntry> = new Map();
-  #opening: { resolve(): void; reject(error: Error): void } | undefined;
-  /** The executor that tries to load a new version of the jobs module. Its success decides for all others. */
-  #reload: Trial | undefined;
   #closing: Promise<void> | undefined;
   /** A suspended executor resumed, so there may be too many. */
   #mayExceed = false;
@@ -76,13 +67,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#settings = settings;
     this.#launcher = launcher;
     this.#metrics = new PoolMetrics(settings.clock, this.#slots, settings.metrics);
-    this.#defaultMake = keyOf(settings.make ?? {});
-    this.#demand = new Demand(this.#defaultMake, settings.spares);
+    this.#demand = new Demand(settings, this.#slots, this.#waiters);
     this.#trim = new Trim({
       ...settings,
       spares: (make) => this.#demand.sparesOf(make),
       slots: this.#slots,
-      end: (slot, why) => this.#end(slot, why),
+      end: (slot, why) => this.#starts.end(slot, why),
     });
     this.#suspensions = new Suspensions({
       ...settings,
@@ -97,25 +87,19 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       ...settings,
       launcher,
       slots: this.#slots,
-      hasRoom: () => this.#room > 0,
-      wanted: () => this.#demand.wanted(this.#waiters.wishes, this.#slots),
-      isUrgent: () => this.#waiters.size > 0 && (this.#room > 0 || this.#demand.hasOtherMakes),
-      makeRoom: (make) => this.#makeRoom(make),
+      waiters: this.#waiters,
+      demand: this.#demand,
       keeper: (slot) => this.#keeperOf(slot),
-      launched: (slot, executor) => this.#launched(slot, executor),
-      unlaunched: (error, slot) => this.#failed(this.#unavailable('An executor cannot be started.', error), slot),
-      overdue: (slot, why) => this.#end(slot, why),
+      changed: () => this.#fill(),
     });
   }
 
   get jobs(): ReadonlyMap<string, JobEntry> {
-    return this.#jobs;
+    return this.#starts.jobs;
   }
 
   get trouble(): string | undefined {
-    if (!this.#starts.failing || [...this.#slots].some(isUp)) return undefined;
-    const { cause } = this.#starts;
-    return `No executor can be started${cause === undefined ? '.' : `: ${cause.message}`}`;
+    return this.#starts.trouble;
   }
 
   get processes(): NonNullable<Executors['processes']> {
@@ -128,31 +112,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return this.#slots.size;
   }
 
-  /** Number of executors that may be added. Negative for a moment after a suspended one resumes. */
-  get #room(): number {
-    const { executors } = this.#settings.limits;
-    return executors - this.#slots.size + [...this.#slots].filter(isBeyondLimit).length;
-  }
-
-  /** Starts the first executor. The others follow after it has loaded the module. */
   open(): Promise<void> {
-    const { clock, loadTimeout, jobs, warn } = this.#settings;
-    const hint = clock.after(slowLoadMs, () =>
-      warn(
-        `The jobs module ${jobs} is still loading after ${slowLoadMs / 1_000} s; the limit is ${loadTimeout / 1_000} s.`,
-      ),
-    );
-    return new Promise<void>((resolve, reject) => {
-      this.#opening = { resolve, reject };
-      this.#starts.start(this.#defaultMake, true);
-    }).finally(() => hint.cancel());
+    return this.#starts.open();
   }
 
-  async reload(): Promise<void> {
-    if (this.#closing !== undefined) throw this.#unavailable('The node is closing.');
-    await this.#reload?.over.catch(() => undefined); // The running attempt may have read older files.
-    this.#reload ??= new Trial(this.#starts.start(this.#defaultMake, true));
-    return this.#reload.over;
+  reload(): Promise<void> {
+    return this.#starts.reload();
   }
 
   acquire(
@@ -167,10 +132,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       fresh,
       aside,
       leavesRoom,
-      make: make === undefined ? this.#defaultMake : keyOf(make),
+      make: make === undefined ? this.#demand.defaultMake : keyOf(make),
     };
     this.#demand.note(wish.make);
-    if (this.#closing !== undefined) return Promise.reject(this.#unavailable('The node is closing.'));
+    if (this.#closing !== undefined) return Promise.reject(this.#starts.unavailable('The node is closing.'));
     if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
     const { limits } = this.#settings;
     if (aside && !this.#own.admits(incarnation, this.#waiters.wishes, limits)) {
@@ -186,8 +151,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       if (wasSpare) this.#fill();
       return taken;
     }
-    if (choice.do === 'evict') this.#end(choice.slot, 'its slot is needed');
-    if (this.#starts.hopeless) return Promise.reject(this.#unavailable('No executor can be started.'));
+    if (choice.do === 'evict') this.#starts.end(choice.slot, 'its slot is needed');
+    if (this.#starts.hopeless) return Promise.reject(this.#starts.unavailable('No executor can be started.'));
     const executor = this.#waiters.add(wish, left?.());
     this.#makeRoomForFresh(wish);
     this.#fill();
@@ -259,7 +224,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   retire(incarnation: string): void {
-    const error = this.#unavailable('The incarnation has ended.');
+    const error = this.#starts.unavailable('The incarnation has ended.');
     this.#waiters.refuse(error, (wish) => wish.isolation === 'shared' && wish.incarnation === incarnation);
     for (const slot of this.#slots) {
       const { state } = slot;
@@ -274,9 +239,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   async #close(): Promise<void> {
-    this.#waiters.refuse(this.#unavailable('The node is closing.'));
+    this.#waiters.refuse(this.#starts.unavailable('The node is closing.'));
     this.#trim.stop();
-    this.#reload?.failed(this.#unavailable('The node is closing.'));
     await this.#starts.stop();
     await Promise.all(Array.from(this.#slots, async (slot) => slot.executor?.kill('the node is closing')));
     await this.#launcher.close();
@@ -315,11 +279,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** On a full node, a used spare gives its place to a new one. */
   #makeRoomForFresh({ fresh }: ExecutorRequest): void {
-    if (fresh !== true || this.#room > 0) return;
+    if (fresh !== true || roomOf(this.#slots, this.#settings.limits) > 0) return;
     const slots = [...this.#slots];
     if (slots.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return;
     const used = slots.find((slot) => slot.hasRunJobs && slot.state.is === 'spare');
-    if (used !== undefined) this.#end(used, 'its slot is needed');
+    if (used !== undefined) this.#starts.end(used, 'its slot is needed');
   }
 
   /** Refuses jobs that could only wait for an executor that may never be released. */
@@ -329,93 +293,48 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#waiters.refuse(this.#overloaded(), (wish) => {
       const choice = choose(this.#slots, () => left, wish, this.#settings.limits);
       if (choice.do === 'refuse') return true;
-      if (choice.do === 'evict') this.#end(choice.slot, 'its slot is needed');
+      if (choice.do === 'evict') this.#starts.end(choice.slot, 'its slot is needed');
       left.push(wish);
       return false;
     });
   }
 
-  /** Ends spares with other start options for waiting jobs, then asks idle users to give back theirs. */
-  #makeRoom(make: string): void {
-    const { wishes } = this.#waiters;
-    const waited = new Set(wishes.map((wish) => wish.make));
-    const slots = [...this.#slots];
-    const comes = ({ state, make: its, returning }: PoolSlot): boolean =>
-      returning || state.is === 'ending' || (state.is === 'starting' && its === make);
-    const coming = slots.filter(comes).length;
-    if (!waited.has(make) || coming >= executorsFor(wishes)) return;
-    const spare = slots.find((slot) => slot.state.is === 'spare' && !waited.has(slot.make));
-    if (spare !== undefined) return coming === 0 ? this.#end(spare, 'its slot is needed') : undefined;
-    const idle = slots
-      .filter(({ offered, returning }) => offered && !returning)
-      .slice(0, executorsFor(wishes) - coming);
-    for (const slot of idle) {
-      slot.returning = true;
-      for (const give of slot.offers) give();
-    }
-  }
-
   /** When a suspended executor resumes, there may be too many. Then an unused one ends. */
   #endUnused(): void {
-    this.#mayExceed &&= this.#room < 0;
+    this.#mayExceed &&= roomOf(this.#slots, this.#settings.limits) < 0;
     if (!this.#mayExceed) return;
     // The newest, since the others have loaded more.
     const unused = [...this.#slots].findLast((slot) => slot.state.is === 'spare' || isIdle(slot));
-    if (unused !== undefined) this.#end(unused, 'its slot is needed');
+    if (unused !== undefined) this.#starts.end(unused, 'its slot is needed');
   }
 
   #fill(): void {
     this.#suspensions.serve();
-    if (this.#opening === undefined) this.#starts.fill();
-  }
-
-  #launched(slot: PoolSlot, executor: E): void {
-    slot.executor = executor;
-    slot.since = this.#settings.clock.now();
-    this.#bySlot.set(executor, slot);
-    // The start was given up, or the node began to close, before the process existed.
-    if (slot.state.is === 'ending') void executor.kill('it started too late');
+    this.#starts.fill();
   }
 
   #keeperOf(slot: PoolSlot): ExecutorListener {
     return {
       loaded: (table, unkept) => this.#loaded(slot, table, unkept),
-      broken: (message, stack) => this.#broken(slot, message, stack),
+      broken: (message, stack) => this.#starts.broken(slot, message, stack),
       fit: (verdict, why) => this.#fit(slot, verdict, why),
       counted: (growth) => this.#metrics.counted(slot, growth),
-      ending: (cause, killed) => this.#ending(slot, cause, killed),
+      ending: (cause, killed) => {
+        this.#metrics.ended(slot, killed);
+        this.#starts.ending(slot, cause, killed);
+      },
       gone: () => this.#gone(slot),
     };
   }
 
   #loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string = ''): void {
     if (slot.state.is !== 'starting') return;
-    if (slot.anew) this.#launcher.follow(slot.executor as E);
-    if (unkept !== '')
-      this.#settings.warn(
-        `The files of the jobs module cannot be copied (${unkept}); after they change, new executors load the changed files.`,
-      );
-    if (this.#opening !== undefined) {
-      this.#jobs = new Map(entries.map((entry) => [entry.name, entry]));
-      this.#opening.resolve();
-      this.#opening = undefined;
-    }
-    if (slot === this.#reload?.slot) this.#replaceAll(entries);
+    this.#bySlot.set(slot.executor as E, slot);
+    const isReload = this.#starts.loaded(slot, entries, unkept);
+    // Executors with the old module end after their running jobs. So do those that were started before the outcome was known.
+    if (isReload) this.#spoil([...this.#slots].filter((other) => other !== slot));
     this.#metrics.started(slot);
     this.#makeSpare(slot);
-  }
-
-  /**
-   * Executors with the old version of the module get no new jobs, and end after their running ones. So do those that
-   * were started meanwhile, because the outcome was not known then.
-   */
-  #replaceAll(entries: readonly JobEntry[]): void {
-    const reload = this.#reload;
-    this.#reload = undefined;
-    this.#jobs = new Map(entries.map((entry) => [entry.name, entry]));
-    this.#starts.succeeded();
-    this.#spoil([...this.#slots].filter((slot) => slot !== reload?.slot));
-    reload?.passed();
   }
 
   /** Executors could not load the parts of Muster that they have not used yet. New ones start from the kept files. */
@@ -431,32 +350,6 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       slot.spoiled = true;
       this.#endIfDone(slot);
     }
-  }
-
-  /** User code shares the socket, so this is accepted only while the module loads. */
-  #broken(slot: PoolSlot, message: string, stack: string): void {
-    if (slot.state.is !== 'starting') return;
-    const cause = Object.assign(new Error(message), { stack });
-    slot.state = { is: 'ending' };
-    void slot.executor?.kill('the jobs module cannot be loaded');
-    this.#failed(this.#unavailable(`The jobs module ${this.#settings.jobs} cannot be loaded: ${message}`, cause), slot);
-  }
-
-  /** A start has failed. If starts fail repeatedly, waiting jobs are refused. */
-  #failed(error: Error, slot: PoolSlot): void {
-    if (slot === this.#reload?.slot) {
-      const reload = this.#reload;
-      this.#reload = undefined;
-      reload.failed(error);
-      return this.#fill();
-    }
-    this.#starts.failed(error);
-    this.#opening?.reject(error);
-    const isNews =
-      this.#closing === undefined && this.#opening === undefined && !error.message.includes(changedMeanwhile);
-    if (isNews) this.#settings.warn(error.message);
-    if (this.#starts.hopeless) this.#waiters.refuse(error);
-    this.#fill();
   }
 
   #fit(slot: PoolSlot, verdict: Verdict, why: string): void {
@@ -502,15 +395,15 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       const left = (slot.settlesBy ?? 0) - clock.now();
       if (slot.state.is === 'settling' && left > 0) return this.#watchSettling(slot, left);
       slot.settlesBy = undefined;
-      if (slot.state.is === 'settling') this.#end(slot, 'it was still busy after its job');
+      if (slot.state.is === 'settling') this.#starts.end(slot, 'it was still busy after its job');
     });
   }
 
   #settled(slot: PoolSlot): void {
     const { executor, verdict, spoiled } = slot;
-    if (spoiled) return this.#end(slot, 'a job has left something behind');
+    if (spoiled) return this.#starts.end(slot, 'a job has left something behind');
     if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E))
-      return this.#end(slot, 'a job has left processes behind');
+      return this.#starts.end(slot, 'a job has left processes behind');
     this.#cleaned(slot);
     this.#makeSpare(slot);
   }
@@ -540,38 +433,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     const { state, spoiled } = slot;
     const retired = state.is === 'shared' && state.retired;
     const free = state.is === 'spare' || (state.is === 'shared' && tasksOf(slot) === 0);
-    if (free && (spoiled || retired)) this.#end(slot, 'it cannot be reused');
-  }
-
-  /** Ends an unused executor. */
-  #end(slot: PoolSlot, why: string): void {
-    const unfinished = slot.state.is === 'starting';
-    slot.state = { is: 'ending' };
-    void slot.executor?.kill(why);
-    if (unfinished) this.#failed(this.#unavailable(`An executor was given up: ${why}.`), slot);
-    else this.#fill();
-  }
-
-  /** The executor accepts no more tasks. If nobody had used it yet, its start has failed. */
-  #ending(slot: PoolSlot, cause: string, killed: boolean): void {
-    const { state } = slot;
-    this.#metrics.ended(slot, killed);
-    if (state.is === 'ending') return;
-    slot.state = { is: 'ending' };
-    const failed = state.is === 'starting' || (state.is === 'spare' && !killed);
-    const when = state.is === 'starting' ? 'before it had loaded the jobs module' : 'while it had no job';
-    if (!failed || this.#closing !== undefined) return this.#fill();
-    const error = this.#unavailable(`An executor died ${when}: ${cause}.`);
-    const isAwaited = state.is === 'starting' && slot.anew;
-    if (isAwaited && !this.#starts.failing && this.#launcher.hasLapsed?.(slot.since)) this.#loadAgain(error);
-    else this.#failed(error, slot);
-  }
-
-  /** The module is not to blame: a node in a service stands still while that is blocked. */
-  #loadAgain(error: Error): void {
-    this.#starts.failed(error);
-    const slot = this.#starts.start(this.#defaultMake, true);
-    if (this.#reload !== undefined) this.#reload.slot = slot;
+    if (free && (spoiled || retired)) this.#starts.end(slot, 'it cannot be reused');
   }
 
   #gone(slot: PoolSlot): void {
@@ -585,10 +447,6 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     for (const other of this.#slots) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
     for (const wish of this.#waiters.wishes) this.#makeRoomForFresh(wish);
     this.#fill();
-  }
-
-  #unavailable(message: string, cause: unknown = this.#starts.cause): ClusterError {
-    return new ClusterError('unavailable', message, { node: this.#settings.node, cause });
   }
 
   #overloaded(message: string = `All ${this.#settings.limits.executors} executors are in use.`): ClusterError {

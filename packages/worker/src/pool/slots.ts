@@ -205,8 +205,13 @@ function isWorking(slot: Slot): boolean {
 }
 
 /** Whether it does not count towards the maximum number of executors. */
-export function isBeyondLimit(slot: Slot): boolean {
+function isBeyondLimit(slot: Slot): boolean {
   return slot.isReplaced === true || slot.isAside === true || isSuspended(slot);
+}
+
+/** Number of executors that may be added. Negative for a moment after a suspended one resumes. */
+export function roomOf(slots: ReadonlySet<Slot>, { executors }: Limits): number {
+  return executors - slots.size + [...slots].filter(isBeyondLimit).length;
 }
 
 export function tasksOf({ state }: Slot): number {

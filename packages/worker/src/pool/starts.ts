@@ -1,12 +1,18 @@
-import type { Clock } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
+import { changedMeanwhile } from '../imprint/imprint.ts';
+import type { Demand } from './demand.ts';
+import { makeOf } from './demand.ts';
+import type { PoolSettings } from './pool-options.ts';
+import { roomOf } from './slots.ts';
+import type { Waiters } from './waiters.ts';
 import { capacity } from './capacity.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from './pool-slot.ts';
-import { PoolSlot } from './pool-slot.ts';
+import { isUp, PoolSlot } from './pool-slot.ts';
 import { Restarts } from './restarts.ts';
-import type { Make } from '../contract/executor.ts';
+import type { JobEntry } from '../contract/executor.ts';
 
 /** The first executor that loads a new version of the jobs module. */
-export class Trial {
+class Trial {
   slot: PoolSlot;
   /** Resolves when it has loaded the module, and rejects if that fails. */
   readonly over: Promise<void>;
@@ -23,30 +29,18 @@ export class Trial {
   }
 }
 
-export interface StartsOptions<E extends PooledExecutor> {
-  /** The jobs module as configured. */
-  readonly jobs: string;
-  readonly clock: Clock;
+export interface StartsOptions<E extends PooledExecutor> extends PoolSettings {
   readonly launcher: ExecutorSource<E>;
   readonly slots: Set<PoolSlot>;
-  /** Whether another executor may be started. */
-  readonly hasRoom: () => boolean;
-  /** Maximum time of a start in ms, including loading the jobs module. */
-  readonly loadTimeout: number;
-  /** The number of free or starting executors needed per start options. */
-  readonly wanted: () => ReadonlyMap<string, number>;
-  /** Whether a job waits for an executor. */
-  readonly isUrgent: () => boolean;
-  /** The maximum is reached, but a waiting job needs other start options. Ends an unneeded executor, if any. */
-  readonly makeRoom: (make: string) => void;
+  readonly waiters: Waiters;
+  readonly demand: Demand;
   readonly keeper: (slot: PoolSlot) => ExecutorListener;
-  /** The process exists. */
-  readonly launched: (slot: PoolSlot, executor: E) => void;
-  /** The process could not be started, and its slot was removed. */
-  readonly unlaunched: (error: unknown, slot: PoolSlot) => void;
-  /** The start has exceeded the timeout. */
-  readonly overdue: (slot: PoolSlot, why: string) => void;
+  /** An executor is ending, or its start has failed. */
+  readonly changed: () => void;
 }
+
+/** Warn if the jobs module takes longer than this to load, in ms. */
+const slowLoadMs = 5_000;
 
 /** Delay before starting a spare executor, in ms. By then, executors that were just killed have ended. */
 const spareDelayMs = 25;
@@ -57,7 +51,7 @@ const spareDelayMs = 25;
  */
 const checkMs = 500;
 
-/** Starts as many executors as needed, as fast as starts succeed. */
+/** Starts as many executors as needed, as fast as starts succeed. It knows which version of the jobs module they load. */
 export class Starts<E extends PooledExecutor> {
   readonly #options: StartsOptions<E>;
   readonly #restarts: Restarts = new Restarts();
@@ -65,6 +59,10 @@ export class Starts<E extends PooledExecutor> {
   readonly #planned: Set<string> = new Set();
   /** Starts that delay others. */
   readonly #busy: Set<PoolSlot> = new Set();
+  jobs: ReadonlyMap<string, JobEntry> = new Map();
+  #opening: { resolve(): void; reject(error: Error): void } | undefined;
+  /** The executor that tries to load a new version of the jobs module. Its success decides for all others. */
+  #reload: Trial | undefined;
   #stopped = false;
   #retrying = false;
   /** More executors are needed than can be started at once. */
@@ -79,8 +77,9 @@ export class Starts<E extends PooledExecutor> {
    * starting a process blocks the agent for milliseconds, and short jobs may have released their executors by then.
    */
   fill(): void {
-    const { clock, isUrgent } = this.#options;
-    if (isUrgent()) return this.#plan('soon', (run) => clock.soon(run));
+    if (this.#opening !== undefined) return;
+    const { clock, demand } = this.#options;
+    if (demand.isUrgent) return this.#plan('soon', (run) => clock.soon(run));
     this.#plan('later', (run) => void clock.after(spareDelayMs, run));
   }
 
@@ -96,7 +95,7 @@ export class Starts<E extends PooledExecutor> {
   /** Starts executors until there are enough. */
   #fill(): void {
     if (this.#stopped || this.#retrying) return;
-    const { clock, slots, hasRoom, wanted, makeRoom } = this.#options;
+    const { clock, slots, limits, demand } = this.#options;
     const wait = this.#restarts.wait(clock.now());
     if (wait > 0) return this.#retryIn(wait);
     const coming = (make: string): number =>
@@ -104,13 +103,14 @@ export class Starts<E extends PooledExecutor> {
         (slot) => slot.make === make && !slot.spoiled && ['starting', 'spare', 'settling'].includes(slot.state.is),
       ).length;
     this.#held = false;
-    for (const [make, number] of wanted()) {
-      while (hasRoom() && coming(make) < number) {
+    for (const [make, number] of demand.wanted()) {
+      while (roomOf(slots, limits) > 0 && coming(make) < number) {
         this.#held = this.#underWay >= capacity.starts;
         if (this.#held) return;
-        this.start(make);
+        this.#start(make);
       }
-      if (coming(make) < number) makeRoom(make);
+      const unneeded = coming(make) < number ? demand.makeRoom(make) : undefined;
+      if (unneeded !== undefined) this.end(unneeded, 'its slot is needed');
     }
   }
 
@@ -119,11 +119,11 @@ export class Starts<E extends PooledExecutor> {
   }
 
   /** Starts one executor. `anew`: it loads the current version of the jobs module. */
-  start(make: string, anew: boolean = false): PoolSlot {
+  #start(make: string, anew: boolean = false): PoolSlot {
     const slot = new PoolSlot(make, anew);
     this.#busy.add(slot);
     this.#watch(slot, -1);
-    const launch = this.#start(slot).finally(() => this.#launches.delete(launch));
+    const launch = this.#launch(slot).finally(() => this.#launches.delete(launch));
     this.#launches.add(launch);
     return slot;
   }
@@ -140,17 +140,112 @@ export class Starts<E extends PooledExecutor> {
     });
   }
 
-  failed(cause: Error): void {
-    this.#restarts.failed(cause, this.#options.clock.now());
+  /** Starts the first executor. The others follow after it has loaded the module. */
+  open(): Promise<void> {
+    const { clock, loadTimeout, jobs, warn } = this.#options;
+    const hint = clock.after(slowLoadMs, () =>
+      warn(
+        `The jobs module ${jobs} is still loading after ${slowLoadMs / 1_000} s; the limit is ${loadTimeout / 1_000} s.`,
+      ),
+    );
+    return new Promise<void>((resolve, reject) => {
+      this.#opening = { resolve, reject };
+      this.#start(this.#options.demand.defaultMake, true);
+    }).finally(() => hint.cancel());
+  }
+
+  async reload(): Promise<void> {
+    if (this.#stopped) throw this.unavailable('The node is closing.');
+    await this.#reload?.over.catch(() => undefined); // The running attempt may have read older files.
+    this.#reload ??= new Trial(this.#start(this.#options.demand.defaultMake, true));
+    return this.#reload.over;
+  }
+
+  /** An executor has loaded the jobs module. Returns whether that completes a reload. */
+  loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string): boolean {
+    if (slot.anew) this.#options.launcher.follow(slot.executor as E);
+    if (unkept !== '')
+      this.#options.warn(
+        `The files of the jobs module cannot be copied (${unkept}); after they change, new executors load the changed files.`,
+      );
+    const trial = slot === this.#reload?.slot ? this.#reload : undefined;
+    if ((this.#opening ?? trial) !== undefined) this.jobs = new Map(entries.map((entry) => [entry.name, entry]));
+    this.#opening?.resolve();
+    this.#opening = undefined;
+    if (trial === undefined) return false;
+    this.#reload = undefined;
+    this.succeeded();
+    trial.passed();
+    return true;
+  }
+
+  /** User code shares the socket, so this is accepted only while the module loads. */
+  broken(slot: PoolSlot, message: string, stack: string): void {
+    if (slot.state.is !== 'starting') return;
+    const cause = Object.assign(new Error(message), { stack });
+    slot.state = { is: 'ending' };
+    void slot.executor?.kill('the jobs module cannot be loaded');
+    this.#failed(this.unavailable(`The jobs module ${this.#options.jobs} cannot be loaded: ${message}`, cause), slot);
+  }
+
+  /** A start has failed. If starts fail repeatedly, waiting jobs are refused. */
+  #failed(error: Error, slot: PoolSlot): void {
+    if (slot === this.#reload?.slot) {
+      const reload = this.#reload;
+      this.#reload = undefined;
+      reload.failed(error);
+      return this.#options.changed();
+    }
+    this.#restarts.failed(error, this.#options.clock.now());
+    this.#opening?.reject(error);
+    const isNews = !this.#stopped && this.#opening === undefined && !error.message.includes(changedMeanwhile);
+    if (isNews) this.#options.warn(error.message);
+    if (this.hopeless) this.#options.waiters.refuse(error);
+    this.#options.changed();
+  }
+
+  /** Ends an unused executor. */
+  end(slot: PoolSlot, why: string): void {
+    const unfinished = slot.state.is === 'starting';
+    slot.state = { is: 'ending' };
+    void slot.executor?.kill(why);
+    if (unfinished) this.#failed(this.unavailable(`An executor was given up: ${why}.`), slot);
+    else this.#options.changed();
+  }
+
+  /** The executor accepts no more tasks. If nobody had used it yet, its start has failed. */
+  ending(slot: PoolSlot, cause: string, killed: boolean): void {
+    const { state } = slot;
+    if (state.is === 'ending') return;
+    slot.state = { is: 'ending' };
+    const failed = state.is === 'starting' || (state.is === 'spare' && !killed);
+    const when = state.is === 'starting' ? 'before it had loaded the jobs module' : 'while it had no job';
+    if (!failed || this.#stopped) return this.#options.changed();
+    const error = this.unavailable(`An executor died ${when}: ${cause}.`);
+    const isAwaited = state.is === 'starting' && slot.anew;
+    if (isAwaited && !this.#restarts.hopeless && this.#options.launcher.hasLapsed?.(slot.since)) this.#loadAgain(error);
+    else this.#failed(error, slot);
+  }
+
+  /** The module is not to blame: a node in a service stands still while that is blocked. */
+  #loadAgain(error: Error): void {
+    this.#restarts.failed(error, this.#options.clock.now());
+    const slot = this.#start(this.#options.demand.defaultMake, true);
+    if (this.#reload !== undefined) this.#reload.slot = slot;
+  }
+
+  unavailable(message: string, cause: unknown = this.#restarts.cause): ClusterError {
+    return new ClusterError('unavailable', message, { node: this.#options.node, cause });
   }
 
   succeeded(): void {
     this.#restarts.succeeded();
   }
 
-  /** Starts fail repeatedly. */
-  get failing(): boolean {
-    return this.#restarts.hopeless;
+  get trouble(): string | undefined {
+    const { hopeless, cause } = this.#restarts;
+    if (!hopeless || [...this.#options.slots].some(isUp)) return undefined;
+    return `No executor can be started${cause === undefined ? '.' : `: ${cause.message}`}`;
   }
 
   /** Starts fail repeatedly, and none is running that could still succeed. */
@@ -159,14 +254,10 @@ export class Starts<E extends PooledExecutor> {
     return !coming && this.#restarts.hopeless;
   }
 
-  /** The last error, if any. */
-  get cause(): Error | undefined {
-    return this.#restarts.cause;
-  }
-
   /** Stops starting executors. Resolves when no start is running. */
   async stop(): Promise<void> {
     this.#stopped = true;
+    this.#reload?.failed(this.unavailable('The node is closing.'));
     await Promise.all(this.#launches);
   }
 
@@ -178,17 +269,20 @@ export class Starts<E extends PooledExecutor> {
     });
   }
 
-  async #start(slot: PoolSlot): Promise<void> {
-    const { jobs, clock, launcher, slots, loadTimeout, keeper, launched, unlaunched, overdue } = this.#options;
+  async #launch(slot: PoolSlot): Promise<void> {
+    const { jobs, clock, launcher, slots, loadTimeout, keeper } = this.#options;
     slots.add(slot);
     let missing = 'its process did not start';
     // This timer comes first, so that waiting jobs get an error in any case.
     clock.after(loadTimeout, () => {
-      if (slot.state.is === 'starting') overdue(slot, `${missing} within ${loadTimeout / 1_000} s`);
+      if (slot.state.is === 'starting') this.end(slot, `${missing} within ${loadTimeout / 1_000} s`);
     });
     try {
       const executor = await launcher.launch(keeper(slot), makeOf(slot.make));
-      launched(slot, executor);
+      slot.executor = executor;
+      slot.since = clock.now();
+      // The start was given up, or the node began to close, before the process existed.
+      if (slot.state.is === 'ending') void executor.kill('it started too late');
       if (this.#stopped || slot.state.is !== 'starting') return;
       missing = 'the reaper did not answer';
       void launcher
@@ -196,17 +290,7 @@ export class Starts<E extends PooledExecutor> {
         .then(() => (missing = `the jobs module ${jobs} was not loaded (does it await something that never happens?)`));
     } catch (error) {
       slots.delete(slot);
-      unlaunched(error, slot);
+      this.#failed(this.unavailable('An executor cannot be started.', error), slot);
     }
   }
-}
-
-/** A string that identifies these start options. */
-export function keyOf({ heap, files }: Make): string {
-  return JSON.stringify({ heap, files });
-}
-
-/** The start options for such a string. */
-export function makeOf(key: string): Make {
-  return JSON.parse(key) as Make;
 }
