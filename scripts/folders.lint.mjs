@@ -147,7 +147,7 @@ const mayImport = {
     watchdog: ['reaper'],
     contract: ['type reaper', 'type supervisor', 'wire'],
     job: ['contract', 'type imprint', 'wire'],
-    actor: ['contract', 'job', 'log', 'type node', 'supervisor', 'wire'], // upward: node
+    actor: ['contract', 'job', 'log', 'supervisor', 'wire'],
     executor: ['actor', 'contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'],
     pool: ['contract', 'executor', 'imprint', 'job', 'log', 'native', 'reaper', 'wire'],
     inline: ['contract', 'executor', 'imprint', 'job', 'pool', 'wire'],

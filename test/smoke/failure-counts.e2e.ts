@@ -45,7 +45,7 @@ it('Commands, dashboard and metrics agree with each other, and with what the job
     const threw: string[] = [];
     await using stage = await MemoryStage.open(watchedJobs(threw));
     const { world, keeping, observer, nodes } = stage;
-    const kills = nodes.map(({ agent }) => vi.spyOn(agent.jobs.kills, 'end'));
+    const kills = nodes.map(({ agent }) => vi.spyOn(agent.jobs.termination, 'end'));
     await perform(program, { world, keeping, patience: new Patience(60_000), name: 'test' });
     await until('nothing is left', async () => (await stage.leftOver()) === '');
 

@@ -128,7 +128,7 @@ export class Scene {
       case 'kill guardian':
         return void world.guardians.alive[0]?.kill();
       case 'drain':
-        return world.nodes.get(pick(this.ids, step.which) ?? 'w1')?.agent.jobs.kills.drain(1_000);
+        return world.nodes.get(pick(this.ids, step.which) ?? 'w1')?.agent.jobs.termination.drain(1_000);
       case 'stall':
         world.process.stop();
         await world.clock.pass(step.ms);

@@ -121,7 +121,7 @@ export class JobsBench {
   /** Kills; the array has `killed` in it once that is confirmed. */
   async kill(counters: number | readonly number[], grace = 250, by?: 'guardian'): Promise<string[]> {
     const confirmed: string[] = [];
-    const gone = this.jobs.kills.kill(
+    const gone = this.jobs.termination.kill(
       this.session,
       { type: 'kill', confirm: 1, grace, counters: [counters].flat() },
       by,

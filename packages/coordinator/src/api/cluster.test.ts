@@ -399,8 +399,8 @@ describe('A scatter', () => {
     const { world, cluster } = await up(undefined, { shards });
     const kills: number[] = [];
     for (const { agent } of world.everyNode) {
-      const kill = agent.jobs.kills.kill.bind(agent.jobs.kills);
-      agent.jobs.kills.kill = (session, message, by) => (
+      const kill = agent.jobs.termination.kill.bind(agent.jobs.termination);
+      agent.jobs.termination.kill = (session, message, by) => (
         kills.push(message.counters.length),
         kill(session, message, by)
       );
@@ -495,7 +495,7 @@ describe('A draining node', () => {
         { id: 2, nodes: ['w2', 'w1'] },
       ],
     });
-    world.nodes.get('w1')?.agent.jobs.kills.drain(30_000);
+    world.nodes.get('w1')?.agent.jobs.termination.drain(30_000);
     expect(await world.run(cluster.scatter('who').toArray())).toEqual(['w2', 'w2']);
   });
 });

@@ -29,7 +29,7 @@ const events: Record<string, Event> = {
   },
   'the handle is closed': ({ cluster }) => void cluster.close(),
   'its node crashes': ({ world }) => void world.nodes.get('w2')?.crash(),
-  'its node drains': ({ world }) => world.nodes.get('w2')?.agent.jobs.kills.drain(10),
+  'its node drains': ({ world }) => world.nodes.get('w2')?.agent.jobs.termination.drain(10),
   'its link is cut': ({ world }) => [...world.links.coordinator].forEach((link) => link.abort('cut')),
   'its guardian dies': ({ world }) => world.guardians.alive[0]?.kill(),
 };

@@ -24,7 +24,7 @@ export function simLanes({ clock, entropy, scripts, agent, note }: SimLanesOptio
     entropy,
     tookDown: (lane, why) => {
       note('lane-down', { lane });
-      agent().jobs.kills.endLane(lane, why);
+      agent().jobs.termination.endLane(lane, why);
     },
     cameUp: (lane) => note('lane-up', { lane }),
   });

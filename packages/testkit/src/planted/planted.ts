@@ -17,7 +17,7 @@ import { bugsOfStores } from './bugs-of-stores.ts';
 import { bugsOfSupervision } from './bugs-of-supervision.ts';
 
 const { Casts, GuardianCore, Guardianship } = coordinator;
-const { Counters, Kills, Poison, Streams } = worker;
+const { Counters, Termination, Poison, Streams } = worker;
 
 /** All bugs that can be planted. Each is a plausible mistake. */
 export const plantedBugs: readonly Planted[] = [
@@ -67,7 +67,7 @@ export const plantedBugs: readonly Planted[] = [
   {
     name: 'session-end-kills-nothing',
     breaks: 'When a session ends, its jobs are killed.',
-    plant: () => swap(Kills.prototype, 'endSession', () => () => undefined),
+    plant: () => swap(Termination.prototype, 'endSession', () => () => undefined),
   },
   {
     name: 'parked-keeps-slot',
@@ -79,10 +79,10 @@ export const plantedBugs: readonly Planted[] = [
     breaks: 'A job that is killed while it waits for a slot does not start.',
     plant: () =>
       swap(
-        Kills.prototype,
+        Termination.prototype,
         'end',
         (real) =>
-          function end(this: InstanceType<typeof Kills>, job, reason, grace) {
+          function end(this: InstanceType<typeof Termination>, job, reason, grace) {
             if (job.state !== 'queued') real.call(this, job, reason, grace);
           },
       ),
@@ -126,10 +126,10 @@ export const plantedBugs: readonly Planted[] = [
     breaks: 'A job that ignores an abort is killed after its grace period.',
     plant: () =>
       swap(
-        Kills.prototype,
+        Termination.prototype,
         'end',
         (real) =>
-          function end(this: InstanceType<typeof Kills>, job, reason, grace) {
+          function end(this: InstanceType<typeof Termination>, job, reason, grace) {
             real.call(this, job, reason, grace === 0 ? 0 : 60_000);
           },
       ),

@@ -1,7 +1,6 @@
 import type { Clock, ClusterError } from '@muster/rexi';
 import type { Executors } from '../contract/executor.ts';
-import type { Job } from '../node/jobs/job.ts';
-import type { Session } from '../node/sessions.ts';
+import type { JobView, SessionView } from '../contract/views.ts';
 import type { ActorPhase } from './life/actor-core.ts';
 import type { ActorLogs } from './journal/actor-logs.ts';
 import type { ActorDown } from '../contract/orders.ts';
@@ -17,11 +16,11 @@ export interface ActorsOptions {
   /** Milliseconds since the epoch. */
   readonly wallClock: () => number;
   /** The sessions of all coordinators. */
-  readonly sessions: () => readonly Session[];
+  readonly sessions: () => readonly SessionView[];
   /** Ends a running message. */
-  readonly fail: (job: Job, error: ClusterError) => void;
+  readonly fail: (job: JobView, error: ClusterError) => void;
   /** Answers a request about an actor. */
-  readonly answer: (job: Job, down: ActorDown) => void;
+  readonly answer: (job: JobView, down: ActorDown) => void;
   /** Returns an unused task number of the agent. */
   readonly nextTask: () => number;
   /** Records an event of the node. */

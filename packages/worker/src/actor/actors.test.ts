@@ -137,7 +137,7 @@ describe('a message to an actor', () => {
     const b = new Bench();
     await b.ask('hang', 1);
     await b.ask('slow', 2);
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     await b.clock.settle();
     expect([b.jobs.all, b.gone.length, b.phase, b.lives]).toEqual([[], 1, 'ready', 1]);
   });
@@ -460,7 +460,7 @@ describe('an actor that moves', () => {
   it('says so of a node that drains, too', async () => {
     const b = new Bench({}, { steps: [{ do: 'hang' }], stops: 50 });
     await b.ask('quick', 1);
-    b.jobs.kills.drain(10_000);
+    b.jobs.termination.drain(10_000);
     void b.jobs.actors.close();
     await b.ask('$move', 2);
     await b.ask('quick', 3);

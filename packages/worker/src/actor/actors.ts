@@ -3,8 +3,8 @@ import { messageOf, onAbort } from '@muster/base';
 import type { ActorFacts } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ActorRole, JobEntry } from '../contract/executor.ts';
-import type { Draining, HandOver } from '../node/hand-over.ts';
-import type { Job } from '../node/jobs/job.ts';
+import type { Draining, HandOver } from '../contract/hand-over.ts';
+import type { JobView } from '../contract/views.ts';
 import { withKey } from './life/keyed-turn.ts';
 import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
@@ -27,9 +27,9 @@ export class Actors implements HandOver {
   readonly #options: ActorsOptions;
   readonly #abandoned: WeakSet<LiveActor> = new WeakSet();
   readonly #live: Map<string, LiveActor> = new Map();
-  readonly #of: Map<Job, LiveActor> = new Map();
+  readonly #of: Map<JobView, LiveActor> = new Map();
   /** Messages to durable actors that wait until the node knows whether it has the log. */
-  readonly #entering: Set<Job> = new Set();
+  readonly #entering: Set<JobView> = new Set();
   readonly #logOrders: LogOrders;
   readonly #lives: Lives;
   #closing = false;
@@ -69,7 +69,7 @@ export class Actors implements HandOver {
    * Adds a message. Reports when it can run, or why it cannot. `leave` must be called afterwards in any case.
    * @throws ClusterError `bad_options` for a cast without an actor; `overloaded`, `maintenance`
    */
-  enter(job: Job, told: MessageListener): void {
+  enter(job: JobView, told: MessageListener): void {
     const { key, isKeyed, joins } = readAddress(job.task.shard, job.entry.name);
     if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key, told);
     const role = roleOf(job);
@@ -87,14 +87,14 @@ export class Actors implements HandOver {
     this.#withLog(job, role, key, { run: () => this.#enter(job, listener, role, key), refuse: told.refuse });
   }
 
-  #enter(job: Job, told: MessageListener, role: ActorRole, key: string): void {
+  #enter(job: JobView, told: MessageListener, role: ActorRole, key: string): void {
     const actor = this.#actor(role, key);
     this.#of.set(job, actor);
     actor.enter(job, told);
   }
 
   /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
-  #withLog(job: Job, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
+  #withLog(job: JobView, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
     if (!rules.durable) return void entrance.run();
     const name = `${kind}/${key}`;
     const { turns } = this.#options.logs;
@@ -113,7 +113,7 @@ export class Actors implements HandOver {
     introductions.after(job.session, () => void turns.take(name, enter));
   }
 
-  async #expectLog({ session }: Job, name: string, { isLink = false }: Entrance): Promise<void> {
+  async #expectLog({ session }: JobView, name: string, { isLink = false }: Entrance): Promise<void> {
     const { logs } = this.#options;
     const isEarlier = !session.supports('actor-homes');
     // An earlier coordinator takes a shared store for one that has all logs.
@@ -126,7 +126,7 @@ export class Actors implements HandOver {
   }
 
   /** The message has ended or was cancelled. */
-  leave(job: Job): void {
+  leave(job: JobView): void {
     this.#entering.delete(job);
     this.#of.get(job)?.leave(job);
     this.#of.delete(job);
@@ -204,7 +204,7 @@ export class Actors implements HandOver {
   }
 
   /** Handles a request about an actor. If there is no such actor, the answer comes at once. */
-  #order(job: Job, role: ActorRole, key: string, listener: MessageListener): void {
+  #order(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
     const { kind, order } = role;
     const { answer } = this.#options;
     const told = (down: ActorDown): void => answer(job, down);
@@ -231,7 +231,7 @@ export class Actors implements HandOver {
     if (ends) void actor.end('moved');
   }
 
-  #link(job: Job, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
+  #link(job: JobView, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
     const run = (): void => {
       const actor = this.#actor(role, key);
       if (!actor.isLinkable) return told({ reason: 'none' });
@@ -242,7 +242,7 @@ export class Actors implements HandOver {
   }
 
   /** The orders `delete` and `wake`. They start no actor. */
-  #tend(job: Job, role: ActorRole, key: string, listener: MessageListener): void {
+  #tend(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
     if (!role.rules.durable) throw notDurable(role.kind, 'deleted');
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const name = `${role.kind}/${key}`;
@@ -259,7 +259,7 @@ export class Actors implements HandOver {
     this.#withLog(job, role, key, { run, refuse: listener.refuse });
   }
 
-  #read(job: Job, role: ActorRole, key: string, { refuse }: MessageListener): void {
+  #read(job: JobView, role: ActorRole, key: string, { refuse }: MessageListener): void {
     if (!role.rules.durable) throw notDurable(role.kind, 'read');
     const name = `${role.kind}/${key}`;
     this.#withLog(job, role, key, {
@@ -268,7 +268,7 @@ export class Actors implements HandOver {
     });
   }
 
-  #settle(job: Job, name: string, work: Promise<ActorDown>): Promise<void> {
+  #settle(job: JobView, name: string, work: Promise<ActorDown>): Promise<void> {
     const { answer, fail } = this.#options;
     return work.then(
       (result) => answer(job, result),
@@ -321,7 +321,7 @@ interface Entrance {
   readonly isLink?: boolean;
 }
 
-function roleOf({ entry }: Job): ActorRole {
+function roleOf({ entry }: JobView): ActorRole {
   if (entry.actor !== undefined) return entry.actor;
   throw new ClusterError('unknown_job', `The job "${entry.name}" does not belong to an actor.`);
 }

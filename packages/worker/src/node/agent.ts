@@ -20,7 +20,7 @@ import { noLog } from '../log/log.ts';
 import { Asks, isAsk } from './jobs/asks.ts';
 import { Closing } from './closing.ts';
 import { Drain } from './drain.ts';
-import type { HandOver } from './hand-over.ts';
+import type { HandOver } from '../contract/hand-over.ts';
 import { checkKeys } from './jobs/check-keys.ts';
 import { maxWaiting } from './jobs/backpressure.ts';
 import type { JobsOptions } from './jobs/jobs.ts';
@@ -316,13 +316,13 @@ export class Agent {
       case 'ack':
         return this.jobs.streams.ack(session, message);
       case 'stream-cancel':
-        return this.jobs.kills.cancel(session, message.counter);
+        return this.jobs.termination.cancel(session, message.counter);
       case 'kill':
         return this.#kill(from, session, message);
       case 'answer':
         return this.#asks.answered(message);
       case 'overdue':
-        return this.jobs.kills.overdue(session, message);
+        return this.jobs.termination.overdue(session, message);
       case 'recast':
         return this.jobs.recast(session, message);
     }
@@ -346,7 +346,7 @@ export class Agent {
   #kill(from: Conversation, session: Session | undefined, message: Kill, by?: 'guardian'): void {
     const { confirm } = message;
     if (confirm !== 0) this.#checkOpen((from.kills += 1));
-    const gone = session === undefined ? Promise.resolve() : this.jobs.kills.kill(session, message, by);
+    const gone = session === undefined ? Promise.resolve() : this.jobs.termination.kill(session, message, by);
     if (confirm === 0) return;
     void gone.then(() => {
       from.kills -= 1;
@@ -500,7 +500,7 @@ export class Agent {
           break;
         case 'end':
           this.#objects.endSession(effect.session);
-          this.jobs.kills.endSession(effect.session, effect.code, effect.by, effect.since);
+          this.jobs.termination.endSession(effect.session, effect.code, effect.by, effect.since);
           break;
       }
     }

@@ -35,8 +35,8 @@ export class Closing {
     // A service that loses its link starts an actor on another node, from the snapshot that is stored by then.
     this.isDeaf = jobs.actors.owesSnapshots;
     if (!this.isDeaf) this.#leave(reason);
-    for (const job of jobs.all) jobs.kills.end(job, undefined, 0);
-    if (!jobs.finishing.isLenient) jobs.finishing.hurry();
+    for (const job of jobs.all) jobs.termination.end(job, undefined, 0);
+    if (!jobs.termination.isLenient) jobs.termination.hurry();
     const [idle, ended] = [jobs.table.idle(), jobs.actors.shutDown()];
     await Promise.all([
       atMost(constants.kill, idle),

@@ -4,7 +4,7 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { MemoryNode, MemoryNodeOptions } from '../testing/memory-node.ts';
 import { memoryNode } from '../testing/memory-node.ts';
-import type { Draining, HandOver } from './hand-over.ts';
+import type { Draining, HandOver } from '../contract/hand-over.ts';
 
 const secret = Buffer.from('a secret of some length');
 

@@ -1,9 +1,9 @@
 import type { Channel, Clock, Constants } from '@muster/rexi';
 import { onAbort, pause } from '@muster/base';
 import type { Log } from '../log/log.ts';
-import type { HandOver } from './hand-over.ts';
+import type { HandOver } from '../contract/hand-over.ts';
 import type { Jobs } from './jobs/jobs.ts';
-import { overtimeOf } from './jobs/kills.ts';
+import { overtimeOf } from './jobs/termination.ts';
 
 export interface DrainOptions {
   readonly clock: Clock;
@@ -45,7 +45,7 @@ export class Drain {
     for (const channel of this.#options.channels()) say?.call(this, channel);
     clock.after(Math.max(ms / 2, ms - lateMs), () => this.#late.abort());
     clock.after(ms, () => this.#deadline.abort());
-    jobs.kills.drain(ms);
+    jobs.termination.drain(ms);
     return (this.#over ??= this.#run());
   }
 

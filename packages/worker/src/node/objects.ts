@@ -12,7 +12,7 @@ import {
   PeerResolver,
 } from '@muster/store';
 import { maxObjectBytes } from '../wire/inbox.ts';
-import type { Draining, HandOver } from './hand-over.ts';
+import type { Draining, HandOver } from '../contract/hand-over.ts';
 import type { Job } from './jobs/job.ts';
 import type { LinkId, Session } from './sessions.ts';
 

@@ -1,5 +1,6 @@
 import type { Constants, JobManner, LinkEnd, Message, Role, Supports } from '@muster/rexi';
 import { CloseCode, mostListed } from '@muster/rexi';
+import type { SessionView } from '../contract/views.ts';
 import { Agenda } from '../supervisor/agenda.ts';
 import type { Labels } from './labels.ts';
 
@@ -35,16 +36,11 @@ export type SessionEffect =
 export type EndedBy = 'lease' | 'guardian' | 'fence' | 'newer session' | 'closed links';
 
 /** A coordinator's conversation with this node, while it may run jobs. */
-export interface Session {
-  readonly incarnation: string;
+export interface Session extends SessionView {
   readonly number: number;
-  /** Whether the coordinator supports a capability, on any link of the session. */
-  readonly supports: Supports;
   link: LinkId | undefined;
   /** The newest link of the session. */
   via: LinkId;
-  /** How the link has ended. Undefined: it has not. */
-  lostBy: LinkEnd['by'] | undefined;
   /** The newest timestamp of this node that was echoed for the session. */
   lastEcho: number;
   state: 'waiting' | 'open' | 'ended';

@@ -105,7 +105,7 @@ export class NodeTree {
       entropy,
       tookDown: (lane, why) => {
         this.#tell('error', 'lane-down', 'a lane is down', { lane, why });
-        this.agent.jobs.kills.endLane(lane, why);
+        this.agent.jobs.termination.endLane(lane, why);
       },
       cameUp: (lane) => this.#tell('info', 'lane-up', 'a lane takes jobs again', { lane }),
     });
@@ -175,7 +175,7 @@ export class NodeTree {
   }
 
   async leaveQueues(): Promise<void> {
-    this.agent.jobs.finishing.isLenient = this.#options.savesAtClose === true;
+    this.agent.jobs.termination.isLenient = this.#options.savesAtClose === true;
     await this.#runner.close();
   }
 

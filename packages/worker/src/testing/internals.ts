@@ -8,7 +8,7 @@ export { blaming } from '../executor/blame.ts';
 export { Locals } from '../executor/locals.ts';
 export { OpenResources } from '../executor/leftovers/open-resources.ts';
 export { Counters } from '../node/jobs/counters.ts';
-export { Kills } from '../node/jobs/kills.ts';
+export { Termination } from '../node/jobs/termination.ts';
 export { LaneWatch } from '../node/lanes/lane-watch.ts';
 export { Turns } from '../pool/turns.ts';
 export { Streams } from '../node/jobs/streams.ts';

@@ -7,7 +7,7 @@ import type { Snapshots } from '../actor/snapshots/snapshots.ts';
 import { Agent } from '../node/agent.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
-import type { HandOver } from '../node/hand-over.ts';
+import type { HandOver } from '../contract/hand-over.ts';
 import type { Labels } from '../node/labels.ts';
 import type { LaneOptions } from '../node/lanes/lanes.ts';
 import { Lanes } from '../node/lanes/lanes.ts';

@@ -1,12 +1,12 @@
 import { ClusterError } from '@muster/rexi';
-import type { Job } from '../../node/jobs/job.ts';
+import type { JobView } from '../../contract/views.ts';
 import type { MessageListener } from './message.ts';
 
 /**
  * The listener for a message with an idempotency key. The executor finds the key in the address, and knows the replies.
  * @throws ClusterError `bad_options` if the message cannot have a key
  */
-export function withKey({ entry, task }: Job, told: MessageListener): MessageListener {
+export function withKey({ entry, task }: JobView, told: MessageListener): MessageListener {
   if (entry.actor?.rules.durable !== true || entry.stream) {
     const text = `idempotencyKey needs a durable actor, and a handler that returns one value; got "${entry.name}".`;
     throw new ClusterError('bad_options', text, { detail: 'idempotencyKey' });

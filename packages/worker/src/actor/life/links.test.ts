@@ -131,7 +131,7 @@ describe('an actor that is linked to another one', () => {
     await b.link(1, other);
     await b.ask('$down', 2);
     const end = b.endOfThis();
-    b.jobs.kills.endSession(other, 'lease_lost', 'lease');
+    b.jobs.termination.endSession(other, 'lease_lost', 'lease');
     await b.clock.settle();
     expect([end(), b.told(2), b.jobs.actors.all]).toEqual(['linked', [{ reason: 'linked' }], []]);
   });
@@ -171,7 +171,7 @@ describe('an actor that traps exits', () => {
     await b.exit(2, 'crashed', 'boom');
     const other = newSession(2);
     await b.link(3, other);
-    b.jobs.kills.endSession(other, 'down', 'guardian');
+    b.jobs.termination.endSession(other, 'down', 'guardian');
     await b.clock.settle();
     expect(b.trapped).toEqual([
       { kind: 'b', key: '1', reason: 'crashed', cause: 'boom' },

@@ -3,7 +3,7 @@ import type { ActorFacts, Timer } from '@muster/rexi';
 import { Alarm } from './alarm.ts';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ExecutorEvents, Failure } from '../../contract/executor.ts';
-import type { Job } from '../../node/jobs/job.ts';
+import type { JobView } from '../../contract/views.ts';
 import type { SupervisorEnd } from '../../supervisor/spec.ts';
 import { errorOf, Supervisor } from '../../supervisor/supervisor.ts';
 import type { ActorEnd } from '../../job/actor.ts';
@@ -47,7 +47,7 @@ export interface LiveActorOptions extends ActorsOptions {
 export class LiveActor {
   readonly #options: LiveActorOptions;
   readonly #core: ActorCore<Message>;
-  readonly #messages: Map<Job, Message> = new Map();
+  readonly #messages: Map<JobView, Message> = new Map();
   readonly #exitListeners: (() => void)[] = [];
   /** Requests that wait for the end of the current run. */
   readonly #watchers: Watchers = new Watchers();
@@ -89,7 +89,7 @@ export class LiveActor {
     this.#core = new ActorCore(options.rules);
     this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
     this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
-    const dismiss = (job: Job): void => this.#dismiss(job);
+    const dismiss = (job: JobView): void => this.#dismiss(job);
     const admit = (): void => this.#admit();
     this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
     this.#perform(this.#core.begin());
@@ -127,7 +127,7 @@ export class LiveActor {
     return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#snapshots.isBehind);
   }
 
-  enter(job: Job, listener: MessageListener, joins: boolean = false): void {
+  enter(job: JobView, listener: MessageListener, joins: boolean = false): void {
     const { concurrent = false, order } = job.entry.actor ?? {};
     const message = { job, ...listener, concurrent: concurrent && order === undefined };
     this.#messages.set(job, message);
@@ -159,23 +159,23 @@ export class LiveActor {
   }
 
   /** Reports the end of the current run once, unless the job leaves before. */
-  watch(job: Job, listener: (down: ActorDown) => void): void {
+  watch(job: JobView, listener: (down: ActorDown) => void): void {
     this.#watchers.add(job, { told: listener });
   }
 
   /** Does the same, and ends this actor if the other one has ended or may have. */
-  link(job: Job, other: ActorExit, listener: (down: ActorDown) => void): void {
+  link(job: JobView, other: ActorExit, listener: (down: ActorDown) => void): void {
     this.#watchers.add(job, { told: listener, linkedTo: nameOf(other), isEarly: this.#core.isPast });
     this.#hold();
   }
 
   /** The other actor of a link that this session created has ended. */
-  exit({ session }: Job, other: ActorExit): void {
+  exit({ session }: JobView, other: ActorExit): void {
     const link = this.#watchers.unlink(session, nameOf(other));
     if (link !== undefined) this.#exit(other, link);
   }
 
-  leave(job: Job): void {
+  leave(job: JobView): void {
     const link = this.#watchers.leave(job);
     if (link?.linkedTo !== undefined && job.lost !== undefined) this.#exit(unreachable(link.linkedTo, job.lost), link);
     this.#hold();
@@ -212,7 +212,7 @@ export class LiveActor {
     return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited(true);
   }
 
-  #dismiss(job: Job): void {
+  #dismiss(job: JobView): void {
     const message = this.#messages.get(job);
     if (message !== undefined) this.#perform(this.#core.left(message, this.#now));
   }
@@ -224,7 +224,7 @@ export class LiveActor {
   }
 
   /** The messages that have started; default: with any log, or none. */
-  #running(journal?: Journal): Job[] {
+  #running(journal?: Journal): JobView[] {
     const all = [...this.#messages.values()];
     return all.flatMap(({ job, held, hasStarted }) =>
       (journal ? held?.journal === journal : hasStarted) ? [job] : [],
@@ -411,7 +411,7 @@ export class LiveActor {
   }
 
   /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
-  #erase(life: Life, by?: Job): void {
+  #erase(life: Life, by?: JobView): void {
     const { lives, clock, fail } = this.#options;
     if (life.journal.isErased) return;
     lives.erase(this.name, life);
@@ -420,7 +420,7 @@ export class LiveActor {
       `The actor ${this.name} was deleted while this message was running.`,
     );
     life.journal.whenSaved(() => {
-      const endAfter = (ms: number, is: (job: Job) => boolean): Timer =>
+      const endAfter = (ms: number, is: (job: JobView) => boolean): Timer =>
         clock.after(ms, () => this.#running(life.journal).forEach((job) => is(job) && fail(job, error)));
       endAfter(0, (job) => job !== by && !job.hasReturned && mayBeEndless(job));
       endAfter(this.#rules.stopMs, () => true);

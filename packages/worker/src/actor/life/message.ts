@@ -1,6 +1,6 @@
 import type { ClusterError } from '@muster/rexi';
 import type { Executor, ExecutorEvents, Failure } from '../../contract/executor.ts';
-import type { Job } from '../../node/jobs/job.ts';
+import type { JobView } from '../../contract/views.ts';
 import type { Reminder } from '../reminders/agenda.ts';
 import type { HeldEvents } from '../journal/held-events.ts';
 import type { Letter } from './mailbox.ts';
@@ -29,7 +29,7 @@ export interface MessageListener {
 
 /** A message in the mailbox. */
 export interface Message extends Letter, MessageListener {
-  readonly job: Job;
+  readonly job: JobView;
   hasStarted?: boolean;
   /** Its delayed events after its start, for a durable actor. */
   held?: HeldEvents;

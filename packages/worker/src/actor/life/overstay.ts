@@ -1,14 +1,14 @@
 import type { Timer } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { Job } from '../../node/jobs/job.ts';
+import type { JobView } from '../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 
 export interface OverstayOptions extends Pick<ActorsOptions, 'clock' | 'fail'> {
   readonly name: string;
   /** The messages that have started. */
-  readonly running: () => readonly Job[];
+  readonly running: () => readonly JobView[];
   /** The actor no longer waits for this message. */
-  readonly dismiss: (job: Job) => void;
+  readonly dismiss: (job: JobView) => void;
   /** Starts the concurrent calls that wait for the next run. */
   readonly admit: () => void;
 }
@@ -90,7 +90,7 @@ export class Overstay {
   }
 
   /** To kill the process of a concurrent one that goes on would cost the last snapshot. It ends with its actor. */
-  #endSoon(jobs: readonly Job[], text: string): void {
+  #endSoon(jobs: readonly JobView[], text: string): void {
     this.#after(killMs, () => jobs.filter(isConcurrent).forEach(this.#options.dismiss));
     this.#end(jobs, text);
   }
@@ -101,17 +101,17 @@ export class Overstay {
   }
 
   /** With the detail `drain`, no coordinator repeats them. One that has returned only waits for the log. */
-  #end(jobs: readonly Job[], text: string): void {
+  #end(jobs: readonly JobView[], text: string): void {
     const error = new ClusterError('maintenance', text, { detail: 'drain' });
     for (const job of jobs) if (!job.hasReturned) this.#options.fail(job, error);
   }
 }
 
 /** A stream that is not concurrent occupies its actor, so it is written to end. */
-export function mayBeEndless(job: Job): boolean {
+export function mayBeEndless(job: JobView): boolean {
   return job.entry.stream && isConcurrent(job);
 }
 
-function isConcurrent({ entry }: Job): boolean {
+function isConcurrent({ entry }: JobView): boolean {
   return entry.actor?.concurrent === true;
 }

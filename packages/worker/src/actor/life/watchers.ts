@@ -1,5 +1,4 @@
-import type { Job } from '../../node/jobs/job.ts';
-import type { Session } from '../../node/sessions.ts';
+import type { JobView, SessionView } from '../../contract/views.ts';
 import type { ActorDown } from '../../contract/orders.ts';
 
 /** Receives the end of a run. */
@@ -13,13 +12,13 @@ export interface Watcher {
 
 /** The watchers of one run of an actor. Each is informed once, unless it has left. */
 export class Watchers {
-  readonly #all: Map<Job, Watcher> = new Map();
+  readonly #all: Map<JobView, Watcher> = new Map();
 
-  add(job: Job, watcher: Watcher): void {
+  add(job: JobView, watcher: Watcher): void {
     this.#all.set(job, watcher);
   }
 
-  leave(job: Job): Watcher | undefined {
+  leave(job: JobView): Watcher | undefined {
     const watcher = this.#all.get(job);
     this.#all.delete(job);
     return watcher;
@@ -30,7 +29,7 @@ export class Watchers {
   }
 
   /** Ends the link to the other actor that this session holds, if it does. */
-  unlink(session: Session, linkedTo: string): Watcher | undefined {
+  unlink(session: SessionView, linkedTo: string): Watcher | undefined {
     for (const [job, watcher] of this.#all) {
       if (job.session !== session || watcher.linkedTo !== linkedTo) continue;
       this.#all.delete(job);

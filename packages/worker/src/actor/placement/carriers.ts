@@ -1,6 +1,6 @@
 import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import type { Session } from '../../node/sessions.ts';
+import type { SessionView } from '../../contract/views.ts';
 
 /** Milliseconds without a question for a part, after which another coordinator may take a move over. */
 const stalledMs = 5_000;
@@ -13,10 +13,10 @@ const maxWaitMs = 8_000;
  */
 export class Carriers {
   readonly #clock: Clock;
-  readonly #sessions: () => readonly Session[];
-  readonly #all: Map<string, { readonly session: Session; readonly at: number }> = new Map();
+  readonly #sessions: () => readonly SessionView[];
+  readonly #all: Map<string, { readonly session: SessionView; readonly at: number }> = new Map();
 
-  constructor(clock: Clock, sessions: () => readonly Session[]) {
+  constructor(clock: Clock, sessions: () => readonly SessionView[]) {
     this.#clock = clock;
     this.#sessions = sessions;
   }
@@ -30,7 +30,7 @@ export class Carriers {
   }
 
   /** The session gets a part of the log. */
-  gives(actor: string, session: Session): void {
+  gives(actor: string, session: SessionView): void {
     this.#all.set(actor, { session, at: this.#clock.now() });
   }
 
@@ -40,14 +40,14 @@ export class Carriers {
   }
 
   /** Whether another coordinator is getting on with the move. */
-  isTaken(actor: string, by: Session): boolean {
+  isTaken(actor: string, by: SessionView): boolean {
     const { session = by, at = 0 } = this.#all.get(actor) ?? {};
     const isLinked = session.lostBy === undefined && this.#sessions().includes(session);
     return session !== by && isLinked && this.#clock.now() - at < stalledMs;
   }
 
   /** The log may still be taken afterwards. */
-  async waitFor(actor: string, by: Session): Promise<void> {
+  async waitFor(actor: string, by: SessionView): Promise<void> {
     const clock = this.#clock;
     for (const until = clock.now() + maxWaitMs; this.isTaken(actor, by) && clock.now() < until;)
       await pause(50, { clock });

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/rexi';
-import type { Session } from '../../node/sessions.ts';
+import type { SessionView } from '../../contract/views.ts';
 
 /** Milliseconds after which messages go on although their coordinator has not brought the roster. */
 const maxWaitMs = 5_000;
@@ -11,15 +11,15 @@ const maxWaitMs = 5_000;
 export class Introductions {
   readonly #clock: Clock;
   readonly #isNeeded: () => boolean;
-  readonly #over: WeakSet<Session> = new WeakSet();
-  readonly #waiting: Map<Session, { readonly timer: Timer; readonly runs: (() => void)[] }> = new Map();
+  readonly #over: WeakSet<SessionView> = new WeakSet();
+  readonly #waiting: Map<SessionView, { readonly timer: Timer; readonly runs: (() => void)[] }> = new Map();
 
   constructor(clock: Clock, isNeeded: () => boolean) {
     this.#clock = clock;
     this.#isNeeded = isNeeded;
   }
 
-  isOver(session: Session): boolean {
+  isOver(session: SessionView): boolean {
     if (this.#over.has(session)) return true;
     if (session.supports('actor-homes') && this.#isNeeded()) return false;
     this.end(session);
@@ -27,7 +27,7 @@ export class Introductions {
   }
 
   /** Runs it at once, or in order when the introduction is over. */
-  after(session: Session, run: () => void): void {
+  after(session: SessionView, run: () => void): void {
     if (this.isOver(session)) return run();
     const waiting = this.#waiting.get(session) ?? {
       timer: this.#clock.after(maxWaitMs, () => this.end(session)),
@@ -37,7 +37,7 @@ export class Introductions {
     waiting.runs.push(run);
   }
 
-  end(session: Session): void {
+  end(session: SessionView): void {
     const { timer, runs = [] } = this.#waiting.get(session) ?? {};
     this.#over.add(session);
     this.#waiting.delete(session);

@@ -1,8 +1,7 @@
 import { ClusterError, pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { digestOfRoster, isRoster, ValueCodec } from '@muster/rexi';
-import type { Job } from '../../node/jobs/job.ts';
-import type { Session } from '../../node/sessions.ts';
+import type { JobView, SessionView } from '../../contract/views.ts';
 import type { ActorLogs } from '../journal/actor-logs.ts';
 import type { LogOrder } from '../../contract/actor-order.ts';
 import { Carriers } from './carriers.ts';
@@ -13,7 +12,7 @@ import { Recent } from '../recent.ts';
 export interface LogOrdersOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;
-  readonly sessions: () => readonly Session[];
+  readonly sessions: () => readonly SessionView[];
   /** Ends the actor if it lives here; resolves when nothing of it is left. */
   readonly end: (actor: string) => Promise<void>;
   /** Ends all durable actors. */
@@ -68,7 +67,7 @@ export class LogOrders {
   /** Orders that are finding out whether the node has no logs. It takes none meanwhile. */
   #leaving = 0;
   /** Sessions whose coordinator has moved all logs that it can. */
-  readonly #finished: WeakSet<Session> = new WeakSet();
+  readonly #finished: WeakSet<SessionView> = new WeakSet();
 
   constructor(options: LogOrdersOptions) {
     const { clock, logs, kinds, sessions } = (this.#options = options);
@@ -77,7 +76,7 @@ export class LogOrders {
   }
 
   /** A store that cannot be used tells nothing of its logs: `unknown`. */
-  async perform(order: LogOrder, kind: string, key: string, { task, session }: Job): Promise<Answer> {
+  async perform(order: LogOrder, kind: string, key: string, { task, session }: JobView): Promise<Answer> {
     try {
       const args = ((task.args.length === 0 ? undefined : codec.unpack(task.args)) ?? {}) as Args;
       if (order === 'held') this.#finished.delete(session);
@@ -89,7 +88,7 @@ export class LogOrders {
     }
   }
 
-  async #perform(order: LogOrder, kind: string, actor: string, args: Args, session: Session): Promise<Answer> {
+  async #perform(order: LogOrder, kind: string, actor: string, args: Args, session: SessionView): Promise<Answer> {
     const { logs, end, clock, kinds } = this.#options;
     // It opens no store for the sake of a kind that it never had.
     if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
@@ -145,7 +144,7 @@ export class LogOrders {
     actor: string,
     given: GivenLogs,
     { after = 0, journey, seen }: Args,
-    session: Session,
+    session: SessionView,
   ): Promise<Answer> {
     const { end, clock } = this.#options;
     if (order === 'gone') {
@@ -184,7 +183,7 @@ export class LogOrders {
     return { reason: 'here' };
   }
 
-  async #roster(session: Session, args: Args): Promise<Answer> {
+  async #roster(session: SessionView, args: Args): Promise<Answer> {
     const { logs, endAll, kinds } = this.#options;
     const accepted = args.accept === true && !logs.isUnused ? await logs.accept() : undefined;
     if (accepted === 'store') endAll();
@@ -211,7 +210,7 @@ export class LogOrders {
   }
 
   /** The quiet time begins anew, so that the answer can leave. */
-  #finish(session: Session): void {
+  #finish(session: SessionView): void {
     this.#finished.add(session);
     this.#askedAt = this.#options.clock.now();
   }
@@ -222,7 +221,7 @@ export class LogOrders {
   }
 
   /** The sessions whose coordinators move logs away, and say when they are done. */
-  #movers(): Session[] {
+  #movers(): SessionView[] {
     const { sessions, kinds } = this.#options;
     // A coordinator asks nothing of a node without actors.
     if (kinds().size === 0) return [];
@@ -231,7 +230,8 @@ export class LogOrders {
 
   /** An earlier coordinator does not say when it is done. If the node ended before it hears of an arrival, it would keep a copy. */
   #patience(): number {
-    const mayCarry = (session: Session): boolean => !session.supports('actor-homes') && session.lostBy === undefined;
+    const mayCarry = (session: SessionView): boolean =>
+      !session.supports('actor-homes') && session.lostBy === undefined;
     return !this.#carriers.isEmpty && this.#options.sessions().some(mayCarry) ? carryingMs : quietMs;
   }
 

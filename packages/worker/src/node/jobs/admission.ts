@@ -1,14 +1,17 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
-import { ClusterError, formatRef, isQueuedPart, shardMoved, traceOf } from '@muster/rexi';
+import { ClusterError, formatRef, shardMoved, traceOf } from '@muster/rexi';
 import { joinsActor } from '../../actor/address.ts';
-import type { JobEntry } from '../../contract/executor.ts';
+import type { Executor, JobEntry } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';
 import type { Job } from './job.ts';
-import { isOwn, newJob } from './job.ts';
-import type { Jobs, JobsOptions } from './jobs.ts';
+import { isOwn, newJob, partKindOf } from './job.ts';
+import type { JobsContext } from './context.ts';
+import type { Limiter } from './limiter.ts';
 import { LateCasts } from './late-casts.ts';
 import { Limits } from './limits.ts';
+
+export type AdmissionContext = JobsContext & { readonly limiter: Limiter };
 
 type Part = Cast['parts'][number];
 
@@ -31,12 +34,12 @@ export class Admission {
   /** New casts are refused, and the node ends after its running jobs. */
   draining = false;
   readonly late: LateCasts = new LateCasts();
-  readonly #jobs: Jobs;
+  readonly #jobs: AdmissionContext;
   readonly #limits: Limits;
-  readonly #room: JobsOptions['room'];
+  readonly #room: (() => string | undefined) | undefined;
   #tasks = 0;
 
-  constructor(jobs: Jobs, { limits = new Limits(), room }: JobsOptions) {
+  constructor(jobs: AdmissionContext, limits: Limits = new Limits(), room?: () => string | undefined) {
     this.#jobs = jobs;
     this.#limits = limits;
     this.#room = room;
@@ -119,14 +122,17 @@ export class Admission {
   }
 
   /** Why a job that has waited for its executor must not run after all. */
-  recheck({ entry: { name, stream }, task }: Job): ClusterError | undefined {
+  recheck({ entry: { name, stream }, task, partKind }: Job, executor: Executor): ClusterError | undefined {
     if (this.#jobs.executors.jobs.get(name)?.stream !== stream)
       return new ClusterError(
         'unknown_job',
         `The jobs module that was loaded meanwhile has no matching job "${name}".`,
       );
     const poison = this.#jobs.limiter.refusal(task);
-    return poison === undefined ? undefined : new ClusterError('poisoned', poison);
+    if (poison !== undefined) return new ClusterError('poisoned', poison);
+    if (partKind !== 'batch' || executor.understands?.('batches') !== false) return undefined;
+    const text = 'The executors of the node run an older version without batches; install the version of the node.';
+    return new ClusterError('version_mismatch', text);
   }
 
   #overload({ session, table, shortage }: Arrival, { lane, actor }: JobEntry): string | undefined {
@@ -153,7 +159,7 @@ export class Admission {
     if (!own) metrics.refused(entry, code);
     exits.add({ ref, job, trace: trace && traceOf(trace, counter) }, reason, {
       isOwn: own,
-      isQueued: isQueuedPart(shard),
+      isQueued: partKindOf(shard, entry) === 'queued',
     });
     exits.send(session, counter, reason);
   }

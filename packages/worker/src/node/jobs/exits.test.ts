@@ -13,7 +13,7 @@ it('A node keeps neither arguments nor log lines of a failed job unless it is to
 it('A timeout counts as a failure also if the coordinator kills the job first, and a cancellation does not', async () => {
   const b = new JobsBench({ scripts: { hang: { steps: [{ do: 'hang' }] } } });
   await b.cast('hang', [1, 2], { timeLeft: 5_000 });
-  b.jobs.kills.overdue(b.session, { type: 'overdue', code: 'deadline', counters: [1] });
+  b.jobs.termination.overdue(b.session, { type: 'overdue', code: 'deadline', counters: [1] });
   await Promise.all([b.kill(1), b.kill(2)]);
   expect(b.jobs.exits.failures.list).toMatchObject([{ code: 'deadline' }]);
 });

@@ -1,5 +1,5 @@
 import type { AttemptEnd, Clock, FailureFacts, QueuedPart } from '@muster/rexi';
-import { ClusterError, isBatchPart, isQueuedPart, queuedOf, rowsName, shownName, verdictOf } from '@muster/rexi';
+import { ClusterError, queuedOf, rowsName, shownName, verdictOf } from '@muster/rexi';
 import type { Executors, Failure, Task } from '../../contract/executor.ts';
 import type { Report } from '../../wire/report.ts';
 import { shownLines } from '../../wire/report.ts';
@@ -61,7 +61,7 @@ export class Exits {
     // The order of a checkpoint has the secrets of its run. Only its own report is free of them.
     const isCheckpoint = this.#options.executors.jobs.has(rowsName(`${task.job}?`));
     const told = isCheckpoint && reason.code === 'job_failed' ? checkpointFailed : reason;
-    const given = isCheckpoint || isBatchPart(task.shard) ? nothing : task.args;
+    const given = isCheckpoint || job.partKind === 'batch' ? nothing : task.args;
     this.#conclude(job, told, { lines: story?.lines ?? [], given }, isLogged);
   }
 
@@ -104,7 +104,7 @@ export class Exits {
   #conclude(job: Job, reason: Reason, data: Data, isLogged: boolean): void {
     const { code, detail, message, error } = reason;
     const thrown = decoded(error);
-    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued: isQueuedPart(job.task.shard) });
+    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued: job.partKind === 'queued' });
     // Such a job throws only to have itself run again, later or for its rows.
     const isPostponed = code === 'job_failed' && verdict !== 'failed' && !job.isOwn;
     const isRedirected = code === 'maintenance' && verdict === 'own' && detail === 'elsewhere';
@@ -117,7 +117,7 @@ export class Exits {
 
   #failed(job: Job, reason: Reason, thrown: unknown, { lines, given }: Data): FailureRecord {
     const { showsData } = this.#options;
-    const attempt = job.story?.attempt ?? queuedAttempt(job.task);
+    const attempt = job.story?.attempt ?? queuedAttempt(job);
     const args = showsData ? argsText(given) : undefined;
     job.failures += 1;
     return this.#keep(job.task, reason, {
@@ -154,8 +154,8 @@ const checkpointFailed: Reason = {
   message: 'The checkpoint has failed; the log of its run says why.',
 };
 
-function queuedAttempt({ shard }: Task): FailureFacts['attempt'] {
-  const part = isQueuedPart(shard) ? decoded(shard) : undefined;
+function queuedAttempt({ partKind, task }: Job): FailureFacts['attempt'] {
+  const part = partKind === 'queued' ? decoded(task.shard) : undefined;
   if (!Array.isArray(part)) return undefined;
   const { queue, id, attempt, attempts } = queuedOf(part as unknown as QueuedPart);
   // Any coordinator may have sent this part.

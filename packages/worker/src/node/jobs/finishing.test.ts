@@ -45,11 +45,11 @@ class Bench extends JobsBench {
   }
 }
 
-const endSession = (b: Bench): void => b.jobs.kills.endSession(b.session, 'down', 'guardian');
+const endSession = (b: Bench): void => b.jobs.termination.endSession(b.session, 'down', 'guardian');
 const ends: [string, (b: Bench) => unknown][] = [
   ['its session ends', endSession],
   ['its guardian kills it, and the session ends', async (b) => (await b.kill(1, 250, 'guardian'), endSession(b))],
-  ['it is cancelled, and the session ends', (b) => (b.jobs.kills.cancel(b.session, 1), endSession(b))],
+  ['it is cancelled, and the session ends', (b) => (b.jobs.termination.cancel(b.session, 1), endSession(b))],
   ['its service closes', (b) => b.kill(1)],
 ];
 
@@ -114,11 +114,11 @@ describe('A handler that may finish', () => {
 
   it.each<[string, number | undefined, (b: Bench) => unknown]>([
     ['its limit of time', 1_000, endSession],
-    ['a drain', undefined, (b) => (endSession(b), b.jobs.kills.drain(1_000))],
+    ['a drain', undefined, (b) => (endSession(b), b.jobs.termination.drain(1_000))],
     [
       'an operator',
       undefined,
-      (b) => void b.jobs.kills.killAll(b.jobs.all, { code: 'killed', detail: 'op', message: '' }),
+      (b) => void b.jobs.termination.killAll(b.jobs.all, { code: 'killed', detail: 'op', message: '' }),
     ],
   ])('gets no more time than %s allows', async (_, wall, end) => {
     const b = await hanging(wall);

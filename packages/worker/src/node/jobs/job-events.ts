@@ -7,7 +7,9 @@ import { checkNotice } from '../../wire/notice.ts';
 import { jobOver, packRefusal } from '../../wire/refusal.ts';
 import type { Report } from '../../wire/report.ts';
 import type { Job, JobState } from './job.ts';
-import type { Jobs } from './jobs.ts';
+import type { Streams, StreamsContext } from './streams.ts';
+
+type EventsContext = StreamsContext & { readonly streams: Streams };
 
 /**
  * Handles the events that an executor reports about a job. A dying job reports nothing to its coordinator. Because user
@@ -15,12 +17,12 @@ import type { Jobs } from './jobs.ts';
  * killed. Values are checked without decoding them.
  */
 export class JobEvents implements ExecutorEvents {
-  readonly #jobs: Jobs;
+  readonly #jobs: EventsContext;
   readonly #job: Job;
   readonly #turn: Turn | undefined;
 
   /** `turn`: that of a message to an actor. It learns of a failure first, so that no further message starts there. */
-  constructor(jobs: Jobs, job: Job, turn?: Turn) {
+  constructor(jobs: EventsContext, job: Job, turn?: Turn) {
     this.#jobs = jobs;
     this.#job = job;
     this.#turn = turn;
@@ -49,13 +51,13 @@ export class JobEvents implements ExecutorEvents {
 
   reply(_task: number, value: Uint8Array, keys: readonly string[]): void {
     if (this.#isAlive()) checkEnd(this.#job, value, 'running');
-    this.#jobs.reply(this.#job, { type: 'reply', counter: this.#job.counter, value }, keys);
+    this.#jobs.termination.reply(this.#job, { type: 'reply', counter: this.#job.counter, value }, keys);
   }
 
   last(_task: number, value: Uint8Array, keys: readonly string[]): void {
     const { counter, sent } = this.#job;
     if (this.#isAlive()) checkEnd(this.#job, value, 'streaming', 'parked', 'resuming');
-    this.#jobs.reply(this.#job, { type: 'last', counter, rows: sent.rows, value }, keys);
+    this.#jobs.termination.reply(this.#job, { type: 'last', counter, rows: sent.rows, value }, keys);
   }
 
   rowKeys(_task: number, keys: readonly string[]): void {
@@ -66,21 +68,21 @@ export class JobEvents implements ExecutorEvents {
     this.#turn?.failed(failure);
     if (failure.error.length > 0) guard(failure.error, valueLimits);
     const breach = failure.code === 'job_failed' ? this.#jobs.limiter.breachOf(this.#job) : undefined;
-    this.#jobs.fail(this.#job, breach ?? failure);
+    this.#jobs.termination.fail(this.#job, breach ?? failure);
   }
 
   stopped(): void {
     if (this.#isAlive()) throw new InvalidMessage('a job stopped without being asked to');
-    this.#jobs.finish(this.#job);
+    this.#jobs.termination.finish(this.#job);
   }
 
   returned(): void {
     this.#job.hasReturned = true;
-    if (!this.#isAlive()) this.#jobs.stopping.returned(this.#job);
+    if (!this.#isAlive()) this.#jobs.termination.returned(this.#job);
   }
 
   aborting(): void {
-    this.#jobs.stopping.heard(this.#job);
+    this.#job.isAborting = true;
   }
 
   notice(_task: number, notice: Notice): void {
@@ -110,7 +112,7 @@ export class JobEvents implements ExecutorEvents {
 
   exited(cause: string, fault: Fault): void {
     const { executor, entry } = this.#job;
-    this.#jobs.fail(this.#job, this.#jobs.limiter.lost(this.#job, cause, fault));
+    this.#jobs.termination.fail(this.#job, this.#jobs.limiter.lost(this.#job, cause, fault));
     if (fault === 'died' && executor !== undefined) this.#jobs.lanes.watch?.died(entry.lane, executor, cause);
   }
 }

@@ -1,6 +1,7 @@
 import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
-import { isQueuedPart, rowsName, runsAlone } from '@muster/rexi';
+import { isBatchPart, isQueuedPart, rowsName, runsAlone } from '@muster/rexi';
 import type { Executor, Isolation, JobEntry, Task, Totals } from '../../contract/executor.ts';
+import type { JobView } from '../../contract/views.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import { limitsProcess } from '../../contract/limits.ts';
 import type { Slot } from '../lanes/lane.ts';
@@ -44,12 +45,28 @@ interface Story {
   item?: { readonly code: string; readonly cause: string };
 }
 
+/** What the field `shard` of a cast holds. Only a `shard` says which data the job works on: it may be empty, or carry the order of a shuffle. */
+type PartKind = 'shard' | 'queued' | 'batch' | 'address';
+
+export function partKindOf(part: Uint8Array, entry: JobEntry | undefined): PartKind {
+  if (isQueuedPart(part)) return 'queued';
+  if (isBatchPart(part)) return 'batch';
+  return entry?.actor === undefined ? 'shard' : 'address';
+}
+
 /** One run of a job, as the agent sees it. */
-export interface Job {
+export interface Job extends JobView {
   readonly session: Session;
   readonly counter: number;
-  readonly entry: JobEntry;
-  readonly task: Task;
+  readonly partKind: PartKind;
+  /** How it shares its executor, which may be stricter than its entry declares. */
+  readonly isolation: Isolation;
+  /** When its timeout begins. No caller waits for a queued job, which must not use up its attempts before it has run. */
+  readonly timedFrom: 'cast' | 'run';
+  /** Whether its reply waits until nothing is left of it, because the reply lets the next job of its key start. */
+  readonly repliesWhenClean: boolean;
+  /** Whether it leaves an executor to others. A backlog keeps all its shared executors busy, and no job waits for those. */
+  readonly leavesRoom: boolean;
   readonly priority: number;
   /** Its declared limits, capped by those of its lane and node. */
   readonly limits: JobLimits;
@@ -67,8 +84,6 @@ export interface Job {
   outcome: ErrorCode | undefined;
   /** Who or what has ended it early, or the message of its failure. */
   endedBy: string | undefined;
-  /** Why it ended early, unless its coordinator requested that. */
-  lost: string | undefined;
   /** Why it was told to end, and when that came about. */
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
   /** It is Muster's own traffic, which nothing counts. */
@@ -77,8 +92,8 @@ export interface Job {
   failures: number;
   /** Undefined: there is nothing to tell, as for most jobs. */
   story: Story | undefined;
-  /** The handler of this message has ended, and only its output waits for the actor's log. */
-  hasReturned: boolean;
+  /** Its executor has confirmed the request to end. */
+  isAborting: boolean;
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */
   isOver: boolean;
@@ -107,15 +122,23 @@ export interface Job {
 
 const none: Totals = { rows: 0, bytes: 0 };
 
-export function newJob(
-  base: Pick<Job, 'session' | 'counter' | 'entry' | 'task' | 'priority' | 'limits' | 'since'>,
-): Job {
+type Admitted = Pick<Job, 'session' | 'counter' | 'entry' | 'task' | 'priority' | 'limits' | 'since'>;
+
+export function newJob(base: Admitted): Job {
   const { session, counter, entry, task, priority, limits, since } = base;
+  const partKind = partKindOf(task.shard, entry);
+  const isQueued = partKind === 'queued';
+  const isolation = isolationOf(base, isQueued);
   return {
     session,
     counter,
     entry,
     task,
+    partKind,
+    isolation,
+    timedFrom: isQueued ? 'run' : 'cast',
+    repliesWhenClean: isQueued && isolation === 'exclusive',
+    leavesRoom: isQueued || task.ofQueue === true,
     priority,
     limits,
     since,
@@ -131,6 +154,7 @@ export function newJob(
     failures: 0,
     story: undefined,
     hasReturned: false,
+    isAborting: false,
     state: 'queued',
     isOver: false,
     slotWait: undefined,
@@ -191,14 +215,14 @@ export function releaseSlot(job: Job): void {
 }
 
 /** Limits of a process cannot be enforced inside the agent, and a queued job and its children need a process that can be killed. */
-export function isolationOf({ entry: { isolation }, limits, task }: Job): Isolation {
-  if (isolation !== 'exclusive' && isQueuedPart(task.shard)) return runsAlone(task.shard) ? 'exclusive' : 'shared';
+function isolationOf({ entry: { isolation }, limits, task }: Admitted, isQueued: boolean): Isolation {
+  if (isolation !== 'exclusive' && isQueued) return runsAlone(task.shard) ? 'exclusive' : 'shared';
   return isolation === 'inline' && (task.ofQueue === true || limitsProcess(limits)) ? 'shared' : isolation;
 }
 
-/** When its timeout has begun. No caller waits for a job from a queue, which must not use up its attempts before it has run. */
-export function timedSince({ task, since, began }: Job, now: number): number {
-  return isQueuedPart(task.shard) ? (began ?? now) : since;
+/** When its timeout has begun. */
+export function timedSince({ timedFrom, since, began }: Job, now: number): number {
+  return timedFrom === 'run' ? (began ?? now) : since;
 }
 
 /** The task with the time that it has left. */

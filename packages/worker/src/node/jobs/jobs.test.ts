@@ -64,7 +64,7 @@ describe('while the link has too much unsent output', () => {
     const b = bench();
     b.waiting = b.constants.windowBudget;
     await b.cast('answer', [1, 2, 3]);
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     await b.clock.pass(1_000);
     expect([b.jobs.all, b.gone.length, b.executors.executors]).toEqual([[], 1, []]);
   });
@@ -333,7 +333,7 @@ describe('a kill', () => {
   it('beyond the number that can be stored for later casts is a violation, not a crash', () => {
     const b = bench();
     const counters = Array.from({ length: 65_537 }, (_, i) => i + 1);
-    expect(() => b.jobs.kills.kill(b.session, { type: 'kill', confirm: 0, grace: 0, counters })).toThrow(
+    expect(() => b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace: 0, counters })).toThrow(
       expect.objectContaining({ closeCode: CloseCode.badState }),
     );
   });
@@ -396,14 +396,17 @@ const events: Record<string, { does: Arrange; ends: readonly string[] }> = {
     does: async (b) => void (await b.kill(2, 0, 'guardian')),
     ends: ['exit killed guardian'],
   },
-  'a cancel': { does: async (b) => b.jobs.kills.cancel(b.session, 2), ends: [] },
+  'a cancel': { does: async (b) => b.jobs.termination.cancel(b.session, 2), ends: [] },
   'the end of its lease': {
-    does: async (b) => b.jobs.kills.endSession(b.session, 'lease_lost', 'lease'),
+    does: async (b) => b.jobs.termination.endSession(b.session, 'lease_lost', 'lease'),
     ends: ['exit lease_lost lease'],
   },
-  'a fence': { does: async (b) => b.jobs.kills.endSession(b.session, 'fenced', 'fence'), ends: ['exit fenced fence'] },
+  'a fence': {
+    does: async (b) => b.jobs.termination.endSession(b.session, 'fenced', 'fence'),
+    ends: ['exit fenced fence'],
+  },
   'the end of the drain': {
-    does: async (b) => (b.jobs.kills.drain(100), await b.clock.pass(100)),
+    does: async (b) => (b.jobs.termination.drain(100), await b.clock.pass(100)),
     ends: ['exit maintenance drain'],
   },
 };
@@ -456,7 +459,7 @@ describe('the end of a session', () => {
     await b.cast('deafNeighbour', [1, 2]);
     await b.cast('deaf', 3);
     await b.cast('answer', 4);
-    b.jobs.kills.endSession(b.session, 'fenced', 'fence');
+    b.jobs.termination.endSession(b.session, 'fenced', 'fence');
     expect(b.gone).toEqual([]);
     await b.clock.pass(20);
     expect(b.gone).toEqual([{ session: 1, killed: 3 }]);
@@ -468,14 +471,14 @@ describe('the end of a session', () => {
 
   it('is reported once, even if no job ran', () => {
     const b = bench();
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     expect(b.gone).toEqual([{ session: 1, killed: 0 }]);
   });
 
   it('removes its tombstones', async () => {
     const b = bench();
     await b.kill([7, 8]);
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     expect(b.jobs.table.tombstones).toBe(0);
   });
 
@@ -484,7 +487,7 @@ describe('the end of a session', () => {
     const other = { ...newSession(1), incarnation: 'bbbbbbbbbbbbbbbb' };
     await b.cast('hang', 1);
     await b.cast('hang', 1, {}, other);
-    b.jobs.kills.endSession(b.session, 'fenced', 'fence');
+    b.jobs.termination.endSession(b.session, 'fenced', 'fence');
     await b.clock.pass(1_000);
     expect(b.jobs.all.map(({ session }) => session)).toEqual([other]);
     expect(b.jobs.table.of('bbbbbbbbbbbbbbbb').map(({ counter }) => counter)).toEqual([1]);
@@ -493,7 +496,7 @@ describe('the end of a session', () => {
   it('leaves nothing of a job that is refused an executor afterwards', async () => {
     const b = bench({ starts: 100 });
     await b.cast('hang', 1);
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     await b.clock.pass(200);
     expect(b.gone).toEqual([{ session: 1, killed: 1 }]);
     expect(b.jobs.all).toEqual([]);
@@ -504,7 +507,7 @@ describe('a draining node', () => {
   it('rule 7: refuses casts with `maintenance`, and continues running jobs', async () => {
     const b = bench();
     await b.cast('slow', 1);
-    b.jobs.kills.drain(30_000);
+    b.jobs.termination.drain(30_000);
     await b.cast('answer', 2);
     expect(b.said(2)).toEqual(['exit maintenance']);
     await b.clock.pass(1_000);
@@ -514,7 +517,7 @@ describe('a draining node', () => {
   it('rule 7: kills jobs that run beyond its time', async () => {
     const b = bench();
     await b.cast('hang', 1);
-    b.jobs.kills.drain(30_000);
+    b.jobs.termination.drain(30_000);
     let idle = false;
     void b.jobs.table.idle().then(() => (idle = true));
     await b.clock.pass(29_999);
@@ -526,7 +529,7 @@ describe('a draining node', () => {
   it('rule 7: refuses a job that still waits for its lane when the time is over', async () => {
     const b = bench();
     await b.cast('narrow', [1, 2]);
-    b.jobs.kills.drain(30_000);
+    b.jobs.termination.drain(30_000);
     await b.clock.pass(30_000);
     expect([b.said(1), b.said(2)]).toEqual([['exit maintenance drain'], ['exit maintenance']]);
   });

@@ -1,7 +1,7 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
-import type { Cast, CastArgs, Clock, Constants, Last, Message, Recast, Reply } from '@muster/rexi';
-import { ClusterError, formatRef, isBatchPart, isQueuedPart, ValueCodec } from '@muster/rexi';
+import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
+import { ClusterError, formatRef, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/journal/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
 import { Crash } from '../../actor/life/crash.ts';
@@ -21,22 +21,31 @@ import type { HoldingsStore } from '../shards/holdings-file.ts';
 import { Replicas } from '../shards/replicas.ts';
 import type { Arrival } from './admission.ts';
 import { Admission } from './admission.ts';
-import { Backpressure, maxWaiting } from './backpressure.ts';
+import { Backpressure } from './backpressure.ts';
+import type { JobsContext } from './context.ts';
 import { Exits } from './exits.ts';
-import { Finishing } from './finishing.ts';
 import { JobEvents } from './job-events.ts';
 import { JobTable } from './job-table.ts';
 import type { Job, Reason } from './job.ts';
-import { isolationOf, queueKeyOf, releaseSlot, slotSignal, storyOf, succeededOf, taskAt, traced } from './job.ts';
+import { queueKeyOf, slotSignal, storyOf, taskAt, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
-import { Kills } from './kills.ts';
 import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
 import { Outlets } from './outlets.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
-import { Stopping } from './stopping.ts';
 import { Streams } from './streams.ts';
+import { Termination } from './termination.ts';
+
+// A job from top to bottom:
+//
+//   cast          `Admission` makes a job of each part, or refuses it
+//   place         gets a slot of its lane and an executor, or its turn in an actor
+//   #run          sends the task to the executor
+//   JobEvents     checks what the executor reports, and passes rows to `Streams`
+//   Termination   replies, fails or kills, and frees what the job held
+//
+// Each stage knows only those before it in this list: `Limiter`, `Admission`, `Termination`, `Streams`, `JobEvents`, `Jobs`.
 
 export interface JobsOptions {
   readonly clock: Clock;
@@ -69,11 +78,8 @@ const codec = new ValueCodec();
 const nothing = new Uint8Array(0);
 const expired: Reason = { code: 'deadline', detail: '', message: 'The overall timeout has expired.' };
 
-/**
- * Runs the jobs of a node. The methods follow a call from top to bottom: cast, slot, executor, run, reply, finish. Every
- * cast ends with exactly one `reply`, `last` or `exit`, or silently if its coordinator no longer wants it.
- */
-export class Jobs {
+/** Runs the jobs of a node. */
+export class Jobs implements JobsContext {
   readonly clock: Clock;
   readonly constants: Constants;
   readonly executors: Executors;
@@ -83,20 +89,16 @@ export class Jobs {
   readonly admission: Admission;
   readonly backpressure: Backpressure = new Backpressure(this.table);
   readonly streams: Streams = new Streams(this);
-  readonly kills: Kills = new Kills(this);
-  readonly stopping: Stopping = new Stopping(this);
-  readonly finishing: Finishing = new Finishing(this);
+  readonly termination: Termination = new Termination(this);
   readonly limiter: Limiter;
   readonly outlets: Outlets;
   readonly exits: Exits;
-  readonly parents: Parents = new Parents(this);
+  readonly parents: Parents;
   readonly actors: Actors;
   readonly replicas: Replicas;
   readonly history: History;
   readonly metrics: JobMetrics;
-  readonly #polling: Polling | undefined;
-  /** Attempts that have succeeded since the start of the node. */
-  done = 0;
+  readonly polling: Polling | undefined;
 
   constructor(options: JobsOptions) {
     const { clock, constants, executors, port, log = noLog } = options;
@@ -105,17 +107,18 @@ export class Jobs {
     this.executors = executors;
     this.lanes = options.lanes;
     this.port = port;
-    this.admission = new Admission(this, options);
+    this.admission = new Admission(this, options.limits, options.room);
+    this.parents = new Parents(options.lanes, executors);
     const parts = (): Uint8Array[] => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : [task.shard]));
     this.replicas = new Replicas(parts, options.holdings);
-    this.limiter = new Limiter(this);
+    this.limiter = new Limiter(this, (job, reason, grace) => this.termination.end(job, reason, grace));
     this.history = new History(clock);
     this.metrics = options.metrics ?? new JobMetrics(clock);
     this.exits = new Exits({ clock, port, executors, metrics: this.metrics, showsData: options.showJobData === true });
-    this.#polling = options.polling;
+    this.polling = options.polling;
     this.outlets = new Outlets({
       constants,
-      tell: (job, message, left) => this.send(job, message, left),
+      tell: (job, message, left) => this.termination.sendOrEnd(job, message, left),
       said: (job, lines) => {
         recordLines(log, job, lines);
         this.exits.said(job, lines);
@@ -129,14 +132,10 @@ export class Jobs {
       wallClock: options.wallClock ?? wallClock,
       sessions: () => port.sessions(),
       nextTask: () => this.admission.nextTask(),
-      // A question about an actor never runs in an executor.
-      answer: (job: Job, down) => {
-        if (job.state === 'dying' || job.isOver) return;
-        this.send(job, { type: 'reply', counter: job.counter, value: codec.pack(down) });
-        this.finish(job);
-      },
-      fail: (job: Job, { code, detail = '', text: message }) =>
-        void (job.isOver || this.kills.end(job, { code, detail, message })),
+      // Actors only hand back the jobs that `#toActor` gave them.
+      answer: (job, down) => this.#answer(job as Job, down),
+      fail: (job, { code, detail = '', text: message }) =>
+        void ((job as Job).isOver || this.termination.end(job as Job, { code, detail, message })),
       note: (event, facts) => port.note(event, facts),
     });
   }
@@ -167,12 +166,12 @@ export class Jobs {
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
-    if (!isQueuedPart(job.task.shard)) this.#time(job);
+    if (job.timedFrom === 'cast') this.#time(job);
     const notPlaced = (error: unknown): void => {
       if (job.state === 'dying') return; // It was killed while it waited.
       if (!(error instanceof ClusterError)) throw error;
       const { code, detail = '', message, cause } = error;
-      this.fail(job, { code, detail, message, ...(cause instanceof Crash && { error: cause.thrown }) });
+      this.termination.fail(job, { code, detail, message, ...(cause instanceof Crash && { error: cause.thrown }) });
     };
     try {
       const waiting = this.place(job);
@@ -182,11 +181,11 @@ export class Jobs {
     }
   }
 
-  /** Its timeout counts from now. See `timedSince`. */
+  /** Its timeout counts from now. */
   #time(job: Job): void {
     const { timeLeft } = job.task;
     job.deadline?.cancel();
-    if (timeLeft !== undefined) job.deadline = this.clock.after(timeLeft, () => this.kills.end(job, expired));
+    if (timeLeft !== undefined) job.deadline = this.clock.after(timeLeft, () => this.termination.end(job, expired));
   }
 
   /**
@@ -208,11 +207,10 @@ export class Jobs {
   }
 
   #acquire(job: Job): void | Promise<void> {
-    const executor = this.executors.acquire(isolationOf(job), job.session.incarnation, {
+    const executor = this.executors.acquire(job.isolation, job.session.incarnation, {
       left: () => slotSignal(job),
       parks: job.entry.stream,
-      // A backlog keeps all its shared executors busy, and no job waits for those.
-      leavesRoom: job.task.ofQueue === true || isQueuedPart(job.task.shard),
+      leavesRoom: job.leavesRoom,
       make: this.limiter.makeFor(job),
     });
     if (executor instanceof Promise) return executor.then((given) => this.#withExecutor(job, given));
@@ -223,7 +221,7 @@ export class Jobs {
     if (job.state !== 'placing') return this.executors.release(executor);
     // The executor may have been killed for another job in the meantime.
     if (executor.ending) return this.#acquire(job);
-    const refusal = this.admission.recheck(job) ?? refusalOfBatch(job, executor);
+    const refusal = this.admission.recheck(job, executor);
     if (refusal === undefined) return this.#run(job, executor);
     this.executors.release(executor);
     throw refusal;
@@ -241,16 +239,22 @@ export class Jobs {
     });
   }
 
-  /** `JobEvents` checks what the executor reports, and leads back to `reply`, `fail` or `finish`. */
+  /** A question about an actor never runs in an executor. */
+  #answer(job: Job, value: unknown): void {
+    if (job.state === 'dying' || job.isOver) return;
+    this.termination.sendOrEnd(job, { type: 'reply', counter: job.counter, value: codec.pack(value) });
+    this.termination.finish(job);
+  }
+
   #run(job: Job, executor: Executor, turn?: Turn): void {
     const { task, entry } = job;
     job.slotWait = undefined;
     job.state = 'sent';
     this.table.assign(job, executor);
     this.backpressure.pauseIfFull(job);
-    if (job.began === undefined) this.#polling?.began();
+    if (job.began === undefined) this.polling?.began();
     job.began = this.clock.now();
-    if (isQueuedPart(task.shard)) this.#time(job);
+    if (job.timedFrom === 'run') this.#time(job);
     if (this.port.followsJobs())
       this.port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
     this.history.started(job);
@@ -264,101 +268,4 @@ export class Jobs {
       events,
     );
   }
-
-  /** Sends the job's value. `keys`: the objects that it refers to. Each step may end the job. */
-  reply(job: Job, message: Reply | Last, keys: readonly string[]): void {
-    if (job.state !== 'dying') this.limiter.allows(job, { bytes: message.value.length });
-    if (job.state !== 'dying') this.outlets.flush(job);
-    if (isQueuedPart(job.task.shard) && job.state !== 'dying' && job.executor?.isolation === 'exclusive')
-      return this.#replyWhenClean(job, job.executor, message, keys);
-    if (job.state !== 'dying' && this.send(job, message)) this.port.adopt(job.session, keys);
-    if (this.table.count(job.session) === 1) this.port.hurry(job.session);
-    this.finish(job);
-  }
-
-  /** The next job of its key may start as soon as its runner has the value. */
-  #replyWhenClean(job: Job, executor: Executor, message: Reply | Last, keys: readonly string[]): void {
-    const { session, counter, task } = job;
-    const send = (): void => {
-      try {
-        this.port.send(session, message);
-      } catch (error) {
-        if (!(error instanceof ClusterError)) throw error;
-        const reason: Reason = { code: 'not_serializable', detail: 'message', message: error.message };
-        this.exits.add(task, reason);
-        this.exits.send(session, counter, reason);
-      }
-    };
-    this.port.adopt(session, keys);
-    this.finish(job);
-    if (this.executors.whenClean === undefined) send();
-    else this.executors.whenClean(executor, send);
-  }
-
-  /** Reports the failure. Nothing of the job runs any more. */
-  fail(job: Job, reason: Reason): void {
-    if (job.state !== 'dying') this.outlets.flush(job);
-    if (job.state !== 'dying') {
-      this.exits.ended(job, reason, true);
-      this.exits.send(job.session, job.counter, reason);
-      this.#throttle(job); // The error may be as large as a value.
-    }
-    this.finish(job);
-  }
-
-  /**
-   * Sends a message about a job. If it is too large, returns false and ends the job. It never throws, because a job
-   * must not end the node.
-   */
-  send(job: Job, message: Message, left?: () => void): boolean {
-    try {
-      this.port.send(job.session, message, left);
-      this.#throttle(job);
-      return true;
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      this.kills.end(job, { code: 'not_serializable', detail: 'message', message: error.message });
-      return false;
-    }
-  }
-
-  #throttle(job: Job): void {
-    if (this.port.waiting(job.session) >= maxWaiting(this.constants)) this.backpressure.full(job);
-  }
-
-  /** The job has ended completely. */
-  finish(job: Job): void {
-    this.stopWaiting(job);
-    if (job.isOver) return this.finishing.over(job);
-    this.table.delete(job);
-    this.done += succeededOf(job);
-    this.history.ended(job);
-    this.outlets.forget(job);
-    this.metrics.over(job);
-    if (job.began !== undefined) this.#polling?.ended();
-    this.parents.over(job);
-    this.backpressure.over(job);
-    if (job.entry.actor !== undefined && !this.finishing.has(job)) this.actors.leave(job);
-    if (job.entry.actor === undefined && job.executor !== undefined) this.executors.release(job.executor);
-    this.stopping.over(job);
-    this.port.release(job.task.id);
-    if (this.port.followsJobs()) this.port.note('gone', { ref: job.task.ref });
-    for (const listener of job.exitListeners) listener();
-    this.kills.closeIfDone(job.session);
-  }
-
-  /** Cancels the job's timers, and gives up its slot. */
-  stopWaiting(job: Job): void {
-    job.wait?.cancel();
-    job.deadline?.cancel();
-    job.wait = job.deadline = undefined;
-    this.limiter.over(job);
-    releaseSlot(job);
-  }
-}
-
-function refusalOfBatch({ task }: Job, executor: Executor): ClusterError | undefined {
-  if (!isBatchPart(task.shard) || executor.understands?.('batches') !== false) return undefined;
-  const text = 'The executors of the node run an older version without batches; install the version of the node.';
-  return new ClusterError('version_mismatch', text);
 }

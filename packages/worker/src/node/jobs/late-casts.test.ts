@@ -36,7 +36,7 @@ describe('A cast whose arguments follow', () => {
     const b = bench();
     await early(b, 1, 2, 3);
     expect(await b.kill(1)).toEqual(['killed']);
-    b.jobs.kills.cancel(b.session, 3);
+    b.jobs.termination.cancel(b.session, 3);
     await follow(b, 1);
     expect([1, 2, 3].map((counter) => b.ends(counter))).toEqual([[], ['reply large'], []]);
     expect(b.jobs.table.tombstones).toBe(0);
@@ -63,7 +63,7 @@ describe('A cast whose arguments follow', () => {
   it('is forgotten with its session, and refused if too many wait', async () => {
     const b = bench();
     await early(b, 1);
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     await follow(b, 1);
     expect(b.sent).toEqual([]);
     const full = new JobsBench({ scripts: { tell: { steps: [] } }, constants: { jobs: 2 } });

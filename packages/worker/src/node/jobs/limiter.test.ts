@@ -198,7 +198,7 @@ describe('A job that exceeds its limit', () => {
     expect([s.ends(1), s.notes.filter((event) => event === 'exit')]).toEqual([['exit deadline'], ['exit']]);
     await s.cast('careless', 2, { timeLeft: 1_000 });
     await s.clock.pass(999);
-    s.jobs.kills.overdue(s.session, { type: 'overdue', code: 'deadline', counters: [2] });
+    s.jobs.termination.overdue(s.session, { type: 'overdue', code: 'deadline', counters: [2] });
     await s.kill(2);
     expect(s.notes.filter((event) => event === 'exit')).toHaveLength(2);
     await s.cast('careless', 3, { timeLeft: 1_000 });

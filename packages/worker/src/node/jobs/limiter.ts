@@ -3,23 +3,27 @@ import type { Breach } from '../../contract/limits.ts';
 import { describeBreach } from '../../contract/limits.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun } from './job.ts';
-import type { Jobs } from './jobs.ts';
+import type { JobsContext } from './context.ts';
 import { makeOf } from './limits.ts';
 import type { JobCall } from './poison.ts';
 import { Poison } from './poison.ts';
 import { Sampler } from './sampler.ts';
 
+type EndJob = (job: Job, reason: Reason, grace?: number) => void;
+
 /** Enforces limits, and refuses jobs that repeatedly kill their executors. */
 export class Limiter {
-  readonly #jobs: Jobs;
+  readonly #jobs: JobsContext;
+  readonly #end: EndJob;
   readonly #sampler: Sampler;
   readonly #poison: Poison = new Poison();
   /** Executors that were killed because one of several jobs exceeded a limit. */
   readonly #blamed: WeakSet<Executor> = new WeakSet();
 
-  constructor(jobs: Jobs) {
+  constructor(jobs: JobsContext, end: EndJob) {
     const { clock } = jobs;
     this.#jobs = jobs;
+    this.#end = end;
     this.#sampler = new Sampler({ clock, exceeded: (job, breach) => this.#processExceeded(job, breach) });
   }
 
@@ -97,7 +101,7 @@ export class Limiter {
   }
 
   #exceeded(job: Job, breach: Breach): void {
-    this.#jobs.kills.end(job, reasonOf(breach));
+    this.#end(job, reasonOf(breach));
   }
 
   /** Kills the executor. If it has several jobs, the guilty one is unknown, and all of them lose their executor. */
@@ -106,7 +110,7 @@ export class Limiter {
     if (executor === undefined || executor.ending) return;
     const why = describeBreach(breach);
     if (job.entry.actor !== undefined && job.entry.isolation === 'exclusive') {
-      this.#jobs.kills.end(job, reasonOf(breach), 0);
+      this.#end(job, reasonOf(breach), 0);
       void executor.kill(why); // The actor has crashed, and its supervisor restarts it.
       return;
     }
@@ -116,7 +120,7 @@ export class Limiter {
       return;
     }
     this.#died(job, why);
-    this.#jobs.kills.end(job, reasonOf(breach), 0);
+    this.#end(job, reasonOf(breach), 0);
   }
 
   #died(job: Job, cause: string): void {

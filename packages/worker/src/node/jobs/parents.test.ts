@@ -49,7 +49,7 @@ describe('A job that waits for its children', () => {
     const { b, parent } = await withParent();
     b.jobs.parents.suspend(parent);
     const back = b.jobs.parents.resume(parent);
-    b.jobs.finish(parent);
+    b.jobs.termination.finish(parent);
     await back;
     await b.cast('child', 2);
     await b.clock.pass(1_100);

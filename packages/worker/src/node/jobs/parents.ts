@@ -1,7 +1,7 @@
-import type { Suspension } from '../../contract/executor.ts';
+import type { Executors, Suspension } from '../../contract/executor.ts';
+import type { Lanes } from '../lanes/lanes.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
-import type { Jobs } from './jobs.ts';
 
 interface ChildWait {
   /** Number of children or requests that it waits for. */
@@ -14,11 +14,13 @@ interface ChildWait {
  * executors, because its children may need them.
  */
 export class Parents {
-  readonly #jobs: Jobs;
+  readonly #lanes: Lanes;
+  readonly #executors: Executors;
   readonly #waits: Map<Job, ChildWait> = new Map();
 
-  constructor(jobs: Jobs) {
-    this.#jobs = jobs;
+  constructor(lanes: Lanes, executors: Executors) {
+    this.#lanes = lanes;
+    this.#executors = executors;
   }
 
   /**
@@ -29,7 +31,7 @@ export class Parents {
     const wait = this.#waits.get(job);
     if (wait !== undefined) return void (wait.open += 1);
     if (job.executor === undefined || job.state === 'dying') return;
-    this.#waits.set(job, { open: 1, suspension: this.#jobs.executors.suspend?.(job.executor) });
+    this.#waits.set(job, { open: 1, suspension: this.#executors.suspend?.(job.executor) });
     job.slot?.();
     job.slot = undefined;
   }
@@ -60,7 +62,7 @@ export class Parents {
   async #enter(job: Job): Promise<void> {
     const { state } = job;
     try {
-      const slot = await this.#jobs.lanes.reenter(queueKeyOf(job), () => slotSignal(job));
+      const slot = await this.#lanes.reenter(queueKeyOf(job), () => slotSignal(job));
       if (job.state === state && !job.isOver && job.slot === undefined) job.slot = slot;
       else slot();
     } catch (error) {

@@ -115,7 +115,7 @@ describe('an executor that is paused', () => {
     const { jobs, told, place } = bench();
     const job = await place(1);
     jobs.backpressure.full(job);
-    jobs.finish(job);
+    jobs.termination.finish(job);
     expect(told).toEqual(['run', 'pause', 'resume', 'release']);
   });
 
@@ -167,7 +167,7 @@ describe('a job that waits for an executor', () => {
     const { jobs, start } = bench({ acquire, release: () => undefined } as unknown as Executors);
     const [job, placed] = start(1);
     await vi.waitFor(() => expect(wishes).toHaveLength(1));
-    jobs.stopWaiting(job);
+    jobs.termination.stopWaiting(job);
     await expect(placed).rejects.toMatchObject({ name: 'AbortError' });
   });
 });

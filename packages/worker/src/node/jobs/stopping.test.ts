@@ -29,7 +29,7 @@ async function beside(job: keyof typeof scripts, neighbour: keyof typeof scripts
 
 /** Cancels like a coordinator whose request was abandoned. */
 const leave = (b: JobsBench, grace = 250): Promise<unknown> =>
-  b.jobs.kills.kill(b.session, { type: 'kill', confirm: 0, grace, counters: [1] });
+  b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace, counters: [1] });
 const exits = (b: JobsBench): Message[] => b.sent.filter(({ type }) => type === 'exit');
 
 /** Time passes, while the executor reports steps of its jobs every 100 ms. */
@@ -143,7 +143,7 @@ describe('Cancelling a job that is idle and shares its executor', () => {
 
   it('does not wait for other cancelled jobs', async () => {
     const b = await beside('waits', 'waits');
-    await b.jobs.kills.kill(b.session, { type: 'kill', confirm: 0, grace: 250, counters: [1, 2, 3] });
+    await b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace: 250, counters: [1, 2, 3] });
     await b.clock.pass(250);
     expect(b.jobs.all).toEqual([]);
   });
@@ -166,7 +166,11 @@ describe('The executor of a cancelled job ends within the grace, even with other
 
   it('if an operator kills it', async () => {
     const b = await beside('waits', 'long');
-    void b.jobs.kills.killAll([b.jobs.all[0] as never], { code: 'killed', detail: 'operator ann', message: 'Killed.' });
+    void b.jobs.termination.killAll([b.jobs.all[0] as never], {
+      code: 'killed',
+      detail: 'operator ann',
+      message: 'Killed.',
+    });
     await b.clock.pass(250);
     expect(b.jobs.all).toEqual([]);
   });
@@ -175,7 +179,7 @@ describe('The executor of a cancelled job ends within the grace, even with other
     const b = await beside('waits', 'long');
     await leave(b);
     await b.clock.pass(1_000);
-    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    b.jobs.termination.endSession(b.session, 'down', 'guardian');
     await b.clock.pass(250);
     expect([b.jobs.all, b.gone.length]).toEqual([[], 1]);
   });

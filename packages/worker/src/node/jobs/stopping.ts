@@ -2,7 +2,7 @@ import type { Clock } from '@muster/rexi';
 import { ProcessTime } from '../../actor/life/process-time.ts';
 import type { Executor, Usage } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
-import type { Jobs } from './jobs.ts';
+import type { JobsContext } from './context.ts';
 
 /**
  * How long a job may ignore the request to end while the other jobs in its executor make no progress, in ms. It reports
@@ -36,20 +36,21 @@ export interface StopOptions {
 }
 
 /**
- * Jobs that were asked to end. A job without neighbours is killed after its grace period. A job with neighbours may
+ * Decides for `Termination` when the executor of a job that was asked to end is killed.
+ * A job without neighbours is killed after its grace period. A job with neighbours may
  * just be waiting. It does no harm while the executor's event loop runs, so it stays until the other jobs have ended,
  * or have made no progress for `lingerTime`.
  */
 export class Stopping {
-  readonly #jobs: Jobs;
-  /** Jobs whose executors have confirmed the request. */
-  readonly #heard: WeakSet<Job> = new WeakSet();
+  readonly #lenientMs: (job: Job) => number | undefined;
+  readonly #jobs: JobsContext;
   /** Jobs that have exceeded their grace period. */
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
   /** Jobs that must end even if their neighbours do. */
   readonly #sure: WeakSet<Job> = new WeakSet();
 
-  constructor(jobs: Jobs) {
+  constructor(jobs: JobsContext, lenientMs: (job: Job) => number | undefined) {
+    this.#lenientMs = lenientMs;
     this.#jobs = jobs;
   }
 
@@ -69,25 +70,13 @@ export class Stopping {
       // A job that has not started cannot ignore an abort, so its busy executor is not killed for it.
       if (!hasBegun) job.wait = clock.after(killGrace, check);
       else if (this.#sure.has(job)) this.#kill(job, 'grace');
-      else if (this.#heard.has(job)) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
+      else if (job.isAborting) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
       else if (isBlocked()) this.#kill(job, 'blocked event loop');
       else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
       else job.wait = clock.after(killGrace, check);
     };
     job.wait = clock.after(grace === 0 ? killGrace : grace, check);
     executor.abort(job.task.id, reason);
-  }
-
-  /** The job's executor has confirmed the request to end. */
-  heard(job: Job): void {
-    this.#heard.add(job);
-  }
-
-  /** Nothing of the message runs any more, so no process must end for it, however slow the log is. */
-  returned(job: Job): void {
-    job.wait?.cancel();
-    // Not at once: an actor that has lost its log is still to be told, and must start no further message.
-    job.wait = this.#jobs.clock.after(0, () => this.#jobs.finish(job));
   }
 
   /** A job that was asked before is ended again, perhaps more strictly. */
@@ -115,22 +104,28 @@ export class Stopping {
     if (one !== undefined && !this.#jobs.table.hasNeighbours(one)) killExecutor(one, 'end beside');
   }
 
+  /** Kills the job's executor after `ms`, but not before a grace period is over. */
+  killAfter(job: Job, ms: number): void {
+    const { clock, constants } = this.#jobs;
+    job.wait?.cancel();
+    job.wait = clock.after(Math.max(ms, constants.killGrace), () => this.#killAfterSnapshots(job, 'patience'));
+  }
+
   /** A cancel may have come just before the node heard that it is to be lenient. */
   #kill(job: Job, why: string): void {
-    const { clock, finishing } = this.#jobs;
-    const ms = finishing.lenientMs(job);
-    if (ms === undefined) this.killAfterSnapshots(job, why);
-    else job.wait = clock.after(ms, () => this.killAfterSnapshots(job, why));
+    const ms = this.#lenientMs(job);
+    if (ms === undefined) this.#killAfterSnapshots(job, why);
+    else job.wait = this.#jobs.clock.after(ms, () => this.#killAfterSnapshots(job, why));
   }
 
   /** A message may only be held up by the last snapshots of its process. After them it has its grace period once more. */
-  killAfterSnapshots(job: Job, why: string, hasWaited: boolean = false): void {
+  #killAfterSnapshots(job: Job, why: string, hasWaited: boolean = false): void {
     const { clock, constants } = this.#jobs;
     const { entry, executor } = job;
     const isSaving =
       entry.actor !== undefined && executor !== undefined && ProcessTime.of(executor).isSaving(clock.now());
     if (!isSaving && !hasWaited) return killExecutor(job, why);
-    job.wait = clock.after(constants.killGrace, () => this.killAfterSnapshots(job, why, isSaving));
+    job.wait = clock.after(constants.killGrace, () => this.#killAfterSnapshots(job, why, isSaving));
   }
 
   #linger(job: Job, executor: Executor, until: number): void {

@@ -37,7 +37,7 @@ describe('a stream', () => {
   it('that is cancelled ends without an exit', async () => {
     const b = bench();
     await b.cast('stream', 1);
-    b.jobs.kills.cancel(b.session, 1);
+    b.jobs.termination.cancel(b.session, 1);
     await b.clock.pass(1_000);
     expect(b.said(1)).toEqual(['stream-init']);
     expect(b.jobs.all).toEqual([]);
@@ -191,7 +191,7 @@ describe('a stream', () => {
     b.waiting = b.constants.windowBudget;
     await b.start(1);
     expect(executor?.paused).toBe(true);
-    b.jobs.kills.cancel(b.session, 2);
+    b.jobs.termination.cancel(b.session, 2);
     await b.clock.pass(1);
     b.waiting = 0;
     expect(executor?.paused).toBe(false);

@@ -5,15 +5,17 @@ import type { Slot } from '../lanes/lane.ts';
 import type { Session } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
 import { queueKeyOf, releaseSlot, slotSignal } from './job.ts';
-import type { Jobs } from './jobs.ts';
+import type { Termination, TerminationContext } from './termination.ts';
+
+export type StreamsContext = TerminationContext & { readonly termination: Termination };
 
 /** Passes rows to coordinators and credit to executors. A stream that waits for credit holds no slot. */
 export class Streams {
   /** Rows of all jobs since the start of the node. */
   rowsSent = 0;
-  readonly #jobs: Jobs;
+  readonly #jobs: StreamsContext;
 
-  constructor(jobs: Jobs) {
+  constructor(jobs: StreamsContext) {
     this.#jobs = jobs;
   }
 
@@ -58,9 +60,13 @@ export class Streams {
 
   /** Forwards as many rows of a batch as the job's limits allow. @throws ProtocolError `badValue` */
   rows(job: Job, count: number, batch: Uint8Array): void {
-    const { kills, limiter } = this.#jobs;
+    const { termination, limiter } = this.#jobs;
     if (exceedsWindow(job, count, batch.length))
-      return kills.breached(job, { code: 'limit', detail: 'window', message: 'The executor exceeded its window.' });
+      return termination.breached(job, {
+        code: 'limit',
+        detail: 'window',
+        message: 'The executor exceeded its window.',
+      });
     guard(batch, valueLimits, count);
     const left = limiter.rowsLeft(job);
     if (count <= left) return this.#forward(job, count, batch);
@@ -76,7 +82,7 @@ export class Streams {
     job.parkedSince = this.#jobs.clock.now();
     this.park(job);
     const starved = starvation(job);
-    if (starved !== undefined) this.#jobs.kills.end(job, starved);
+    if (starved !== undefined) this.#jobs.termination.end(job, starved);
   }
 
   /** A waiting stream must not block others. */
@@ -106,7 +112,8 @@ export class Streams {
   #forward(job: Job, count: number, batch: Uint8Array): void {
     const jobs = this.#jobs;
     if (!jobs.limiter.allows(job, { rows: count, bytes: batch.length })) return;
-    if (!jobs.send(job, { type: 'rows', counter: job.counter, first: job.sent.rows, count, batch })) return;
+    if (!jobs.termination.sendOrEnd(job, { type: 'rows', counter: job.counter, first: job.sent.rows, count, batch }))
+      return;
     this.rowsSent += count;
     jobs.metrics.rows(job, count);
     job.sent = { rows: job.sent.rows + count, bytes: job.sent.bytes + batch.length };
@@ -126,7 +133,7 @@ export class Streams {
 
   #timedOut(job: Job, detail: 'start' | 'ack'): void {
     const message = `Timed out waiting for ${detail === 'ack' ? 'an ack' : 'the start'}.`;
-    this.#jobs.kills.end(job, { code: 'timeout', detail, message });
+    this.#jobs.termination.end(job, { code: 'timeout', detail, message });
   }
 }
 

@@ -43,7 +43,7 @@ describe('a node counts', () => {
     await b.cast('any text', 5);
     await b.cast('hang', 6);
     await b.kill(6);
-    b.jobs.kills.drain(1_000);
+    b.jobs.termination.drain(1_000);
     await b.cast('answer', 7);
     await b.clock.pass(50);
     expect(seen(b, 'muster_jobs_ended_total')).toEqual({
@@ -95,11 +95,15 @@ describe('the time of a clean-up', () => {
     await b.cast('hang', 1, { timeLeft: 100 });
     await b.clock.pass(200);
     await b.cast('hang', 2);
-    const killed = b.jobs.kills.killAll(b.jobs.all, { code: 'killed', detail: 'operator ann', message: 'too slow' });
+    const killed = b.jobs.termination.killAll(b.jobs.all, {
+      code: 'killed',
+      detail: 'operator ann',
+      message: 'too slow',
+    });
     await b.clock.pass(50);
     await killed;
     await b.cast('hang', [3, 4]);
-    b.jobs.kills.endSession(b.session, 'lease_lost', 'lease', b.clock.now() - 5_000);
+    b.jobs.termination.endSession(b.session, 'lease_lost', 'lease', b.clock.now() - 5_000);
     await b.clock.pass(50);
     expect(seen(b, 'muster_kills_total')).toEqual({ deadline: 1, operator: 1, lease: 2 });
     expect(seen(b, 'muster_cleanup_duration_seconds')).toMatchObject({ lease: [2, 10.02] });

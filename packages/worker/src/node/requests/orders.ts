@@ -15,7 +15,7 @@ export async function kill(node: RequestedNode, { id }: Peer, value: unknown): P
   const { refs, coordinator, why = '' } = fieldsOf(value, { refs: texts, coordinator: aText, why: aText });
   const { found, unknown } = selectJobs(node, refs, coordinator);
   note('operator', { by: id, did: 'kill', refs: found.map(({ task }) => task.ref), why });
-  const ended = agent.jobs.kills.killAll(found, reasonOf(id, why));
+  const ended = agent.jobs.termination.killAll(found, reasonOf(id, why));
   const late = pause(constants.killGrace + constants.kill, { clock });
   await Promise.race([ended, late]);
   const left = found.filter((job) => !job.isOver).map(({ task }) => task.ref);

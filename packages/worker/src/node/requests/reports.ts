@@ -25,7 +25,8 @@ export function nodeFacts({
   executors,
   objects,
 }: RequestedNode): NodeFacts {
-  const { all, admission, done, exits, streams, table } = agent.jobs;
+  const { all, admission, exits, streams, table, termination } = agent.jobs;
+  const { done } = termination;
   const names = Object.keys(lanes.load);
   const { processes } = executors;
   return {

@@ -1,0 +1,22 @@
+import type { LinkEnd, Supports } from '@muster/rexi';
+import type { JobEntry, Task } from './executor.ts';
+
+/** What actors see of the agent's `Session`. */
+export interface SessionView {
+  readonly incarnation: string;
+  /** Whether the coordinator supports a capability, on any link of the session. */
+  readonly supports: Supports;
+  /** How the link has ended. Undefined: it has not. */
+  lostBy: LinkEnd['by'] | undefined;
+}
+
+/** What actors see of the agent's `Job`. */
+export interface JobView {
+  readonly session: SessionView;
+  readonly entry: JobEntry;
+  readonly task: Task;
+  /** Why it ended early, unless its coordinator requested that. */
+  lost: string | undefined;
+  /** The handler of this message has ended, and only its output waits for the actor's log. */
+  hasReturned: boolean;
+}

@@ -1,0 +1,33 @@
+import type { Clock, Constants } from '@muster/rexi';
+import type { Actors } from '../../actor/actors.ts';
+import type { Executors } from '../../contract/executor.ts';
+import type { History } from '../history/history.ts';
+import type { Lanes } from '../lanes/lanes.ts';
+import type { JobMetrics } from '../metrics/job-metrics.ts';
+import type { Replicas } from '../shards/replicas.ts';
+import type { Backpressure } from './backpressure.ts';
+import type { Exits } from './exits.ts';
+import type { JobTable } from './job-table.ts';
+import type { JobsPort } from './jobs-port.ts';
+import type { Outlets } from './outlets.ts';
+import type { Parents } from './parents.ts';
+import type { Polling } from './polling.ts';
+
+/** What the stages of a job share. None of these knows a stage; `jobs.ts` has their order. */
+export interface JobsContext {
+  readonly clock: Clock;
+  readonly constants: Constants;
+  readonly executors: Executors;
+  readonly lanes: Lanes;
+  readonly port: JobsPort;
+  readonly table: JobTable;
+  readonly backpressure: Backpressure;
+  readonly outlets: Outlets;
+  readonly exits: Exits;
+  readonly parents: Parents;
+  readonly actors: Actors;
+  readonly replicas: Replicas;
+  readonly history: History;
+  readonly metrics: JobMetrics;
+  readonly polling: Polling | undefined;
+}

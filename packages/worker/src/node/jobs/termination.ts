@@ -1,0 +1,352 @@
+import type { Constants, Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
+import { ClusterError, formatRef } from '@muster/rexi';
+import { hasSnapshots } from '../../contract/actor-rules.ts';
+import type { Executor } from '../../contract/executor.ts';
+import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
+import type { Admission, AdmissionContext } from './admission.ts';
+import { maxWaiting } from './backpressure.ts';
+import type { Job, Reason } from './job.ts';
+import { hasBegun, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
+import { killExecutor, Stopping } from './stopping.ts';
+
+// How a job ends:
+//
+//   reply, fail   it has ended by itself, or with its executor
+//   end           it is killed: `cancel`, `kill`, `drain`, `endSession`, timeouts and limits all lead here
+//   Stopping      aborts it, and kills its executor if it does not end in time
+//   #detach       lets a message to an actor go on without its caller instead
+//   finish        takes it out of the table, and frees what it held; every way ends here
+
+export type TerminationContext = AdmissionContext & { readonly admission: Admission };
+
+/** A kill for an expired timeout may arrive this long before the timeout, in ms, because the cast was delayed on its way. */
+const maxCastDelay = 100;
+const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
+const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
+const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
+
+/** How long after the end of a drain a node still waits for last snapshots, in ms. */
+export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
+
+/** Owns the end of every job: exactly one `reply`, `last` or `exit`, or silence if its coordinator no longer wants it. */
+export class Termination {
+  /** Attempts that have succeeded since the start of the node. */
+  done = 0;
+  /** The node is about to close, and to keep the state of its actors. So messages without `finishMs` get `stopMs`, unless their state is in a log. */
+  isLenient = false;
+  readonly #jobs: TerminationContext;
+  readonly #stopping: Stopping;
+  /** Messages that have left the job table, and keep their turn in the actor. */
+  readonly #detached: Set<Job> = new Set();
+  /** When the drain of the node is over. */
+  #drainEnd: number | undefined;
+
+  constructor(jobs: TerminationContext) {
+    this.#jobs = jobs;
+    this.#stopping = new Stopping(jobs, (job) => this.#lenientMs(job));
+  }
+
+  /** Sends the job's value. `keys`: the objects that it refers to. Each step may end the job. */
+  reply(job: Job, message: Reply | Last, keys: readonly string[]): void {
+    const { limiter, outlets, port, table } = this.#jobs;
+    if (job.state !== 'dying') limiter.allows(job, { bytes: message.value.length });
+    if (job.state !== 'dying') outlets.flush(job);
+    if (job.repliesWhenClean && job.state !== 'dying' && job.executor !== undefined)
+      return this.#replyWhenClean(job, job.executor, message, keys);
+    if (job.state !== 'dying' && this.sendOrEnd(job, message)) port.adopt(job.session, keys);
+    if (table.count(job.session) === 1) port.hurry(job.session);
+    this.finish(job);
+  }
+
+  #replyWhenClean(job: Job, executor: Executor, message: Reply | Last, keys: readonly string[]): void {
+    const { executors, exits, port } = this.#jobs;
+    const { session, counter, task } = job;
+    const send = (): void => {
+      try {
+        port.send(session, message);
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        const reason: Reason = { code: 'not_serializable', detail: 'message', message: error.message };
+        exits.add(task, reason);
+        exits.send(session, counter, reason);
+      }
+    };
+    port.adopt(session, keys);
+    this.finish(job);
+    if (executors.whenClean === undefined) send();
+    else executors.whenClean(executor, send);
+  }
+
+  /** Reports the failure. Nothing of the job runs any more. */
+  fail(job: Job, reason: Reason): void {
+    const { exits, outlets } = this.#jobs;
+    if (job.state !== 'dying') outlets.flush(job);
+    if (job.state !== 'dying') {
+      exits.ended(job, reason, true);
+      exits.send(job.session, job.counter, reason);
+      this.#throttle(job); // The error may be as large as a value.
+    }
+    this.finish(job);
+  }
+
+  /**
+   * Sends a message about a job. If it is too large, returns false and ends the job. It never throws, because a job
+   * must not end the node.
+   */
+  sendOrEnd(job: Job, message: Message, left?: () => void): boolean {
+    try {
+      this.#jobs.port.send(job.session, message, left);
+      this.#throttle(job);
+      return true;
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.end(job, { code: 'not_serializable', detail: 'message', message: error.message });
+      return false;
+    }
+  }
+
+  #throttle(job: Job): void {
+    const { backpressure, constants, port } = this.#jobs;
+    if (port.waiting(job.session) >= maxWaiting(constants)) backpressure.full(job);
+  }
+
+  /**
+   * Asks a job to end, and kills it after the grace period. Its coordinator gets `reason`, if any. `surely`: even if
+   * other jobs run beside it.
+   */
+  end(job: Job, reason?: Reason, grace: number = this.#jobs.constants.killGrace, surely: boolean = grace === 0): void {
+    const jobs = this.#jobs;
+    if (job.state === 'dying') return this.#stopping.askAgain(job, grace, surely);
+    if (reason !== undefined) jobs.exits.send(job.session, job.counter, reason);
+    const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
+    jobs.exits.ended(job, cause ?? cancelled, cause?.code === 'maintenance');
+    this.stopWaiting(job);
+    jobs.outlets.forget(job);
+    const begun = hasBegun(job);
+    job.state = 'dying';
+    job.lost = reason?.message;
+    job.dyingSince = jobs.clock.now();
+    job.endedBy = job.outcome === 'cancelled' ? 'caller' : (cause?.detail || job.outcome)?.slice(0, 256);
+    jobs.metrics.told(job, cause);
+    jobs.table.open(job.session).killed += 1;
+
+    if (job.executor === undefined) return this.finish(job);
+    jobs.backpressure.read(job);
+    if (job.hasReturned) return this.returned(job);
+    if (this.#mayDetach(job, reason)) return this.#detach(job, job.executor, reason);
+    if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
+    const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
+    this.#stopping.ask(job, job.executor, options, begun);
+  }
+
+  /** The coordinator is about to kill these jobs for a timeout. */
+  overdue(session: Session, { code, counters }: Overdue): void {
+    for (const counter of counters) {
+      const job = this.#jobs.table.get(session, counter);
+      if (job !== undefined) storyOf(job).overdue = code === 'timeout' ? silent : overdue;
+    }
+  }
+
+  /** The coordinator no longer wants the job. It ends silently. */
+  cancel(session: Session, counter: number): void {
+    const { admission, port, table } = this.#jobs;
+    const job = table.get(session, counter);
+    if (job !== undefined) this.end(job);
+    else admission.late.drop(session, counter);
+    port.forget(session, counter);
+  }
+
+  /**
+   * Kills jobs. Resolves when their processes are gone, if that must be confirmed. `by`: the killer, if it is not the
+   * coordinator.
+   * @throws ProtocolError `badState` for too many kills before their casts.
+   */
+  kill(session: Session, { counters, grace, confirm }: Kill, by?: 'guardian'): Promise<unknown> {
+    const { admission, port, table } = this.#jobs;
+    const own = table.open(session);
+    const reason = by && ({ code: 'killed', detail: by, message: `The ${by} killed the job.` } as const);
+    const dying: Promise<void>[] = [];
+    for (const counter of new Set(counters)) {
+      const job = own.jobs.get(counter);
+      if (job !== undefined) {
+        // Without a confirmation, nothing is stored, because a dying job may be killed any number of times.
+        if (confirm !== 0) dying.push(gone(job));
+        this.end(job, reason, grace, confirm !== 0);
+      } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
+      if (by === undefined) port.forget(session, counter);
+    }
+    const ended = Promise.all(dying);
+    if (confirm === 0 || this.#jobs.executors.whenClean === undefined) return ended;
+    return ended.then(() => this.#leftovers(session, counters));
+  }
+
+  /** Resolves when these jobs, which have ended, have nothing left in a process of their own. */
+  #leftovers({ incarnation }: Session, counters: readonly number[]): Promise<unknown> {
+    const { executors } = this.#jobs;
+    const refs = new Set(counters.map((counter) => formatRef({ incarnation, counter })));
+    const used = (executors.processes?.all ?? []).filter(
+      ({ executor }) => executor.isolation === 'exclusive' && refs.has(executor.lastRef ?? ''),
+    );
+    return Promise.all(used.map(({ executor }) => new Promise<void>((then) => executors.whenClean?.(executor, then))));
+  }
+
+  /** Kills jobs for an operator. Their coordinator gets `reason`. Resolves when their processes are gone. */
+  async killAll(jobs: readonly Job[], reason: Reason): Promise<void> {
+    const dying = jobs.map(gone);
+    for (const job of jobs) this.end(job, reason, this.#jobs.constants.killGrace, true);
+    await Promise.all(dying);
+  }
+
+  /** The executor violated the protocol for this job, so it is killed instead of asked. */
+  breached(job: Job, reason: Reason): void {
+    this.end(job, reason, 0);
+    killExecutor(job, 'breach');
+  }
+
+  /** A lane is down: ends its jobs with this message. The detail says whether a job may have begun. */
+  endLane(lane: string, message: string): void {
+    for (const job of this.#jobs.table.all) {
+      const detail = job.executor === undefined ? 'lane' : 'lane-kill';
+      if (job.entry.lane === lane) this.end(job, { code: 'unavailable', detail, message });
+    }
+  }
+
+  /** Refuses new casts, and kills the remaining jobs after `ms`. */
+  drain(ms: number): void {
+    const reason: Reason = { code: 'maintenance', detail: 'drain', message: 'The time for draining the node is over.' };
+    this.#jobs.admission.draining = true;
+    this.#drainEnd = Math.min(this.#drainEnd ?? Infinity, this.#jobs.clock.now() + ms);
+    this.#jobs.actors.drain(ms);
+    this.#jobs.clock.after(ms, () => {
+      const { clock, constants, table } = this.#jobs;
+      // Their answer lets the actor start on another node, so they wait for the last snapshot that follows the end of its message.
+      const isMove = ({ entry }: Job): boolean => entry.actor?.order === 'move' || entry.actor?.order === 'vacate';
+      clock.after(overtimeOf(constants), () => {
+        this.#jobs.actors.abandon();
+        for (const job of table.all.filter(isMove)) this.end(job, reason, 0);
+      });
+      for (const job of table.all.filter((each) => !isMove(each))) {
+        // The detail tells its caller that a job may have begun.
+        const isWaiting = job.executor === undefined && job.entry.actor === undefined;
+        this.end(job, isWaiting ? { ...reason, detail: '' } : reason, 0);
+      }
+      this.hurry();
+    });
+  }
+
+  /** The session has ended: kills all its jobs. `since`: when the cause came about. */
+  endSession(session: Session, code: SessionEndCode, by: EndedBy, since: number = this.#jobs.clock.now()): void {
+    const { admission, backpressure, executors, history, port, table } = this.#jobs;
+    const own = table.open(session);
+    own.ended = { code, by };
+    history.ending(session, own.jobs.size);
+    admission.late.close(session);
+    port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
+    for (const job of [...own.jobs.values()])
+      this.end(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0);
+    backpressure.drained(session);
+    executors.retire(session.incarnation);
+    this.#closeIfDone(session);
+  }
+
+  /** Nothing of the message runs any more, so no process must end for it, however slow the log is. */
+  returned(job: Job): void {
+    job.wait?.cancel();
+    // Not at once: an actor that has lost its log is still to be told, and must start no further message.
+    job.wait = this.#jobs.clock.after(0, () => this.finish(job));
+  }
+
+  /** Whether the job may go on after it was ended for this reason. */
+  #mayDetach(job: Job, reason: Reason | undefined): boolean {
+    if (this.#drainMs(job, reason) > 0) return true;
+    if (this.#finishMs(job) === undefined) return false;
+    if (reason === undefined || this.#jobs.table.sessions.get(job.session)?.ended !== undefined) return true;
+    return reason.code === 'deadline' || reason.code === 'timeout' || reason.detail === 'guardian';
+  }
+
+  /** The message has `finishMs` to end. It leaves the table at once, so that neither a service that closes nor its next session waits for it. */
+  #detach(job: Job, executor: Executor, reason: Reason | undefined): void {
+    const { clock, limiter } = this.#jobs;
+    const { began = 0, limits } = job;
+    this.#detached.add(job);
+    this.finish(job);
+    limiter.sample(job, executor);
+    const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
+    this.#stopping.killAfter(job, Math.min(this.#drainMs(job, reason) || (this.#finishMs(job) ?? 0), wallLeft));
+    executor.abort(job.task.id, reason?.code ?? 'cancelled');
+  }
+
+  /** The node ends, so detached messages have no more time than other jobs. */
+  hurry(): void {
+    for (const job of this.#detached) this.#stopping.killAfter(job, 0);
+  }
+
+  /** The time that a message gets because the node is lenient. */
+  #lenientMs({ entry: { actor } }: Job): number | undefined {
+    return this.isLenient && actor?.rules.durable === false ? actor.rules.stopMs : undefined;
+  }
+
+  /** A message that was ended early to leave time for a last snapshot has the rest of the drain, since its kill would lose that snapshot. */
+  #drainMs({ entry: { actor } }: Job, reason: Reason | undefined): number {
+    const isForSnapshot = reason?.detail === 'drain' && actor !== undefined && hasSnapshots(actor.rules);
+    return isForSnapshot ? Math.max(0, (this.#drainEnd ?? 0) - this.#jobs.clock.now()) : 0;
+  }
+
+  #finishMs(job: Job): number | undefined {
+    return job.entry.actor?.rules.finishMs ?? this.#lenientMs(job);
+  }
+
+  /** The job has ended completely. */
+  finish(job: Job): void {
+    const { actors, backpressure, executors, history, metrics, outlets, parents, polling, port, table } = this.#jobs;
+    this.stopWaiting(job);
+    if (job.isOver) return void (this.#detached.delete(job) && actors.leave(job));
+    table.delete(job);
+    this.done += succeededOf(job);
+    history.ended(job);
+    outlets.forget(job);
+    metrics.over(job);
+    if (job.began !== undefined) polling?.ended();
+    parents.over(job);
+    backpressure.over(job);
+    if (job.entry.actor !== undefined && !this.#detached.has(job)) actors.leave(job);
+    if (job.entry.actor === undefined && job.executor !== undefined) executors.release(job.executor);
+    this.#stopping.over(job);
+    port.release(job.task.id);
+    if (port.followsJobs()) port.note('gone', { ref: job.task.ref });
+    for (const listener of job.exitListeners) listener();
+    this.#closeIfDone(job.session);
+  }
+
+  /** Cancels the job's timers, and gives up its slot. */
+  stopWaiting(job: Job): void {
+    job.wait?.cancel();
+    job.deadline?.cancel();
+    job.wait = job.deadline = undefined;
+    this.#jobs.limiter.over(job);
+    releaseSlot(job);
+  }
+
+  /** Reports an ended session as gone when its last job is. */
+  #closeIfDone(session: Session): void {
+    const { history, outlets, port, table } = this.#jobs;
+    const own = table.sessions.get(session);
+    if (own?.ended === undefined || own.jobs.size > 0) return;
+    const { killed, ended } = own;
+    table.sessions.delete(session);
+    port.note('session-gone', { incarnation: session.incarnation, session: session.number, killed, ...ended });
+    outlets.close(session);
+    history.cleaned(session, ended);
+    port.gone(session, killed);
+  }
+}
+
+function gone(job: Job): Promise<void> {
+  return new Promise((resolve) => job.exitListeners.push(resolve));
+}
+
+/** Whether the job's timeout has expired. A coordinator of an earlier build may notice that first, and then kills without saying so. */
+function isOverdue(job: Job, now: number): boolean {
+  const early = job.session.supports('attempt-facts') ? 0 : maxCastDelay;
+  return now - timedSince(job, now) >= (job.task.timeLeft ?? Infinity) - early;
+}
