@@ -1,4 +1,4 @@
-// npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz and model on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -206,7 +206,7 @@ async function nx(words, { quiet = true } = {}) {
 /** Builds what the task needs. Most need no declarations. */
 async function build() {
   // These ask nx themselves, or read the sources.
-  if (['check', 'pack', 'streams', 'batches', 'queues', 'runs'].includes(task)) return;
+  if (['check', 'pack', 'model'].includes(task)) return;
   if (['build', 'prepare', 'docs', 'test:full', 'test:long'].includes(task)) {
     // The tests of released builds run only on Linux.
     const released = task.startsWith('test:') && process.platform === 'linux' ? ['released'] : [];
@@ -242,10 +242,17 @@ async function pack() {
 }
 
 /** Random programs against the model of a package. They are a unit test, which takes its options from the environment. */
-function model(folder, variable) {
+function model() {
   const options = Object.fromEntries(['minutes', 'seed', 'programs', 'on'].map((name) => [name, { type: 'string' }]));
-  const env = { [variable]: JSON.stringify(parseArgs({ args, options }).values) };
-  return run(...tool('vitest', 'run', `packages/${folder}/test/model`), { env });
+  const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
+  const known = readdirSync(`${root}packages`).filter((name) => existsSync(`${root}packages/${name}/test/model`));
+  const name = positionals.join(' ');
+  if (known.includes(name))
+    return run(...tool('vitest', 'run', `packages/${name}/test/model`), {
+      env: { MUSTER_MODEL: JSON.stringify(values) },
+    });
+  console.error(`There is no model "${name}"; name one of ${known.join(', ')}.`);
+  return process.exit(2);
 }
 
 /** Runs these projects of vitest.config.ts. */
@@ -295,13 +302,10 @@ else if (task === 'chaos' || task === 'soak')
   );
 else if (task === 'differ') await run(process.execPath, ['packages/testkit/dist/bin/muster-differ.js', ...args]);
 else if (task === 'fuzz') await run(process.execPath, ['test/fuzz/main.mjs', ...args]);
-else if (task === 'streams') await model('stream', 'MUSTER_STREAMS');
-else if (task === 'batches') await model('batch', 'MUSTER_BATCHES');
-else if (task === 'queues') await model('queue', 'MUSTER_QUEUES');
-else if (task === 'runs') await model('engine', 'MUSTER_RUNS');
+else if (task === 'model') await model();
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:full, test:long, check, install, build, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
+    `There is no task "${task}"; there are start, test, test:full, test:long, check, install, build, docs, bench, pack, sim, chaos, soak, differ, fuzz and model.`,
   );
   process.exit(2);
 }

@@ -1,4 +1,4 @@
-// The programs of the guides that take seconds, most of them for nodes of their own. What they show has other tests in `npm test`.
+// The programs of the guides that take seconds, most of them for nodes of their own. What they show is also tested in the shorter tiers.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

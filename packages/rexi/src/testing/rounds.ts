@@ -1,6 +1,6 @@
 /**
  * How often a test repeats something: `count` times `TEST_ROUNDS`. `npm run test:long` runs every file that asks, with more rounds.
- * @param short the rounds of `npm test`
+ * @param short the rounds of `npm test` and `npm run test:full`
  */
 export function rounds(count: number, short: number = count): number {
   const given = process.env['TEST_ROUNDS'] ?? '1';
