@@ -15,6 +15,13 @@ export function onAbort(signal: AbortSignal, run: () => void): () => void {
   };
 }
 
+/** Calls `run` when the signal is aborted, or at once if it is already. The returned function cancels that. */
+export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
+  if (signal?.aborted) run();
+  else if (signal) return onAbort(signal, run);
+  return () => {};
+}
+
 function listen(signal: AbortSignal): { readonly runs: Set<() => void> } {
   const runs = new Set<() => void>();
   const fire = (): void => {

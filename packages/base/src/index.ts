@@ -1,5 +1,5 @@
 // Executors load this entry, as one file. What they do not need has entries of its own, such as `cli`, `files` and `text`.
-export { onAbort } from './abort.ts';
+export { onAbort, whenAborted } from './abort.ts';
 export { authority, hostAndPort, isLoopback } from './authority.ts';
 export { CallerContext } from './caller-context.ts';
 export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
@@ -34,4 +34,5 @@ export { SerialMap } from './serial-map.ts';
 export { Slots } from './slots.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
 export { TurnoverMap } from './turnover-map.ts';
+export { isDoneWithin, untilAborted, within } from './wait.ts';
 export { messageOf, warn } from './warn.ts';

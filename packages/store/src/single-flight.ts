@@ -1,4 +1,4 @@
-import { ClusterError, isObject, onAbort, shown, type Clock } from '@muster/base';
+import { ClusterError, isObject, shown, within, type Clock } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError, type StoreErrorContext } from './errors.ts';
 
@@ -117,21 +117,9 @@ export function waitFor<T>(work: Promise<T>, options: CallOptions, { clock, abou
   const { signal } = options;
   const left = timeLeft(options, clock);
   if (signal === undefined && left === undefined) return work;
-  return new Promise<T>((resolve, reject) => {
-    const fail = (error: unknown): void => {
-      leave();
-      reject(error);
-    };
-    const cancel = (): void => fail(cancelled(signal, about));
-    const late = (): void =>
-      fail(new StoreError('timeout', { ...about, detail: `waited ${Math.round(left ?? 0)} ms` }));
-    const timer = left === undefined ? undefined : clock.after(left, late);
-    const leave = (): void => {
-      timer?.cancel();
-      forget?.();
-    };
-    const forget = signal && onAbort(signal, cancel);
-    work.then((value) => (leave(), resolve(value)), fail);
+  return within(work, { ms: left, clock, signal }, (aborted) => {
+    if (aborted) throw cancelled(aborted, about);
+    throw new StoreError('timeout', { ...about, detail: `waited ${Math.round(left ?? 0)} ms` });
   });
 }
 

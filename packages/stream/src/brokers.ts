@@ -1,6 +1,6 @@
-import { ClusterError, messageOf, type Clock, type Timer } from '@muster/base';
+import { ClusterError, messageOf, within, type Clock, type Timer } from '@muster/base';
 import type { DurablePublisher, Subscriber, TopicSettings } from './events.ts';
-import { holding, isRetryable } from './pause.ts';
+import { isRetryable } from './pause.ts';
 
 /** Milliseconds. */
 export const producerTimes = {
@@ -93,10 +93,9 @@ export interface Topics extends DurablePublisher, Subscriber {
 
 /** Gives up on a step of `close` that the broker does not answer. @throws ClusterError `unavailable` */
 export function inTime<T>(work: Promise<T>, clock: Clock, name: string, ms: number = closePatience): Promise<T> {
-  return new Promise((resolve, reject) => {
+  return within(work, { ms, clock, holdsProcess: true }, () => {
     const text = `The event system "${name}" has not answered within ${ms} ms.`;
-    const timer = holding(clock, ms, () => reject(new ClusterError('unavailable', text, { detail: name })));
-    void work.then(resolve, reject).finally(() => timer.cancel());
+    throw new ClusterError('unavailable', text, { detail: name });
   });
 }
 

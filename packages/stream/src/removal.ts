@@ -1,6 +1,6 @@
-import { messageOf, pause, retry, type Clock } from '@muster/base';
+import { messageOf, pause, retry, untilAborted, type Clock } from '@muster/base';
 import { StoreError, type ObjectRef } from '@muster/store';
-import { endsWithin, Pending, untilAborted } from './stopping.ts';
+import { endsWithin, Pending } from './stopping.ts';
 import { warn } from './warning.ts';
 
 /** Milliseconds for which a removal is repeated while its store is away. */

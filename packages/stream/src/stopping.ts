@@ -1,28 +1,8 @@
-import { ClusterError, onAbort, type Clock } from '@muster/base';
-import { holding } from './pause.ts';
+import { ClusterError, isDoneWithin, type Clock } from '@muster/base';
 
 /** Waits up to `ms` for `work`, and keeps the process alive meanwhile. @returns whether it is over @throws what `work` throws in time */
 export function endsWithin(work: Promise<unknown>, ms: number, clock: Clock): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const timer = holding(clock, ms, () => resolve(false));
-    work.finally(() => timer.cancel()).then(() => resolve(true), reject);
-  });
-}
-
-/** The result of `work`, which may be deaf to the signal. @throws the signal's reason as soon as it is aborted */
-export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    work.finally(onAbort(signal, abort)).then(resolve, reject);
-  });
-}
-
-/** Calls `run` when the signal is aborted, or at once if it is already. The returned function cancels that. */
-export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
-  if (signal?.aborted) run();
-  else if (signal) return onAbort(signal, run);
-  return () => {};
+  return isDoneWithin(work, { ms, clock, holdsProcess: true });
 }
 
 export function cancelledBy(signal: AbortSignal | undefined, text: string): ClusterError {

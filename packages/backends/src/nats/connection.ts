@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import type * as JetStream from '@nats-io/jetstream';
 import type * as Transport from '@nats-io/transport-node';
 import type { Msg, MsgHdrs, PublishOptions } from '@nats-io/transport-node';
-import { backoffDelay, holdProcess, systemClock, type Clock, type Timer } from '@muster/base';
+import { backoffDelay, holdProcess, systemClock, within, type Clock, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
@@ -254,13 +254,9 @@ export class NatsConnection {
     this.#ticker?.cancel();
     this.#retry?.cancel();
     this.hold(false);
-    const release = holdProcess();
     // The client waits until its socket takes data, which a silent server may never allow.
-    await new Promise<void>((resolve) => {
-      const timer = this.clock.after(this.timeout, resolve);
-      void this.#drop('the connection to NATS was closed').then(() => (timer.cancel(), resolve()));
-    });
-    release();
+    const dropped = this.#drop('the connection to NATS was closed');
+    await within(dropped, { ms: this.timeout, clock: this.clock, holdsProcess: true });
   }
 
   #working(): Line {

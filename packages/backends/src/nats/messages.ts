@@ -1,6 +1,6 @@
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
-import { Slots, type Timer } from '@muster/base';
+import { Slots, within, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { isAnswer, refusalOf } from './errors.ts';
@@ -241,15 +241,11 @@ export class Messages {
       mem_storage: true,
       num_replicas: 1,
     } as const;
-    const made = await new Promise<ConsumerInfo | undefined>((resolve, reject) => {
-      // The caller needs the rest of its time to read without one. One that comes late expires.
-      const timer = clock.after(timeout / 4, () => resolve(undefined));
-      const failed = (error: BackendError): void =>
-        error.retryable || isAnswer(error, 'tooManyConsumers') ? resolve(undefined) : reject(error);
-      void this.#nats
-        .ask(({ consumers }) => consumers.add(this.#stream, config))
-        .then(resolve, failed)
-        .finally(() => timer.cancel());
+    const making = this.#nats.ask(({ consumers }) => consumers.add(this.#stream, config));
+    // The caller needs the rest of its time to read without one. One that comes late expires.
+    const made = await within(making, { ms: timeout / 4, clock }).catch((error: BackendError) => {
+      if (error.retryable || isAnswer(error, 'tooManyConsumers')) return undefined;
+      throw error;
     });
     if (made === undefined) this.#withoutConsumers = clock.now() + timeout;
     return made;

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
-import { Slots } from '@muster/base';
+import { Slots, within } from '@muster/base';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 
 export interface WakeUpsOptions {
@@ -64,13 +64,10 @@ export class WakeUps {
    * Wakes no more actors. Resolves when the running reminders have ended, or have had their time. Undefined: none runs.
    * Their handlers need this coordinator, and no caller would hear that they were cut off.
    */
-  stop(): Promise<void> | undefined {
+  stop(): Promise<unknown> | undefined {
     this.#stopping.abort();
     if (this.#reminding.size === 0) return undefined;
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.after(closingMs, resolve);
-      void Promise.allSettled(this.#reminding).then(() => (timer.cancel(), resolve()));
-    });
+    return within(Promise.allSettled(this.#reminding), { ms: closingMs, clock: this.#options.clock });
   }
 
   #plan(node: ActorHost, watch: Watch, ms: number): void {

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/base';
-import { ClusterError, isObject, ProtocolError } from '@muster/base';
+import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
 import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
@@ -107,10 +107,8 @@ export class Children {
     const look = isForShards(begin) ? maps.first() : undefined;
     if (look === undefined) return undefined;
     const { timeout } = begin.options;
-    return new Promise<void>((resolve) => {
-      const timer = typeof timeout === 'number' && Number.isFinite(timeout) ? clock.after(timeout, resolve) : undefined;
-      void look.then(() => (timer?.cancel(), resolve()));
-    }).then(() => maps.checkFor(begin.job));
+    const ms = typeof timeout === 'number' && Number.isFinite(timeout) ? timeout : undefined;
+    return within(look, { ms, clock }).then(() => maps.checkFor(begin.job));
   }
 
   /** The job waits for this answer. Forgets the request if it is over afterwards. */

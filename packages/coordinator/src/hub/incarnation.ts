@@ -1,5 +1,5 @@
 import type { Clock, Entropy, ErrorCode, ErrorContext } from '@muster/base';
-import { ClusterError, TurnoverMap } from '@muster/base';
+import { ClusterError, TurnoverMap, within } from '@muster/base';
 import type { Constants, Identity, Message, TlsOptions, Transport, ValueCodec } from '@muster/rexi';
 import { formatRef } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -410,8 +410,7 @@ export class Incarnation {
     const killed = Promise.all(this.nodes.map((node) => node.session.killAll()));
     const confirmed = killed.then(() => this.nodes.every(isIntact));
     for (const request of [...this.#requests.keys()]) request.fail('closed', 'The cluster handle was closed.');
-    const late = new Promise<false>((resolve) => this.clock.after(this.constants.kill, () => resolve(false)));
-    const isDone = await Promise.race([confirmed, late]);
+    const isDone = await within(confirmed, { ms: this.constants.kill, clock: this.clock });
     this.guardian.release();
     for (const node of this.nodes) node.close('the coordinator is closing');
     if (isDone) await this.guardian.gone();

@@ -1,4 +1,4 @@
-import { pause, type Clock } from '@muster/base';
+import { pause, within, type Clock } from '@muster/base';
 import type { Watcher } from '../watch/watcher.ts';
 import { beginning } from '../watch/task-stream.ts';
 import type { Hello, Look } from '../wire/events.ts';
@@ -39,7 +39,8 @@ export async function* eventsOf({ watcher, clock, hello, signal, mayStay }: Even
     while (!signal.aborted) {
       if (mayStay !== undefined && clock.now() - checked >= loginMs) {
         if (clock.now() - begun >= streamMs) return yield event('again', {});
-        if (!(await unlessAborted(mayStay(), signal))) return;
+        // A login that never answers must not keep the watcher going.
+        if (!(await within(mayStay(), { signal }))) return;
         checked = clock.now();
       }
       const now = clock.now();
@@ -73,13 +74,4 @@ function textOf(look: Look): string {
 
 function event(name: string, value: unknown): string {
   return `event: ${name}\ndata: ${JSON.stringify(value)}\n\n`;
-}
-
-/** False at the abort: a login that never answers must not keep the watcher going. */
-function unlessAborted(answer: Promise<boolean>, signal: AbortSignal): Promise<boolean> {
-  return new Promise((resolve) => {
-    const end = (): void => resolve(false);
-    signal.addEventListener('abort', end, { once: true });
-    void answer.then(resolve).finally(() => signal.removeEventListener('abort', end));
-  });
 }

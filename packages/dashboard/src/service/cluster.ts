@@ -1,3 +1,4 @@
+import { systemClock, within } from '@muster/base';
 import type { ClusterLoad, NodeInfo, RequestPlan } from '@muster/coordinator';
 import type { Queue } from '@muster/queue/client';
 
@@ -37,9 +38,7 @@ const patienceMs = 3_000;
 
 /** The answer of an actor, if it comes soon: one that cannot start must not keep the others from the page. */
 export function answerSoon<T>(answer: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const late = (): void => reject(new Error(`No answer within ${patienceMs / 1_000} s.`));
-    AbortSignal.timeout(patienceMs).addEventListener('abort', late);
-    answer.then(resolve, reject);
+  return within(answer, { ms: patienceMs, clock: systemClock }, () => {
+    throw new Error(`No answer within ${patienceMs / 1_000} s.`);
   });
 }

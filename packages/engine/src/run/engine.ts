@@ -5,10 +5,9 @@ import {
   aText,
   checkOptions,
   isObject,
-  onAbort,
   oneOf,
-  pause,
   wallClock,
+  within,
   type Rules,
 } from '@muster/base';
 import { EngineError } from '../errors.ts';
@@ -292,8 +291,7 @@ export class Engine extends Run {
         onLine: (line) => void handle.emit('line', line),
       });
       if (confirm !== undefined && !isDryRun && plan.undo.length + plan.clean.length > 0) {
-        const cancelled = new Promise<false>((resolve) => void onAbort(signal, () => resolve(false)));
-        const answer: unknown = await Promise.race([confirm(plan), cancelled]);
+        const answer: unknown = await within(Promise.resolve(confirm(plan)), { signal });
         if (answer !== true) orders.cancel.abort();
       }
       // Going back comes no nearer to an earlier pause.
@@ -333,9 +331,8 @@ export class Engine extends Run {
   }
 
   /** The list of runs may be on a node that is away, and no run waits long for that. */
-  async #soon<T>(answer: Promise<T>): Promise<T | undefined> {
-    const patience = pause(listMs, { clock: this.clock }).then(() => undefined);
-    return Promise.race([answer.catch(() => undefined), patience]);
+  #soon<T>(answer: Promise<T>): Promise<T | undefined> {
+    return within(answer, { ms: listMs, clock: this.clock }).catch(() => undefined);
   }
 
   /** @throws EngineError `bad_options` with what is wrong with a checkpoint; then nothing runs */

@@ -1,5 +1,5 @@
 /** Runs jobs of checkpoints, and collects their lines, however they end. */
-import { ClusterError, onAbort, pause, systemClock, wallClock, type Timer } from '@muster/base';
+import { ClusterError, isDoneWithin, onAbort, pause, systemClock, wallClock, type Timer } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
@@ -158,11 +158,7 @@ export class JobCalls {
     // The question kills at once, and the job is to have its time to tidy up.
     if (code === 'cancelled') await pause(defaults.killGrace, { clock: systemClock });
     const dead = Promise.all(refs.map(async (ref) => cluster.whenSurelyDead?.(ref)));
-    return new Promise((resolve) => {
-      const late = systemClock.after(dyingMs, () => resolve(false));
-      const end = (isKnown: boolean) => (): void => (late.cancel(), resolve(isKnown));
-      dead.then(end(true), end(false));
-    });
+    return isDoneWithin(dead, { ms: dyingMs, clock: systemClock }).catch(() => false);
   }
 
   #complain(from: LineReader, error: FailureText, isRepeated: boolean = false): void {

@@ -1,4 +1,4 @@
-import { ClusterError, isObject, onAbort, pause, systemClock, wallClock, type Clock } from '@muster/base';
+import { ClusterError, isObject, pause, systemClock, wallClock, within, type Clock } from '@muster/base';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
@@ -140,9 +140,7 @@ export class Run {
       await pause(lookMs, { clock: this.clock, signal, holdsProcess: true });
       if (signal.aborted) return;
       // Without any node, the answer takes minutes.
-      let forget: (() => void) | undefined;
-      const ended = new Promise<undefined>((resolve) => (forget = onAbort(signal, () => resolve(undefined))));
-      const seen = await Promise.race([this.overview(), ended]).finally(forget);
+      const seen = await within(this.overview(), { signal });
       if (seen === undefined || seen.isHeld || seen.status !== 'running') return;
     }
   }

@@ -5,7 +5,7 @@ import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
 import { checkAppend, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
-import { abortedBy, backOff, counted, isPassing, patiently, within } from './waiting.ts';
+import { abortedBy, backOff, bounded, counted, isPassing, patiently } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
   /** Something is under way from now on, until the returned function is called. */
@@ -110,7 +110,7 @@ export class BackedLog implements Log {
             attempt = 0;
             yield entry;
           }
-          await within(rung, { clock, signals }).finally(begin());
+          await bounded(rung, { clock, signals }).finally(begin());
         } catch (error) {
           if (!isPassing(this.#options.errorOf(error))) throw error;
           await backOff((attempt += 1), { clock, signals }).finally(begin());

@@ -8,7 +8,7 @@ import type { LogBackend } from './backend.ts';
 import { checkName, checkPrefix } from './check.ts';
 import { RecordIds } from './record.ts';
 import { removeOnce } from './remove-once.ts';
-import { backOff, isPassing, within } from './waiting.ts';
+import { backOff, bounded, isPassing } from './waiting.ts';
 
 /** What a store takes from its process rather than from its configuration. */
 export interface LogSeams {
@@ -112,7 +112,7 @@ export class BackedLogs implements LogStore {
         let asked = clock.now();
         try {
           for (const pages = list()[Symbol.asyncIterator](); ; asked = clock.now()) {
-            const page = await within(pages.next(), { clock, timeout, answers: this.#reads, signals });
+            const page = await bounded(pages.next(), { clock, timeout, answers: this.#reads, signals });
             if (page.done === true) return [...names];
             for (const name of page.value) if (name.startsWith(prefix)) names.add(name);
           }

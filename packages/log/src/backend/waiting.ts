@@ -1,5 +1,5 @@
 import { BackendError } from '@muster/backends';
-import { backoffDelay, onAbort, pause, type Clock } from '@muster/base';
+import { backoffDelay, pause, within, type Clock } from '@muster/base';
 import { LogError } from '../errors.ts';
 
 /** What can end a wait before the work is done. */
@@ -17,44 +17,23 @@ export interface Bounds {
 const maxRenewals = 30;
 
 /** The result of `work`, unless a signal is aborted or the time is up before. @throws LogError `unavailable`, `cancelled`, `closed` */
-export function within<T>(work: Promise<T>, { clock, timeout, answers, signals = [] }: Bounds): Promise<T> {
-  return new Promise<T>((resolve, reject) => {
-    const undo: (() => void)[] = [];
-    const leave = (): void => {
-      for (const run of undo) run();
-    };
-    const fail = (error: unknown): void => {
-      leave();
-      reject(error);
-    };
-    // First of all, so that its failure has a listener however this ends.
-    work.then((value) => {
-      leave();
-      resolve(value);
-    }, fail);
-    for (const signal of signals) {
-      if (signal?.aborted) return fail(abortedBy(signal));
-      if (signal) undo.push(onAbort(signal, () => fail(abortedBy(signal))));
-    }
-    if (timeout !== undefined) {
-      let [known, renewals] = [answers?.count, 0];
-      const late = (): void => {
-        if (known === answers?.count || renewals === maxRenewals)
-          return fail(new LogError('unavailable', { detail: `no answer within ${timeout} ms` }));
-        [known, renewals] = [answers?.count, renewals + 1];
-        timer = clock.after(timeout, late);
-      };
-      let timer = clock.after(timeout, late);
-      undo.push(() => timer.cancel());
-    }
+export function bounded<T>(work: Promise<T>, { clock, timeout, answers, signals = [] }: Bounds): Promise<T> {
+  let [known, renewals] = [answers?.count, 0];
+  const renews = (): boolean => {
+    if (known === answers?.count || renewals === maxRenewals) return false;
+    [known, renewals] = [answers?.count, renewals + 1];
+    return true;
+  };
+  return within(work, { ms: timeout, clock, signal: signals, renews }, (aborted) => {
+    throw aborted ? abortedBy(aborted) : new LogError('unavailable', { detail: `no answer within ${timeout} ms` });
   });
 }
 
 const backoff = { first: 20, max: 500 };
 
-/** Waits before another attempt. @throws LogError like `within` */
+/** Waits before another attempt. @throws LogError like `bounded` */
 export async function backOff(attempt: number, bounds: Omit<Bounds, 'timeout'>): Promise<void> {
-  await within(pause(backoffDelay(backoff, attempt), bounds), bounds);
+  await bounded(pause(backoffDelay(backoff, attempt), bounds), bounds);
 }
 
 export interface Patience extends Bounds {
@@ -74,7 +53,7 @@ export async function patiently<T>(work: (attempt: number) => Promise<T>, patien
   for (let attempt = 0; ; attempt += 1) {
     try {
       const left = timeout === undefined ? undefined : Math.max(1, Math.round(until - clock.now()));
-      return await within(work(attempt), { clock, timeout: left, answers, signals });
+      return await bounded(work(attempt), { clock, timeout: left, answers, signals });
     } catch (error) {
       const failure = errorOf(error);
       if (!isPassing(failure)) throw failure;

@@ -1,4 +1,5 @@
 import type { Clock } from '@muster/base';
+import { within } from '@muster/base';
 import type { Format } from './format.ts';
 import type { Rows } from './rows.ts';
 import { Reading } from './rows.ts';
@@ -64,15 +65,8 @@ export class Body<Row> {
     const { idle } = this.#format;
     this.#next ??= this.#reading.next();
     if (idle === undefined) return this.#taken(await this.#next);
-    let late: () => void = () => undefined;
-    const silence = new Promise<'idle'>((resolve) => (late = () => resolve('idle')));
-    const timer = this.#clock.after(idle.ms, late);
-    try {
-      const news = await Promise.race([this.#next, silence]);
-      return news === 'idle' ? news : this.#taken(news);
-    } finally {
-      timer.cancel();
-    }
+    const news = await within(this.#next, { ms: idle.ms, clock: this.#clock }, () => 'idle' as const);
+    return news === 'idle' ? news : this.#taken(news);
   }
 
   #taken(batch: readonly Row[] | undefined): readonly Row[] | undefined {

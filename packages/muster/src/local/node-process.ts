@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/base';
+import { isDoneWithin, messageOf, systemClock, within } from '@muster/base';
 import { ownFile, warnOnce } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -182,7 +182,7 @@ export class NodeProcess {
     // Under `node --watch`, Node sends messages of its own.
     const left = new Promise<void>((done) => this.#child.on('message', (word) => word === 'left-queues' && done()));
     this.#child.send({ do: 'leave-queues' }, () => undefined);
-    await Promise.race([left, this.#closed, sleep(leavingPatience, 'late', { ref: false })]);
+    await within(Promise.race([left, this.#closed]), { ms: leavingPatience, clock: systemClock });
   }
 
   /** Ends it, and everything that it has started. */
@@ -190,13 +190,13 @@ export class NodeProcess {
     for (const held of this.#holding) held.ref();
     for (const [order, ms] of [
       ['end', patience],
-      ['end', Math.min(lastPatience + this.#savingMs, 2 ** 31 - 1)],
+      ['end', lastPatience + this.#savingMs],
       ['SIGKILL', lastPatience],
     ] as const) {
       if (order === 'SIGKILL') this.#child.kill(order);
       // It does not hear signals that somebody may have sent to all processes of a service.
       else if (this.#child.connected) this.#child.send(order, () => undefined);
-      if ((await Promise.race([this.#closed, sleep(ms, 'late', { ref: false })])) !== 'late') return;
+      if (await isDoneWithin(this.#closed, { ms, clock: systemClock })) return;
     }
   }
 

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 // The process beside an agent that works off its node's queues. It is told everything over its pipe.
-import { holdProcess, messageOf, pause, systemClock as clock } from '@muster/base';
+import { holdProcess, messageOf, systemClock as clock, within } from '@muster/base';
 import type { FromRunner, RunnerSetup, ToRunner } from '@muster/rexi';
 import { NodeRunner } from './node-runner.ts';
 
@@ -16,8 +16,7 @@ function fail(error: unknown): never {
 function begin(setup: RunnerSetup): void {
   const runner = new NodeRunner(setup);
   const { heartbeat, kill } = setup.constants;
-  const exit = (): void =>
-    void Promise.race([runner.close(), pause(2 * kill, { clock })]).finally(() => process.exit());
+  const exit = (): void => void within(runner.close(), { ms: 2 * kill, clock }).finally(() => process.exit());
   const beat = (): void => {
     runner.tidy();
     runner.watch();

@@ -1,4 +1,4 @@
-import { pause, systemClock as clock, systemEntropy } from '@muster/base';
+import { systemClock as clock, systemEntropy, within } from '@muster/base';
 import type { Cluster, ErrandEnd } from '@muster/coordinator';
 import { connect, Errands, LogKeepers } from '@muster/coordinator';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
@@ -128,7 +128,7 @@ export class NodeRunner {
     const isHopeless = ({ hasLeft, isIdle, trouble }: Runner): boolean =>
       hasLeft || (isIdle && clock.now() - (trouble?.since ?? Infinity) > this.#confirmMs);
     while (clock.now() < until && ![...this.#runners.values()].every(isHopeless))
-      if (await Promise.race([finished, pause(lookMs, { clock })])) return;
+      if (await within(finished, { ms: lookMs, clock })) return;
   }
 
   /** Looks whether a queue exists twice. */

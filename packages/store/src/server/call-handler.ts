@@ -1,9 +1,10 @@
+import { within } from '@muster/base';
 import { onAbort, type Clock, type Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
 import { whole, type Held } from '../objects/pieces.ts';
 import { Keeper, type KeeperOptions, type KeeperStats, type Reserved, type Terms } from './keeper.ts';
-import { perform, waitFor } from './perform.ts';
+import { perform } from './perform.ts';
 
 /** Where a full server stores the least recently used objects. */
 export interface Spill {
@@ -192,10 +193,17 @@ export class CallHandler {
     return Promise.resolve(this.answer({ op: 'put', id, bytes, owner, ownerMs, lease }, () => signal));
   }
 
-  async #wait(call: Extract<ServerCall, { op: 'wait' }>, signal: AbortSignal): Promise<undefined> {
-    const { clock } = this.#options;
-    await waitFor(this.#keeper, call, { after: (ms, run) => clock.after(ms, run), signal });
-    return undefined;
+  /** Waits for a future. @throws StoreError `timeout`, `cancelled`; errors of `Keeper.wait` */
+  #wait({ id, ms }: Extract<ServerCall, { op: 'wait' }>, signal: AbortSignal): Promise<undefined> {
+    let leave: (() => void) | undefined;
+    const come = new Promise<undefined>((resolve, reject) => {
+      leave = this.#keeper.wait(id, (settled) => (settled.ok ? resolve(undefined) : reject(settled.error)));
+    });
+    return within(come, { ms, clock: this.#options.clock, signal }, (aborted) => {
+      leave?.();
+      if (aborted) throw new StoreError('cancelled');
+      throw new StoreError('timeout', { detail: `it did not come within ${ms} ms` });
+    });
   }
 
   #read(id: string): Held | Promise<Uint8Array> {

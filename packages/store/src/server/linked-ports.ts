@@ -1,6 +1,6 @@
-import { CallerContext } from '@muster/base';
+import { CallerContext, within } from '@muster/base';
 import type { Clock, Entropy, Identity, Link, Transport } from '@muster/rexi';
-import { ClusterError, newIdentity, onAbort } from '@muster/rexi';
+import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import { Line } from './line.ts';
@@ -83,7 +83,9 @@ export function linkedPorts(options: LinkedPortsOptions): ServerPorts {
       const known = ports.get(key.instance);
       if (known?.port) return known.port;
       if (known === undefined) makeRoom(ports);
-      return unlessAborted((known ?? open(key)).dialled, signal);
+      return within((known ?? open(key)).dialled, { signal }, () => {
+        throw new StoreError('cancelled');
+      });
     },
     async close() {
       const all = [...ports.values()];
@@ -210,13 +212,4 @@ export function unlessNobody(address: string, error: unknown): undefined {
   )
     return undefined;
   throw error;
-}
-
-/** @throws the signal's reason as soon as it is aborted */
-function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> | T {
-  if (signal.aborted) throw new StoreError('cancelled');
-  return new Promise<T>((resolve, reject) => {
-    const forget = onAbort(signal, () => reject(new StoreError('cancelled')));
-    work.then(resolve, reject).finally(forget);
-  });
 }

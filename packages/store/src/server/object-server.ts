@@ -1,3 +1,4 @@
+import { within } from '@muster/base';
 import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
 import { CloseCode, ClusterError, newIdentity } from '@muster/rexi';
@@ -285,13 +286,8 @@ class Shell {
   /** Resolves when all clients were informed, or after a timeout. */
   #left(): Promise<void> {
     if (this.#lines.size === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.after(patience, resolve);
-      this.#allLeft = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    const allLeft = new Promise<void>((resolve) => (this.#allLeft = resolve));
+    return within(allLeft, { ms: patience, clock: this.#options.clock });
   }
 
   async #end(): Promise<void> {

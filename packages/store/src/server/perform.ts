@@ -1,5 +1,4 @@
 import type { ServerAnswer, ServerCall } from './calls.ts';
-import { StoreError } from '../errors.ts';
 import type { Keeper } from './keeper.ts';
 
 /**
@@ -65,31 +64,4 @@ export function perform(keeper: Keeper, call: KeeperCall, now: number): ServerAn
       keeper.reject(call.id, call.reason);
       return undefined;
   }
-}
-
-/** Waits for a future for at most `ms`. @throws StoreError `timeout`; errors of `Keeper.wait` */
-export function waitFor(
-  keeper: Keeper,
-  { id, ms }: { readonly id: string; readonly ms: number },
-  {
-    after,
-    signal,
-  }: { readonly after: (ms: number, run: () => void) => { cancel(): void }; readonly signal: AbortSignal },
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let leave = (): void => {};
-    const over = (error?: StoreError): void => {
-      timer.cancel();
-      leave();
-      if (error) reject(error);
-      else resolve();
-    };
-    const timer = after(ms, () => over(new StoreError('timeout', { detail: `it did not come within ${ms} ms` })));
-    signal.addEventListener('abort', () => over(new StoreError('cancelled')), { once: true });
-    try {
-      leave = keeper.wait(id, (settled) => over(settled.ok ? undefined : settled.error));
-    } catch (error) {
-      over(error as StoreError);
-    }
-  });
 }

@@ -1,4 +1,5 @@
-import { onAbort, shown } from '@muster/rexi';
+import { within } from '@muster/base';
+import { shown } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { CallOptions, ConnectorConfig, PutOptions, Reply } from '../connector.ts';
@@ -149,9 +150,8 @@ export class ServerConnector extends BackendConnector {
     const about = { key, store: this.name };
     await this.call(options, about, (signal) => {
       const answer = askAt(this.#ports, key, signal, (id) => ({ op: 'wait', id, ms: options.timeout }));
-      return new Promise((resolve, reject) => {
-        const closed = (): void => reject(new StoreError('closed', { ...about, detail: 'it was closed' }));
-        void answer.then(resolve, reject).finally(onAbort(this.#waits.signal, closed));
+      return within(answer, { signal: this.#waits.signal }, () => {
+        throw new StoreError('closed', { ...about, detail: 'it was closed' });
       });
     });
     return this.fetch(key, options);

@@ -1,6 +1,6 @@
-import { ClusterError, messageOf, retry, type Clock } from '@muster/base';
+import { ClusterError, messageOf, retry, untilAborted, type Clock } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
-import { endsWithin, Pending, untilAborted } from '../stopping.ts';
+import { endsWithin, Pending } from '../stopping.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
 import { warn } from '../warning.ts';
 import { Acknowledgements } from './acknowledgements.ts';

@@ -1,5 +1,5 @@
 import { shared } from '@muster/metrics';
-import { systemClock } from '@muster/base';
+import { systemClock, within } from '@muster/base';
 
 /** A consumer, as far as others in its process want to know it. */
 export interface OpenConsumer {
@@ -45,11 +45,7 @@ function groupsOpen(): [OpenConsumer, ...OpenConsumer[]][] {
 const patience = 5_000;
 
 function behindOf(consumer: OpenConsumer): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    const timer = systemClock.after(patience, () => resolve(undefined));
-    const answer = (behind?: number): void => (timer.cancel(), resolve(behind));
-    consumer.behind().then(answer, () => answer());
-  });
+  return within(consumer.behind(), { ms: patience, clock: systemClock }).catch(() => undefined);
 }
 
 /** Each event system is asked, since only its broker knows whether it is the same as another. */

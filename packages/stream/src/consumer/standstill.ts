@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/base';
+import { isDoneWithin } from '@muster/base';
 import type { Subscription } from '../events.ts';
-import { holding } from '../pause.ts';
 import { endsWithin } from '../stopping.ts';
 import { warn } from '../warning.ts';
 
@@ -89,10 +89,6 @@ export class Standstill {
 
   /** Looking at a topic that stays open must not keep the process alive. */
   #comesSoon(change: Promise<void>, holdsProcess: boolean): Promise<boolean> {
-    return new Promise((resolve) => {
-      const [clock, late] = [this.#clock, (): void => resolve(false)];
-      const timer = holdsProcess ? holding(clock, patience.usual, late) : clock.after(patience.usual, late);
-      void change.then(() => (timer.cancel(), resolve(true)));
-    });
+    return isDoneWithin(change, { ms: patience.usual, clock: this.#clock, holdsProcess });
   }
 }

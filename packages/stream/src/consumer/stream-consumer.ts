@@ -9,6 +9,8 @@ import {
   isObject,
   messageOf,
   systemClock,
+  untilAborted,
+  whenAborted,
   type Clock,
   type Rule,
   type Rules,
@@ -43,7 +45,7 @@ import {
 import { keysIn } from '../frame.ts';
 import { HeardProducers } from '../heard-producers.ts';
 import { Removal } from '../removal.ts';
-import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
+import { cancelledBy, endsWithin } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { warn, warnOfAsync } from '../warning.ts';

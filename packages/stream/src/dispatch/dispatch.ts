@@ -14,6 +14,8 @@ import {
   pause,
   shown,
   systemClock,
+  untilAborted,
+  whenAborted,
   type Clock,
   type Rules,
   type Timer,
@@ -24,7 +26,7 @@ import PQueue from 'p-queue';
 import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../arguments.ts';
 import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
-import { endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
+import { endsWithin, Pending } from '../stopping.ts';
 import { warn } from '../warning.ts';
 import { LookAhead } from './look-ahead.ts';
 

@@ -1,6 +1,6 @@
-import { ClusterError, holdProcess, onAbort, type Clock, type Timer } from '@muster/base';
+import { ClusterError, holdProcess, onAbort, untilAborted, type Clock, type Timer } from '@muster/base';
 import { eventBytes, type PackedEvent } from '../frame.ts';
-import { cancelledBy, untilAborted } from '../stopping.ts';
+import { cancelledBy } from '../stopping.ts';
 
 /** A batch leaves as soon as one of these is reached. */
 export interface Batch {

@@ -7,6 +7,8 @@ import {
   shown,
   systemClock,
   systemEntropy,
+  untilAborted,
+  whenAborted,
 } from '@muster/base';
 import type { Clock, Rules, Timer } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
@@ -18,7 +20,7 @@ import { encodeFrame, eventBytes, frameBytes, keysOf, type Frame, type PackedEve
 import { idWithName } from '../heard-producers.ts';
 import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
-import { cancelledBy, endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
+import { cancelledBy, endsWithin, Pending } from '../stopping.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';

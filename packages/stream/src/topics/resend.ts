@@ -1,10 +1,9 @@
-import { encodeName, isObject, onAbort, systemClock, systemEntropy, type Clock } from '@muster/base';
+import { encodeName, isObject, systemClock, systemEntropy, within, type Clock } from '@muster/base';
 import { findStore, IdSource, ObjectRef, refHook, storeCodec, StoreError, storeNameOf } from '@muster/store';
 import { decodeName, type Topics } from '../brokers.ts';
 import { deadLetterGroup, deadLetterTopic, type DeadLetter } from '../consumer/dead-letters.ts';
 import type { Delivery, Message, Subscription } from '../events.ts';
 import { decodeFrame, encodeFrame, keysIn, type PackedEvent } from '../frame.ts';
-import { holding } from '../pause.ts';
 import { unbound } from '../unbound.ts';
 
 export interface ResendOptions {
@@ -80,13 +79,7 @@ async function next(
   clock: Clock,
   signal: AbortSignal | undefined,
 ): Promise<Delivery | undefined> {
-  const undo: (() => void)[] = [];
-  const ended = new Promise<undefined>((resolve) => {
-    const timer = holding(clock, patience, () => resolve(undefined));
-    undo.push(() => timer.cancel());
-    if (signal) undo.push(onAbort(signal, () => resolve(undefined)));
-  });
-  const found = await Promise.race([letters.read(1), ended]).finally(() => undo.forEach((run) => run()));
+  const found = await within(letters.read(1), { ms: patience, clock, signal, holdsProcess: true });
   return found?.[0];
 }
 

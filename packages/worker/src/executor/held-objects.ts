@@ -1,3 +1,4 @@
+import { within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { asNoJob } from './job-contexts.ts';
 
@@ -58,10 +59,7 @@ export class HeldObjects {
     this.#releases += held.length;
     asNoJob(() => {
       const released = Promise.allSettled(held.map((one) => one[how]().finally(() => (this.#releases -= 1))));
-      void new Promise<void>((resolve) => {
-        const timer = this.#clock.after(patienceMs, resolve);
-        void released.then(() => (timer.cancel(), resolve()));
-      }).then(report);
+      void within(released, { ms: patienceMs, clock: this.#clock }).then(() => report());
     });
   }
 }

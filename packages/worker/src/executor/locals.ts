@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/base';
-import { aFunction, checkOptions } from '@muster/base';
+import { aFunction, checkOptions, within } from '@muster/base';
 import type { LocalOptions } from '../job/context.ts';
 import type { Holder } from './job-contexts.ts';
 import { asLoaded, outside } from './job-contexts.ts';
@@ -152,12 +152,8 @@ export class Locals {
   }
 
   #bounded(closing: unknown): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      const timer = outside(() => this.#clock.after(closeMs, () => resolve(undefined)));
-      void Promise.resolve(closing)
-        .then(resolve, reject)
-        .finally(() => timer.cancel());
-    });
+    const closed = Promise.resolve(closing);
+    return outside(() => within(closed, { ms: closeMs, clock: this.#clock }));
   }
 }
 

@@ -1,4 +1,4 @@
-import { pause } from '@muster/base';
+import { within } from '@muster/base';
 import type { Channel } from '@muster/rexi';
 import { CloseCode } from '@muster/rexi';
 import type { Jobs } from './jobs/jobs.ts';
@@ -31,7 +31,7 @@ export class Closing {
   async #run(reason: string, actorsMs: number): Promise<void> {
     const jobs = this.#jobs;
     const { clock, constants } = jobs;
-    const atMost = (ms: number, work: Promise<unknown>): Promise<unknown> => Promise.race([work, pause(ms, { clock })]);
+    const atMost = (ms: number, work: Promise<unknown>): Promise<unknown> => within(work, { ms, clock });
     // A service that loses its link starts an actor on another node, from the snapshot that is stored by then.
     this.isDeaf = jobs.actors.owesSnapshots;
     if (!this.isDeaf) this.#leave(reason);

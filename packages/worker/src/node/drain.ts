@@ -1,5 +1,5 @@
 import type { Channel, Clock, Constants } from '@muster/rexi';
-import { onAbort, pause } from '@muster/base';
+import { within } from '@muster/base';
 import type { Log } from '../log/log.ts';
 import type { HandOver } from '../contract/hand-over.ts';
 import type { Jobs } from './jobs/jobs.ts';
@@ -68,7 +68,7 @@ export class Drain {
   async #run(): Promise<void> {
     const whenQuiet = this.#whenQuiet();
     const handing = this.#options.handOvers.map((one) => this.#handOver(one, whenQuiet));
-    await Promise.all([whenQuiet, Promise.race([Promise.all(handing), aborted(this.#deadline.signal)])]);
+    await Promise.all([whenQuiet, within(Promise.all(handing), { signal: this.#deadline.signal })]);
     await this.#whenSaved();
   }
 
@@ -77,7 +77,7 @@ export class Drain {
     const { clock, constants, jobs } = this.#options;
     if (!jobs.actors.owesSnapshots) return;
     const left = Math.min(this.#until - clock.now(), 0) + overtimeOf(constants);
-    await Promise.race([jobs.actors.close(), pause(Math.max(0, left), { clock })]);
+    await within(jobs.actors.close(), { ms: Math.max(0, left), clock });
     jobs.actors.abandon();
   }
 
@@ -86,7 +86,7 @@ export class Drain {
     const { clock, constants, jobs, channels } = this.#options;
     await jobs.table.idle();
     const flushed = Promise.all(channels().map((channel) => channel.flushed()));
-    await Promise.race([flushed, pause(constants.write, { clock })]);
+    await within(flushed, { ms: constants.write, clock });
   }
 
   async #handOver(one: HandOver, whenQuiet: Promise<void>): Promise<void> {
@@ -97,8 +97,4 @@ export class Drain {
       this.#options.log.write('warn', 'a part of the node was not handed over', { what: name, why: String(error) });
     }
   }
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return signal.aborted ? Promise.resolve() : new Promise((resolve) => void onAbort(signal, resolve));
 }

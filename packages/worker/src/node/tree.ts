@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { messageOf, pause } from '@muster/base';
+import { messageOf, within } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Refusal, Transport } from '@muster/rexi';
 import {
   checkTls,
@@ -185,7 +185,7 @@ export class NodeTree {
     if (leaving !== undefined) await leaving;
     // It listens meanwhile: a service that finds the port closed starts the actors elsewhere.
     if (this.agent.jobs.actors.owesSnapshots)
-      await Promise.race([this.#closeAgent(), pause(this.constants.kill, { clock: this.#clock })]);
+      await within(this.#closeAgent(), { ms: this.constants.kill, clock: this.#clock });
     await this.#supervisor.close();
   }
 

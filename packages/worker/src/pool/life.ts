@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { isDoneWithin, systemClock } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { ignoresSignals } from '../executor/ignore-signals.ts';
 import type { Resident, TreeKiller } from '../reaper/processes.ts';
@@ -151,12 +152,7 @@ async function findRunning(traces: readonly ScratchName[]): Promise<ScratchName 
 
 /** Ends all processes of a previous run, and removes its scratch directory. */
 async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, warn }: LifeTools): Promise<void> {
-  const over = new AbortController();
-  // The clock's timers would not keep the process alive.
-  const tooLong = pause(killTimeoutMs, 'too long', { signal: over.signal }).catch(() => undefined);
-  const end = await Promise.race([killAll(name, treeKiller), tooLong]);
-  over.abort();
-  if (end === 'too long')
+  if (!(await isDoneWithin(killAll(name, treeKiller), { ms: killTimeoutMs, clock: systemClock, holdsProcess: true })))
     return warn(`Processes of a previous node in ${scratch} do not end; the next start tries again.`);
   await removeTree(scratch).catch((error: Error) =>
     warn(`The files of a previous node in ${scratch} cannot be removed: ${error.message}. Remove them by hand.`),

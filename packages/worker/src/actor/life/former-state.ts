@@ -1,3 +1,4 @@
+import { within } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { ActorsOptions } from '../actors-options.ts';
 import { entryKinds, readPage } from '../journal/journal-entry.ts';
@@ -62,9 +63,8 @@ export class FormerState {
 
   #finds(search: Promise<boolean>, store: string): Promise<boolean> {
     const { clock, note, name } = this.#options;
-    return new Promise<boolean>((resolve, reject) => {
-      const timer = clock.after(patienceMs, () => reject(new Error(`no answer within ${patienceMs} ms`)));
-      void search.then(resolve, reject).then(() => timer.cancel());
+    return within(search, { ms: patienceMs, clock }, () => {
+      throw new Error(`no answer within ${patienceMs} ms`);
     }).catch((error: unknown) => {
       note('actor-unchecked', { actor: name, store, cause: String(error) });
       return false;

@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/base';
+import { messageOf, pause } from '@muster/base';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { maxFrameBytes } from '../../wire/inbox.ts';
 import type { ActorsOptions } from '../actors-options.ts';
@@ -51,7 +51,7 @@ export class SnapshotWriter {
 
   /** Repeats a failed write after a pause. */
   async retry(ms: number): Promise<void> {
-    await new Promise<void>((resolve) => void this.#options.clock.after(ms, resolve));
+    await pause(ms, { clock: this.#options.clock });
     if (this.#failedSnapshot !== undefined) this.store(this.#failedSnapshot);
     await this.#writing;
   }

@@ -1,3 +1,4 @@
+import { within } from '@muster/base';
 import type { Timer } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ActorContext, ActorEnd, ActorOptions } from '../../job/actor.ts';
@@ -346,13 +347,8 @@ export class ActorTask extends RunningTask {
   /** Without this, an actor that is always idle before `snapshotMs` would never shorten its log. */
   async #keepAtEnd(durable: DurableState): Promise<void> {
     reportPacking(this, true);
-    await new Promise<void>((resolve) => {
-      const timer = this.host.clock.after(maxLastSnapshotMs, resolve);
-      void this.#writing
-        .then(() => this.#keep(durable))
-        .then(() => this.#writing)
-        .then(() => (timer.cancel(), resolve()));
-    });
+    const kept = this.#writing.then(() => this.#keep(durable)).then(() => this.#writing);
+    await within(kept, { ms: maxLastSnapshotMs, clock: this.host.clock });
     reportPacking(this, false);
   }
 

@@ -1,3 +1,4 @@
+import { within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ApplyText } from './apply-text.ts';
@@ -147,9 +148,8 @@ export class ApplyCheck {
     isLeftAlone?: Promise<boolean>,
   ): Promise<void> {
     const changes = this.#changes;
-    const value = await new Promise((resolve, reject) => {
-      const timer = this.#options.clock.after(maxAwaitMs, () => reject(tooLate()));
-      void result.then(resolve, reject).then(() => timer.cancel());
+    const value = await within(result, { ms: maxAwaitMs, clock: this.#options.clock }, () => {
+      throw tooLate();
     });
     if (before.isCurrent) return this.#judge({ state: before.state, event, result: value, before });
     if (before.isWhole && changes === this.#changes && (await isLeftAlone) === true) throw tooLate();

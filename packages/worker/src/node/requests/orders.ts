@@ -1,4 +1,4 @@
-import { pause } from '@muster/base';
+import { within } from '@muster/base';
 /** The changes that operators can make to a node. The node's history records each with the operator. */
 import type { OperationAnswers, Peer } from '@muster/rexi';
 import { logLevels, mostListed, parseRef, shownJobs } from '@muster/rexi';
@@ -16,8 +16,7 @@ export async function kill(node: RequestedNode, { id }: Peer, value: unknown): P
   const { found, unknown } = selectJobs(node, refs, coordinator);
   note('operator', { by: id, did: 'kill', refs: found.map(({ task }) => task.ref), why });
   const ended = agent.jobs.termination.killAll(found, reasonOf(id, why));
-  const late = pause(constants.killGrace + constants.kill, { clock });
-  await Promise.race([ended, late]);
+  await within(ended, { ms: constants.killGrace + constants.kill, clock });
   const left = found.filter((job) => !job.isOver).map(({ task }) => task.ref);
   return { killed: found.length - left.length, unknown, left: left.slice(0, mostListed) };
 }
