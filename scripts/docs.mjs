@@ -125,13 +125,13 @@ ${table(['name', 'default', 'meaning'], rows)}
 ## muster-worker
 
 \`\`\`
-${usage}
+${usage()}
 \`\`\`
 
 ## muster
 
 \`\`\`
-${[musterUsage, ...Object.values(commands).map((command) => command.usage)].join('\n\n')}
+${[musterUsage(), ...Object.entries(commands).map(([name, command]) => command.help(name))].join('\n\n')}
 \`\`\`
 `;
 }

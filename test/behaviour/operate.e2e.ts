@@ -429,7 +429,8 @@ describe('muster says', () => {
       [/for the role observer, not operator/, ['log-level', 'info', '--nodes', nodes(), ...key]],
       [/--role is missing/, ['key', '--secret', lab.secretFile]],
       [/--role worker: it must be observer or operator/, ['key', '--role', 'worker', '--secret', lab.secretFile]],
-      [/say --role-key/, ['key', '--role', 'observer', '--secret', observerKey]],
+      [/say --role-key/, ['ps', '--nodes', nodes(), '--secret', observerKey]],
+      [/this command needs the secret/, ['key', '--role', 'observer', '--secret', observerKey]],
     ];
     const said = await Promise.all(cases.map(async ([, args]) => muster(...args)));
     expect(
@@ -445,7 +446,7 @@ describe('muster says', () => {
 
   it('its help, that of each command, and its version', async () => {
     const help = await muster('--help');
-    const names = Array.from(help.output.matchAll(/^ {2}([a-z-]+) {2,}\S/gm), ([, name]) => name ?? '');
+    const names = Array.from(help.output.matchAll(/^ {2}([a-z][a-z-]*) {2,}\S/gm), ([, name]) => name ?? '');
     expect(names).toEqual(expect.arrayContaining(['ps', 'nodes', 'errors', 'kill', 'drain', 'config', 'watch', 'key']));
     const all = await Promise.all(names.map((name) => muster(name, '--help')));
     expect(codes([help, ...all])).toEqual(Array(names.length + 1).fill(0));

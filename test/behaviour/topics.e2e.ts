@@ -115,7 +115,7 @@ it.each([
   [/Give one of --redis/, ['--redis', 'a', '--nats', 'b']],
   [/Unknown action "constructor"/, ['constructor']],
   [/muster topics remove-group TOPIC GROUP/, ['remove-group', 'a']],
-  [/--group is no option of move/, ['move', 'a', '--group', 'b']],
+  [/--group is an option of resend/, ['move', 'a', '--group', 'b']],
   [/cannot be loaded/, ['--events', 'missing.mjs']],
   [/default export/, ['--events', join(root, 'packages/base/dist/index.js')]],
 ])('muster topics says what is wrong with its options: %s', async (text, args) => {

@@ -245,7 +245,7 @@ describe('The pages', () => {
       'apps/demo/dist/main.js',
       'test/bench/main.mjs',
     ].map((program) => helpOf(program));
-    help.push(workerUsage, usage, ...Object.values(commands).map((command) => command.usage));
+    help.push(workerUsage(), usage(), ...Object.entries(commands).map(([name, command]) => command.help(name)));
     // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
     const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
     others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');

@@ -54,6 +54,7 @@ const terminal = {
   out: (text: string): void => void process.stdout.write(text),
   err: (text: string): void => void process.stderr.write(text),
   isScreen: process.stdout.isTTY,
+  columns: process.stdout.columns,
   get ask() {
     return isatty(0) ? ask : undefined;
   },

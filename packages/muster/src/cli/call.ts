@@ -1,38 +1,32 @@
 import { ClusterError } from '@muster/base';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, defined, option, type Given } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Cluster, StreamOptions } from '@muster/coordinator';
 import { JobError, valueExpected } from '@muster/rexi';
 import { inspect } from 'node:util';
-import type { Arguments } from './arguments.ts';
-import { jsonArguments, read } from './arguments.ts';
-import type { Command, Terminal } from './command.ts';
-import { clusterOf, followStoredMap, nodesHelp, secretHelp } from './looking.ts';
+import { command, jsonArguments, milliseconds, type Terminal } from './command.ts';
+import { clusterOf, followStoredMap, serviceFlags } from './looking.ts';
 
-const texts = ['nodes', 'secret', 'node', 'timeout', 'tls-ca', 'tls-cert', 'tls-key', 'tls-pin'];
+const flags = {
+  node: option('NAME', 'the node that runs it (default: any)'),
+  timeout: option('MS', 'milliseconds for the job (default: no limit)', milliseconds(1)),
+  ...serviceFlags(),
+};
 
-export const call: Command = {
+export const call = command({
   says: 'runs a job, and prints its value or its rows',
-  usage: `muster call: runs a job, and prints its value or its rows as JSON, one to a line. Its log, progress and error go to standard
-error. Ctrl-C cancels it.
-
-  muster call JOB [JSON] [options]        as in: muster call resize '{"width":320}'
-
-${nodesHelp}
-${secretHelp}
-  --node NAME          the node that runs it (default: any)
-  --timeout MS         milliseconds for the job (default: no limit)
-  --tls-ca FILE, --tls-cert FILE, --tls-key FILE, --tls-pin A,B
-                       certificates for wss:// nodes; yours must have OU=coordinator (see muster certs)
-  --help`,
-  async run(argv, terminal) {
-    const args = read(argv, Object.fromEntries(texts.map((name) => [name, 'text'])), 'words');
+  about:
+    'runs a job, and prints its value or its rows as JSON, one to a line. Its log, progress and error go to standard error. Ctrl-C cancels it.',
+  forms: { 'muster call JOB [JSON] [options]': `as in: muster call resize '{"width":320}'` },
+  flags,
+  takesWords: true,
+  async run(args, terminal) {
     const [job, json, ...more] = args.words;
     if (job === undefined || more.length > 0)
       throw badUsage(`Name one job, and quote its arguments: muster call resize '{"width":320}' (see --help).`);
-    const given = json === undefined ? undefined : jsonArguments(json);
+    const given = jsonArguments(json);
     const options = optionsOf(args, terminal);
-    await using cluster = await clusterOf(args, { reminders: false });
+    await using cluster = await clusterOf(args);
     followStoredMap(cluster, terminal);
     try {
       for await (const value of resultsOf(cluster, job, given, options)) terminal.out(`${jsonLine(value)}\n`);
@@ -44,15 +38,13 @@ ${secretHelp}
       return 1;
     }
   },
-};
+});
 
 type Options = Pick<StreamOptions, 'signal' | 'timeout' | 'onLog' | 'onProgress'> & { readonly node?: string };
 
-function optionsOf(args: Arguments, { end, err }: Terminal): Options {
-  const [node, timeout] = [args.text('node'), args.whole('timeout', 1, 2 ** 31 - 1)];
+function optionsOf({ node, timeout }: Given<typeof flags>, { end, err }: Terminal): Options {
   return {
-    ...(node !== undefined && { node }),
-    ...(timeout !== undefined && { timeout }),
+    ...defined({ node, timeout }),
     signal: end,
     onProgress: (value) => err(`progress: ${jsonLine(value)}\n`),
     onLog(line) {

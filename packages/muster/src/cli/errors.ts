@@ -1,8 +1,8 @@
+import { option } from '@muster/base/cli';
 import { duration, printable } from '@muster/base/text';
 import type { FailureFacts } from '@muster/rexi';
-import { read } from './arguments.ts';
-import type { Command } from './command.ts';
-import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
+import { command } from './command.ts';
+import { looking, lookingFlags, printAnswers } from './looking.ts';
 import { errorLines, errorsOf, nothing } from './views.ts';
 
 type Failure = FailureFacts & { readonly node: string };
@@ -10,40 +10,38 @@ type Failure = FailureFacts & { readonly node: string };
 /** How many failures a search shows in full. */
 const mostInFull = 10;
 
-export const errors: Command = {
+export const errors = command({
   says: 'the last 100 failed attempts of each node, newest first',
-  usage: `muster errors: the last 100 failed attempts of each node, and the newest of them in full.
-
-  muster errors --nodes A,B --secret FILE [options]
-
-  --search TEXT        only those with this reference, trace, correlation id, id of a queued job, run or job name;
-                       up to ${mostInFull} in full
-${lookingUsage}`,
-  run(argv, terminal) {
-    const args = read(argv, { ...lookingOptions, search: 'text' });
-    const search = args.text('search');
+  about: 'the last 100 failed attempts of each node, and the newest of them in full.',
+  forms: { 'muster errors [options]': '' },
+  flags: {
+    search: option(
+      'TEXT',
+      `only those with this reference, trace, correlation id, id of a queued job, run or job name; up to ${mostInFull} in full`,
+    ),
+    ...lookingFlags,
+  },
+  run(args, terminal) {
+    const { search } = args;
     return looking(args, 'observer', terminal, async (observer) => {
       const found = await observer.errors({ search });
       const all = errorsOf(found);
-      if (args.is('json')) printJson(terminal, { errors: all, failures: failuresOf(found.failures) });
-      else if (search !== undefined && all.length === 0)
-        terminal.out(`${nothing(`No recent failure fits ${JSON.stringify(search)}`, found)}\n`);
-      else {
-        const inFull = all.slice(0, search === undefined ? 1 : mostInFull);
-        const hint = all.length > inFull.length ? ['', 'To see another one in full, add --search REF.'] : [];
-        // A search for a reference does not find the attempts before it.
-        const attemptsOf = async ({ attempt }: Failure): Promise<readonly Failure[]> =>
-          search === undefined || attempt === undefined
-            ? all
-            : errorsOf(await observer.errors({ search: attempt.series }));
-        const details = await Promise.all(inFull.map(async (one) => ['', ...detailLines(one, await attemptsOf(one))]));
-        const lines = [...errorLines(found), ...details.flat(), ...hint];
-        terminal.out(`${lines.join('\n')}\n`);
-      }
-      return complain(terminal, found.failures) ? 1 : 0;
+      const print = (lines: string[]): number => printAnswers(terminal, args, found, [{ errors: all }, lines]);
+      if (args.json) return print([]);
+      if (search !== undefined && all.length === 0)
+        return print([nothing(`No recent failure fits ${JSON.stringify(search)}`, found)]);
+      const inFull = all.slice(0, search === undefined ? 1 : mostInFull);
+      const hint = all.length > inFull.length ? ['', 'To see another one in full, add --search REF.'] : [];
+      // A search for a reference does not find the attempts before it.
+      const attemptsOf = async ({ attempt }: Failure): Promise<readonly Failure[]> =>
+        search === undefined || attempt === undefined
+          ? all
+          : errorsOf(await observer.errors({ search: attempt.series }));
+      const details = await Promise.all(inFull.map(async (one) => ['', ...detailLines(one, await attemptsOf(one))]));
+      return print([...errorLines(found), ...details.flat(), ...hint]);
     });
   },
-};
+});
 
 /** `all`: where its other attempts are looked for. */
 function detailLines(failure: Failure, all: readonly Failure[]): string[] {

@@ -1,43 +1,37 @@
-import { badUsage, badValue } from '@muster/base/cli';
+import { badUsage, badValue, defined, option, type Given } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import type { KillOutcome } from '@muster/coordinator';
 import type { KillOrder } from '@muster/rexi';
 import { mostListed, parseRef } from '@muster/rexi';
-import type { Arguments } from './arguments.ts';
-import { read } from './arguments.ts';
-import type { Command, Terminal } from './command.ts';
-import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
+import { command, type Terminal } from './command.ts';
+import { looking, lookingFlags, printAnswers } from './looking.ts';
 
-export const kill: Command = {
+const flags = {
+  coordinator: option('HEX', 'all jobs that this service has now: 16 digits, from muster sessions'),
+  why: option('TEXT', 'reason, for the error that callers get'),
+  ...lookingFlags,
+};
+
+export const kill = command({
   says: 'kills jobs, or all jobs of a service',
-  usage: `muster kill: kills jobs on all nodes. Their callers get an error that says who did it, and why.
-
-  muster kill REF... --nodes A,B --secret FILE [options]
-  muster kill --coordinator HEX --nodes A,B --secret FILE [options]
-
-  REF                  reference of a job, from muster ps
-  --coordinator HEX    all jobs that this service has now: 16 digits, from muster sessions
-  --why TEXT           reason, for the error that callers get
-${lookingUsage}`,
-  async run(argv, terminal) {
-    const args = read(argv, { ...lookingOptions, coordinator: 'text', why: 'text' }, 'words');
+  about: 'kills jobs on all nodes. Their callers get an error that says who did it, and why.',
+  forms: { 'muster kill REF... [options]': '', 'muster kill --coordinator HEX [options]': '' },
+  terms: { Arguments: { REF: 'reference of a job, from muster ps' } },
+  flags,
+  takesWords: true,
+  async run(args, terminal) {
     const order = orderOf(args);
     return looking(args, 'operator', terminal, async (operator) => {
       const outcome = await operator.kill(order);
-      const { failures, ...rest } = outcome;
-      if (args.is('json')) printJson(terminal, { ...rest, failures: failuresOf(failures) });
-      else tell(terminal, order, outcome);
-      const isLacking = complain(terminal, failures);
+      if (!args.json) tell(terminal, order, outcome);
+      const isLacking = printAnswers(terminal, args, outcome, [outcome, []]) > 0;
       return isLacking || outcome.killed === 0 || outcome.unknown.length + outcome.left.length > 0 ? 1 : 0;
     });
   },
-};
+});
 
-function orderOf(args: Arguments): KillOrder {
-  const why = args.text('why');
-  const reason = why === undefined ? {} : { why };
-  const coordinator = args.text('coordinator');
-  const refs = args.words;
+function orderOf({ why, coordinator, words: refs }: Given<typeof flags>): KillOrder {
+  const reason = defined({ why });
   if ((coordinator === undefined) === (refs.length === 0)) {
     throw badUsage('Name references, or --coordinator, but not both (see --help).');
   }

@@ -1,14 +1,12 @@
 /** Commands that ask every node one question and show the answers. */
 import type { Answers, Operator } from '@muster/coordinator';
-import { read } from './arguments.ts';
-import type { Command } from './command.ts';
-import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
+import { command, type Command } from './command.ts';
+import { looking, lookingFlags, printAnswers } from './looking.ts';
 import { configLines, nodeLines, sessionLines } from './views.ts';
 
 interface List<T> {
   readonly name: string;
   readonly says: string;
-  readonly more?: string;
   readonly ask: (observer: Operator) => Promise<Answers<T>>;
   /** For people. */
   readonly lines: (found: Answers<T>) => string[];
@@ -16,24 +14,17 @@ interface List<T> {
   readonly json: (found: Answers<T>) => object;
 }
 
-function list<T>({ name, says, more = '', ask, lines, json }: List<T>): Command {
-  return {
+function list<T>({ name, says, ask, lines, json }: List<T>): Command {
+  return command({
     says,
-    usage: `muster ${name}: ${says}.
-
-  muster ${name} --nodes A,B --secret FILE [options]
-${more}
-${lookingUsage}`,
-    run(argv, terminal) {
-      const args = read(argv, lookingOptions);
-      return looking(args, 'observer', terminal, async (observer) => {
+    forms: { [`muster ${name} [options]`]: '' },
+    flags: lookingFlags,
+    run: (args, terminal) =>
+      looking(args, 'observer', terminal, async (observer) => {
         const found = await ask(observer);
-        if (args.is('json')) printJson(terminal, { ...json(found), failures: failuresOf(found.failures) });
-        else terminal.out(`${lines(found).join('\n')}\n`);
-        return complain(terminal, found.failures) ? 1 : 0;
-      });
-    },
-  };
+        return printAnswers(terminal, args, found, [json(found), lines(found)]);
+      }),
+  });
 }
 
 export const nodes: Command = list({

@@ -1,35 +1,24 @@
 import { badUsage } from '@muster/base/cli';
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
-import { read } from './arguments.ts';
-import type { Command } from './command.ts';
-import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
+import { command } from './command.ts';
+import { looking, lookingFlags, printAnswers } from './looking.ts';
 
-export const logLevel: Command = {
+export const logLevel = command({
   says: 'sets how much nodes log, while they run',
-  usage: `muster log-level: sets how much nodes log, until they restart.
-
-  muster log-level LEVEL [NODE...] --nodes A,B --secret FILE [options]
-
-  LEVEL                ${logLevels.join(', ')}
-  NODE                 name or address of a node in --nodes (default: all)
-${lookingUsage}`,
-  async run(argv, terminal) {
-    const args = read(argv, lookingOptions, 'words');
+  about: 'sets how much nodes log, until they restart.',
+  forms: { 'muster log-level LEVEL [NODE...] [options]': '' },
+  terms: { Arguments: { LEVEL: logLevels.join(', '), NODE: 'name or address of a node in --nodes (default: all)' } },
+  flags: lookingFlags,
+  takesWords: true,
+  async run(args, terminal) {
     const [level, ...only] = args.words;
     if (!logLevels.includes(level as LogLevel)) throw badUsage(`Name a level: ${logLevels.join(', ')}.`);
     return looking(args, 'operator', terminal, async (operator) => {
       const { answers, failures } = await operator.logLevel(level as LogLevel, only.length > 0 ? { only } : {});
-      if (args.is('json')) {
-        printJson(terminal, {
-          nodes: answers.map(({ node, address, value }) => ({ node, address, ...value })),
-          failures: failuresOf(failures),
-        });
-      } else {
-        for (const { node, value } of answers)
-          terminal.out(`${node} now logs ${value.level}; before, ${value.before}.\n`);
-      }
-      return complain(terminal, failures) ? 1 : 0;
+      const nodes = answers.map(({ node, address, value }) => ({ node, address, ...value }));
+      const lines = nodes.map((one) => `${one.node} now logs ${one.level}; before, ${one.before}.`);
+      return printAnswers(terminal, args, { failures }, [{ nodes }, lines]);
     });
   },
-};
+});

@@ -1,5 +1,15 @@
 /** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
-import { badUsage } from '@muster/base/cli';
+import {
+  badUsage,
+  certificatesOf,
+  defined,
+  group,
+  needed,
+  option,
+  tlsFlags,
+  toggle,
+  type Given,
+} from '@muster/base/cli';
 import { readGiven } from '@muster/base/os';
 import { printable } from '@muster/base/text';
 import type {
@@ -16,56 +26,59 @@ import { isId, looksLikeRoleKey } from '@muster/rexi';
 import { readSecret } from '@muster/worker';
 import { X509Certificate } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
-import type { Arguments, Options } from './arguments.ts';
-import type { Terminal } from './command.ts';
+import { jsonFlag, milliseconds, printSaid, type Terminal } from './command.ts';
 import { located } from './whereabouts.ts';
 
-export const lookingOptions: Options = {
-  nodes: 'text',
-  through: 'text',
-  secret: 'text',
-  'role-key': 'text',
-  id: 'text',
-  'tls-ca': 'text',
-  'tls-cert': 'text',
-  'tls-key': 'text',
-  'tls-pin': 'text',
-  timeout: 'text',
-  json: 'switch',
-  help: 'switch',
+const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from standard input';
+
+export const secretFlag = { secret: option('FILE', secretHelp) };
+
+/** The flags of every command that reaches nodes. `subject`: what its certificate must say. */
+function reachFlags(subject: string, usualNodes = 'the nodes of muster dev in this folder') {
+  return {
+    ...group('Nodes', {
+      nodes: option(
+        'A,B',
+        `addresses of all nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (default: MUSTER_NODES, or ${usualNodes})`,
+      ),
+      secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`),
+    }),
+    ...group('TLS', {
+      ...tlsFlags(`your certificate, whose subject has ${subject} (see muster certs)`),
+      'tls-pin': option('A,B', 'accepts only these keys of nodes (sha256/…; default: any key)'),
+    }),
+  };
+}
+
+/** The flags that `clusterOf` needs. `usualNodes`: what the command uses if it is given none. */
+export const serviceFlags = (usualNodes?: string) => reachFlags('OU=coordinator', usualNodes);
+
+export const timeoutFlag = (usual: number) => option('MS', 'milliseconds for an answer', milliseconds(1), usual);
+
+/** The flags that `looking` needs. */
+export const lookingFlags = {
+  timeout: timeoutFlag(5_000),
+  ...jsonFlag,
+  ...reachFlags('CN=NAME and OU=operator or OU=observer'),
+  ...group('Nodes', {
+    'role-key': option('FILE', 'file with the key of one role (see muster key), instead of the secret'),
+    through: option('HOST:PORT', 'also reaches the nodes that dial a service here (see the guide "Nodes behind NAT")'),
+    id: option('NAME', "who you are, for the nodes' logs (default USER@HOST, or the CN of the certificate)"),
+  }),
 };
 
-export const nodesHelp = `  --nodes A,B          addresses of nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (see the guide "Nodes that join and leave")
-                       (default: MUSTER_NODES, or the nodes of muster dev in this folder)`;
-export const secretHelp = `  --secret FILE        file (mode 0600) with the cluster secret; - reads it from standard input (default: MUSTER_SECRET_FILE)`;
+type Reach = Given<ReturnType<typeof reachFlags>>;
+type Arguments = Given<typeof lookingFlags>;
 
-export const lookingUsage: string = `${nodesHelp}
-  --through HOST:PORT  where a service accepts nodes that dial it, to reach these nodes as well (see the guide "Nodes behind NAT")
-${secretHelp}
-  --role-key FILE      file with the key of one role (see muster key), instead of the secret
-  --id NAME            who you are, for the nodes' logs (default USER@HOST, or the CN of the certificate)
-  --tls-ca FILE        the authority whose certificates are believed; for wss://, with the next two
-  --tls-cert FILE      your certificate, whose subject has CN=NAME and OU=operator or OU=observer (see muster certs)
-  --tls-key FILE       the key of that certificate (mode 0600)
-  --tls-pin A,B        keys of nodes that are let in, beside what certificates say (sha256/…; default any)
-  --timeout MS         milliseconds for an answer (default 5000)
-  --json               for scripts: one JSON document
-  --help`;
-
-/**
- * Opens a handle in a role, and closes it when the work is done or the command is to end. `patience`: milliseconds for an
- * answer where nothing else is said.
- * @throws ClusterError `bad_options`
- */
+/** Opens a handle in a role, and closes it when the work is done or the command is to end. @throws ClusterError `bad_options` */
 export async function looking<T>(
   given: Arguments,
   role: OperatingRole,
   { end }: Terminal,
   work: (operator: Operator) => Promise<T>,
-  patience?: number,
 ): Promise<T> {
   const args = located(given);
-  await using operator = operatorOf(args, proof(args, role), certificates(args), patience);
+  await using operator = operatorOf(args, proof(args, role));
   const close = (): void => void operator.close();
   end.addEventListener('abort', close, { once: true });
   try {
@@ -76,46 +89,41 @@ export async function looking<T>(
 }
 
 /** A handle for the nodes of a command line. @throws ClusterError `bad_options` */
-export function operatorOf(args: Arguments, proof: Proof, tls: TlsOptions | undefined, patience?: number): Operator {
-  const timeout = args.whole('timeout', 1, 2 ** 31 - 1) ?? patience;
-  const through = args.text('through');
-  const nodes = through === undefined ? args.need('nodes') : args.text('nodes');
+export function operatorOf(args: Arguments, proof: Proof): Operator {
+  const { timeout, through, nodes } = args;
+  const tls = certificates(args, '--observer or --operator');
   return operate({
     nodes: nodes === undefined ? [] : nodesFrom(nodes, { secure: tls !== undefined }),
-    ...(through !== undefined && { through }),
     ...proof,
-    id: args.text('id') ?? (tls && nameIn(tls.cert)) ?? ownName(proof.role ?? 'observer'),
-    ...(tls && { tls }),
-    ...(timeout !== undefined && { timeout }),
+    id: args.id ?? (tls && nameIn(tls.cert)) ?? ownName(proof.role ?? 'observer'),
+    ...defined({ through, tls, timeout }),
   });
 }
 
 /** Connects as a service does, for commands that call jobs or actors. @throws ClusterError */
-export async function clusterOf(given: Arguments, more: Pick<ConnectOptions, 'reminders'> = {}): Promise<Cluster> {
+export async function clusterOf(
+  given: Reach,
+  more: Pick<ConnectOptions, 'reminders'> = { reminders: false },
+): Promise<Cluster> {
   const args = located(given);
-  const list = args.need('nodes');
-  const secret = clusterSecret(args.need('secret'));
+  const list = nodeList(args);
+  const secret = clusterSecret(needed(args, 'secret'));
   const tls = certificates(args, '--coordinator');
   const id = tls && nameIn(tls.cert);
   const nodes = nodesFrom(list, { secure: tls !== undefined });
-  return connect({ nodes, secret, ...(tls && { tls }), ...(id !== undefined && { id }), ...more });
+  return connect({ nodes, secret, ...defined({ tls, id }), ...more });
+}
+
+function nodeList(args: Reach): string {
+  return needed(args, 'nodes', '; name them, set MUSTER_NODES, or start muster dev in this folder');
 }
 
 /** `roles`: options of `muster certs` that make them. @throws ClusterError `bad_options` for some of them without the others. */
-export function certificates(args: Arguments, roles: string = '--observer or --operator'): TlsOptions | undefined {
-  const names = ['tls-ca', 'tls-cert', 'tls-key'] as const;
-  const [ca, cert, key] = names.map((name) => args.text(name));
-  const pins = args.text('tls-pin')?.split(',');
-  if (ca !== undefined && cert !== undefined && key !== undefined) return { ca, cert, key, ...(pins && { pins }) };
-  if ([ca, cert, key, pins].every((given) => given === undefined)) {
-    if (!/\bwss:/i.test(args.text('nodes') ?? '')) return undefined;
-    throw badUsage(
-      `wss:// needs certificates: --tls-ca, --tls-cert and --tls-key (muster certs makes some, with ${roles}).`,
-    );
-  }
-  const missing = names.filter((name) => args.text(name) === undefined).map((name) => `--${name}`);
+function certificates(args: Reach, roles: string): TlsOptions | undefined {
+  const tls = certificatesOf(args, args['tls-pin']?.split(','));
+  if (tls !== undefined || !/\bwss:/i.test(args.nodes ?? '')) return tls;
   throw badUsage(
-    `TLS takes --tls-ca, --tls-cert and --tls-key; ${missing.join(' and ')} ${missing.length > 1 ? 'are' : 'is'} missing.`,
+    `wss:// needs certificates: --tls-ca, --tls-cert and --tls-key (muster certs makes some, with ${roles}).`,
   );
 }
 
@@ -132,20 +140,19 @@ type Proof = Pick<OperateOptions, 'secret' | 'roleKey' | 'role'>;
 
 /** With the key of an operator one may look as well; with that of an observer nobody is an operator. */
 function proof(args: Arguments, role: OperatingRole): Proof {
-  const [secretFile, keyFile] = [args.text('secret'), args.text('role-key')];
+  const [secretFile, keyFile] = [args.secret, args['role-key']];
   if (secretFile !== undefined && keyFile !== undefined)
     throw badUsage('--secret and --role-key: give one of the two.');
+  if (args.through === undefined) nodeList(args);
   if (keyFile !== undefined) return { roleKey: readSecret(keyFile), ...(role === 'operator' && { role }) };
-  if (args.text('through') === undefined) args.need('nodes');
   if (secretFile === undefined) throw badUsage('--secret is missing, or --role-key; --help tells what they are.');
-  return { secret: clusterSecret(secretFile), role };
+  return { secret: clusterSecret(secretFile, 'say --role-key'), role };
 }
 
 /** @throws ClusterError `bad_options` where it is another key, or cannot be read. */
-export function clusterSecret(file: string): string {
+export function clusterSecret(file: string, advice = 'this command needs the secret'): string {
   const secret = readSecret(file);
-  if (looksLikeRoleKey(secret))
-    throw badUsage(`In ${file} there is the key of a role, and not the secret: say --role-key.`);
+  if (looksLikeRoleKey(secret)) throw badUsage(`In ${file} there is the key of a role, and not the secret: ${advice}.`);
   return secret;
 }
 
@@ -161,14 +168,20 @@ function ownName(role: OperatingRole): string {
   return isId(name) ? name : role;
 }
 
-/** Says what is missing, a line each; whether anything is. */
-export function complain(terminal: Terminal, failures: readonly NodeFailure[]): boolean {
+/** Prints what the nodes have answered, and a line for each that has not. Returns the exit code. */
+export function printAnswers(
+  terminal: Terminal,
+  args: Arguments,
+  { failures }: { readonly failures: readonly NodeFailure[] },
+  [json, lines]: readonly [json: object, lines: readonly string[]],
+): number {
+  printSaid(terminal, args, [{ ...json, failures: failuresOf(failures) }, lines]);
   for (const { node, address, error } of failures) {
     const isNamed = address === '' || error.text.includes(address);
     const who = isNamed ? '' : `${node === undefined ? address : `${node} (${address})`}: `;
     terminal.err(`muster: ${who}${printable(error.text)}\n`);
   }
-  return failures.length > 0;
+  return failures.length > 0 ? 1 : 0;
 }
 
 /** Failures as scripts read them. */
@@ -176,9 +189,15 @@ export function failuresOf(failures: readonly NodeFailure[]): unknown[] {
   return failures.map(({ node, address, error: { code, text } }) => ({ node, address, code, message: text }));
 }
 
-export function printJson(terminal: Terminal, value: unknown): void {
-  terminal.out(`${JSON.stringify(value, undefined, 2)}\n`);
-}
+/** What commands share that act on the nodes that their words name. */
+export const chosenNodes = {
+  terms: { Arguments: { NODE: 'name or address of a node in --nodes' } },
+  flags: { all: toggle('all nodes of --nodes') },
+  of({ all, words }: Arguments & { readonly all: boolean }): { readonly only?: readonly string[] } {
+    if (all === words.length > 0) throw badUsage('Name nodes, or say --all, but not both (see --help).');
+    return all ? {} : { only: words };
+  },
+};
 
 /** For commands that run jobs. They have no shard map of their own, and without one a scatter would count each replica. */
 export function followStoredMap(cluster: Cluster, { err }: Terminal): void {

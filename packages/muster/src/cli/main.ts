@@ -1,3 +1,4 @@
+import { helpText, toggle, type Help } from '@muster/base/cli';
 import { ClusterError } from '@muster/base';
 import { actors } from './actors/actors.ts';
 import { batches } from './batches/batches.ts';
@@ -21,48 +22,44 @@ import { shards } from './shards.ts';
 import { topics } from './topics.ts';
 import { watch } from './watch.ts';
 
-/** All commands, in the order in which the help lists them. */
-export const commands: Readonly<Record<string, Command>> = {
-  ps,
-  nodes,
-  sessions,
-  errors,
-  config,
-  watch,
-  dashboard,
-  kill,
-  drain,
-  reload,
-  'log-level': logLevel,
-  dev,
-  call,
-  run,
-  runs,
-  batches,
-  queue,
-  actors,
-  topics,
-  shards,
-  key,
-  certs,
+// A command line from top to bottom:
+//
+//   main            finds the command, prints its help, and turns its error into an exit code
+//   command.ts      reads the line with the command's table of flags. To add a flag, add a row to `flags` in the command's file
+//   verbs.ts        finds the verb of a command that has several, and checks its words
+//   looking.ts      has the flags that commands share to reach nodes, and connects with them
+//   whereabouts.ts  finds the nodes and the secret that the line leaves out
+//
+// Every other file or folder is named after its command, except `lists.ts` (nodes, sessions, config) and `views.ts` (their tables).
+
+const groups: Readonly<Record<string, Readonly<Record<string, Command>>>> = {
+  'Look into a cluster': { ps, nodes, sessions, errors, config, watch, dashboard },
+  'Operate it': { kill, drain, reload, 'log-level': logLevel },
+  'Run jobs': { dev, call, run, runs },
+  'Look after stored data': { batches, queue, actors, topics },
+  'Set up a cluster': { shards, key, certs },
 };
 
-export const usage: string = `muster: shows what a running cluster does, and stops it.
+/** All commands, in the order in which the help lists them. */
+export const commands = Object.fromEntries(Object.values(groups).flatMap((some) => Object.entries(some)));
 
-  muster COMMAND [options]
-
-${Object.entries(commands)
-  .map(([name, { says }]) => `  ${name.padEnd(12)} ${says}`)
-  .join('\n')}
-
-  muster COMMAND --help shows the options of a command; muster --version.
-
-Exit codes: 0 done; 1 something could not be reached or done; 2 wrong options.`;
+export function usage(columns?: number): string {
+  const rowsOf = (some: typeof commands): Record<string, string> =>
+    Object.fromEntries(Object.entries(some).map(([name, { says }]) => [name, says]));
+  const help: Help = {
+    about: 'muster: shows what a running cluster does, and stops it.',
+    forms: { 'muster COMMAND [options]': '', 'muster COMMAND --help': 'shows the options of a command' },
+    terms: Object.fromEntries(Object.entries(groups).map(([title, some]) => [title, rowsOf(some)])),
+    flags: { version: toggle('prints the version') },
+    notes: ['Exit codes: 0 done; 1 something could not be reached or done; 2 wrong options.'],
+  };
+  return helpText(help, columns);
+}
 
 /** Runs a command line; resolves with the exit code. */
 export async function main(argv: readonly string[], terminal: Terminal, version: () => string): Promise<number> {
   const [name = '', ...rest] = argv;
-  if (name === '--help') return say(terminal, usage);
+  if (name === '--help') return say(terminal, usage(terminal.columns));
   if (name === '--version') return say(terminal, version());
   const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
   if (command === undefined) {
@@ -70,7 +67,7 @@ export async function main(argv: readonly string[], terminal: Terminal, version:
     terminal.err(`muster: ${what}. Commands: ${Object.keys(commands).join(', ')} (see --help).\n`);
     return 2;
   }
-  if (rest.includes('--help')) return say(terminal, command.usage);
+  if (rest.includes('--help')) return say(terminal, command.help(name, terminal.columns));
   try {
     return await command.run(rest, terminal);
   } catch (error) {

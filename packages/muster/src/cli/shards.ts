@@ -1,34 +1,31 @@
 import { readGiven, readInput } from '@muster/base/os';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, option, toggle } from '@muster/base/cli';
 import { many, percent, table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import type { NodeShare, Ring, Shard, ShardMap } from '@muster/coordinator';
 import { checkedMap, shardOf, sharesOf } from '@muster/coordinator';
-import { read } from './arguments.ts';
-import type { Command } from './command.ts';
+import { command } from './command.ts';
 
-export const shards: Command = {
+export const shards = command({
   says: 'prints a shard map, and how even it is',
-  usage: `muster shards: prints the shard map in FILE: the nodes of each shard, the share of each node, and how even that is. FILE has
-the map as JSON, as connect takes it; - reads it from standard input. It names gaps in a ring.
-
-  muster shards map.json --key Kyoto
-
-  --key KEY            only the shard of this key, if the map is a ring
-  --json               the share of each node, one JSON object a line
-  --help`,
-  // oxlint-disable-next-line require-await -- all commands are asynchronous
-  async run(argv, terminal) {
-    const args = read(argv, { key: 'text', json: 'switch', help: 'switch' }, 'words');
+  about:
+    'prints the shard map in FILE: the nodes of each shard, the share of each node, and how even that is. FILE has the map as JSON, as connect takes it; - reads it from standard input. It names gaps in a ring.',
+  forms: { 'muster shards FILE [options]': 'as in: muster shards map.json --key Kyoto' },
+  flags: {
+    key: option('KEY', 'only the shard of this key, if the map is a ring'),
+    json: toggle('prints the share of each node, one JSON object a line'),
+  },
+  takesWords: true,
+  run(args, terminal) {
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0) throw badUsage('Name one file with a shard map, or - (see --help).');
     const map = mapIn(file);
-    const key = args.text('key');
-    const lines = key === undefined ? (args.is('json') ? jsonLines(map) : mapLines(map)) : keyLines(map, key);
+    const { key } = args;
+    const lines = key === undefined ? (args.json ? jsonLines(map) : mapLines(map)) : keyLines(map, key);
     terminal.out(`${lines.join('\n')}\n`);
     return 0;
   },
-};
+});
 
 function mapIn(file: string): ShardMap {
   let given: unknown;

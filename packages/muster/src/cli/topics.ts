@@ -1,87 +1,83 @@
 import { ClusterError, isObject } from '@muster/base';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, group, needed, option, whole, type Given } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
 import { pathToFileURL } from 'node:url';
-import { read, type Arguments } from './arguments.ts';
-import type { Command, Terminal } from './command.ts';
-import { printJson } from './looking.ts';
+import { command, jsonFlag, printSaid, type Terminal } from './command.ts';
+import { Verbs, type Verb } from './verbs.ts';
 
-interface Action {
-  /** The words that follow its name. */
-  readonly words: readonly string[];
-  readonly options: readonly string[];
-  run(events: Topics, words: readonly string[], args: Arguments, terminal: Terminal): Promise<number>;
-}
-
-const actions: Readonly<Record<string, Action>> = {
-  list: { words: [], options: ['json'], run: list },
-  'remove-group': { words: ['TOPIC', 'GROUP'], options: [], run: removeGroup },
-  resend: { words: ['TOPIC'], options: ['group', 'limit', 'stores'], run: resend },
-  move: { words: ['TOPIC'], options: [], run: move },
+const flags = {
+  ...group('Broker (one of the first three)', {
+    redis: option('URL', 'a Redis server, e.g. redis://127.0.0.1:6379'),
+    nats: option('A,B', 'NATS servers, e.g. nats://127.0.0.1:4222'),
+    events: option(
+      'FILE',
+      'a module whose default export is what redisStreams() or jetStream() returns; for logins, TLS, Sentinel, clusters',
+    ),
+    prefix: option('TEXT', 'with --redis or --nats: the option "prefix" of the event system'),
+  }),
+  ...group('For resend', {
+    group: option('NAME', 'only the dead letters of this group'),
+    limit: option('N', 'sends at most so many', whole(1, 2 ** 31 - 1)),
+    stores: option(
+      'FILE',
+      'a module that calls registerStore() for the stores of large values, such as your jobs module',
+    ),
+  }),
+  ...jsonFlag,
 };
 
+type Arguments = Given<typeof flags>;
+
+interface Action extends Verb {
+  /** `args.words`: those behind the verb. */
+  run(events: Topics, args: Arguments, terminal: Terminal): Promise<number>;
+}
+
+const verbs = new Verbs<Action>('muster topics', {
+  list: { says: 'shows all topics; the word list may be left out', flags: ['json'], run: list },
+  'remove-group': {
+    words: 'TOPIC GROUP',
+    says: 'forgets a group and the events that only it waits for; stop its consumers first',
+    run: removeGroup,
+  },
+  resend: {
+    words: 'TOPIC',
+    says: 'sends the dead letters of TOPIC to TOPIC again, with their ids; every group gets them',
+    flags: ['group', 'limit', 'stores'],
+    run: resend,
+  },
+  move: {
+    words: 'TOPIC',
+    says: 'gives a NATS topic of an earlier release the retention "limits"; stop its producers and consumers first',
+    run: move,
+  },
+});
+
 const brokers = ['redis', 'nats', 'events'] as const;
-const ofActions = { json: 'switch', group: 'text', limit: 'text', stores: 'text' } as const;
 
-export const topics: Command = {
+export const topics = command({
   says: 'shows the topics of streams, removes a group, sends dead letters again',
-  usage: `muster topics: shows the topics of streams, with their groups and how far these are behind, and repairs them.
-
-  muster topics [list] BROKER [--json]
-  muster topics remove-group TOPIC GROUP BROKER
-  muster topics resend TOPIC BROKER [--group NAME] [--limit N] [--stores FILE]
-  muster topics move TOPIC BROKER
-
-  remove-group         forgets a group and the events that only it waits for; stop its consumers first
-  resend               sends the dead letters of TOPIC to TOPIC again, with their ids; every group gets them
-  move                 gives a NATS topic of an earlier release the retention "limits"; stop its producers and consumers first
-
-BROKER is one of the first three:
-  --redis URL          a Redis server, e.g. redis://127.0.0.1:6379
-  --nats A,B           NATS servers, e.g. nats://127.0.0.1:4222
-  --events FILE        a module whose default export is what redisStreams() or jetStream() returns; for logins, TLS, Sentinel, clusters
-  --prefix TEXT        with --redis or --nats: the option "prefix" of the event system
-
-  --group NAME         only the dead letters of this group
-  --limit N            send at most so many
-  --stores FILE        a module that calls registerStore() for the stores of large values, such as your jobs module
-  --json               for scripts: one JSON document
-  --help`,
-  async run(argv, terminal) {
-    const args = read(
-      argv,
-      { redis: 'text', nats: 'text', events: 'text', prefix: 'text', ...ofActions, help: 'switch' },
-      'words',
-    );
+  about: 'shows the topics of streams, with their groups and how far these are behind, and repairs them.',
+  forms: verbs.forms,
+  flags,
+  takesWords: true,
+  async run(args, terminal) {
     const [name = 'list', ...words] = args.words;
-    const action = actionOf(name, words, args);
+    const action = verbs.find([name, ...words], args.named);
     const events = await open(args, terminal);
     try {
-      return await action.run(events, words, args, terminal);
+      return await action.run(events, { ...args, words }, terminal);
     } finally {
       await events.close();
     }
   },
-};
-
-function actionOf(name: string, words: readonly string[], args: Arguments): Action {
-  const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
-  if (!action)
-    throw badUsage(`Unknown action ${JSON.stringify(name)}. Actions: ${Object.keys(actions).join(', ')} (see --help).`);
-  if (words.length !== action.words.length)
-    throw badUsage(`Write it as: muster topics ${[name, ...action.words].join(' ')} (see --help).`);
-  const stray = Object.keys(ofActions).find(
-    (option) => !action.options.includes(option) && (args.is(option) || args.text(option)),
-  );
-  if (stray !== undefined) throw badUsage(`--${stray} is no option of ${name} (see --help).`);
-  return action;
-}
+});
 
 async function open(args: Arguments, terminal: Terminal): Promise<Topics> {
-  const [kind, ...more] = brokers.filter((one) => args.text(one) !== undefined);
+  const [kind, ...more] = brokers.filter((one) => args[one] !== undefined);
   if (kind === undefined || more.length > 0) throw badUsage('Give one of --redis, --nats and --events (see --help).');
-  const [place, prefix] = [args.need(kind), args.text('prefix')];
+  const [place, prefix] = [needed(args, kind), args.prefix];
   const report = (text: string): void => terminal.err(`muster topics: ${text}\n`);
   const { jetStreamTopics, redisTopics } = await import('@muster/stream/topics');
   if (kind === 'redis') return redisTopics({ url: place, prefix, report });
@@ -104,12 +100,11 @@ async function load(path: string): Promise<unknown> {
   }
 }
 
-async function list(events: Topics, _: readonly string[], args: Arguments, terminal: Terminal): Promise<number> {
+async function list(events: Topics, args: Arguments, terminal: Terminal): Promise<number> {
   const all = (await events.list())
     .map((report) => ({ ...report, groups: report.groups.toSorted((a, b) => (a.group < b.group ? -1 : 1)) }))
     .sort((a, b) => (a.topic < b.topic ? -1 : 1));
-  if (args.is('json')) printJson(terminal, { topics: all });
-  else terminal.out(`${linesOf(all).join('\n')}\n`);
+  printSaid(terminal, args, [{ topics: all }, linesOf(all)]);
   return 0;
 }
 
@@ -137,8 +132,7 @@ function linesOf(all: readonly TopicReport[]): string[] {
 
 async function removeGroup(
   events: Topics,
-  [topic = '', group = '']: readonly string[],
-  _: Arguments,
+  { words: [topic = '', group = ''] }: Arguments,
   terminal: Terminal,
 ): Promise<number> {
   const { groups } = await known(events, topic);
@@ -154,21 +148,17 @@ async function removeGroup(
   return 0;
 }
 
-async function resend(
-  events: Topics,
-  [topic = '']: readonly string[],
-  args: Arguments,
-  terminal: Terminal,
-): Promise<number> {
+async function resend(events: Topics, args: Arguments, terminal: Terminal): Promise<number> {
+  const [topic = ''] = args.words;
   const [stream, { openStores, StoreError }] = await Promise.all([
     import('@muster/stream/topics'),
     import('@muster/store'),
   ]);
-  const options = { group: args.text('group'), limit: args.whole('limit', 1, 2 ** 31 - 1), signal: terminal.end };
+  const options = { group: args.group, limit: args.limit, signal: terminal.end };
   await known(events, topic);
   const tally: Resent = { sent: 0, stayed: new Map() };
   try {
-    if (args.text('stores') !== undefined) await load(args.need('stores'));
+    if (args.stores !== undefined) await load(args.stores);
     await stream.resend(events, topic, tally, options);
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -183,12 +173,7 @@ async function resend(
   return tally.stayed.size > 0 || terminal.end.aborted ? 1 : 0;
 }
 
-async function move(
-  events: Topics,
-  [topic = '']: readonly string[],
-  _: Arguments,
-  terminal: Terminal,
-): Promise<number> {
+async function move(events: Topics, { words: [topic = ''] }: Arguments, terminal: Terminal): Promise<number> {
   const moved = await events.move?.(topic, terminal.end);
   if (moved === undefined) await known(events, topic);
   terminal.out(

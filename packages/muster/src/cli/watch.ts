@@ -1,25 +1,24 @@
+import { option, toggle, whole } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Answers, Operator } from '@muster/coordinator';
 import type { NodeFacts, OperationAnswers } from '@muster/rexi';
-import { read } from './arguments.ts';
-import type { Command, Terminal } from './command.ts';
-import { failuresOf, looking, lookingOptions, lookingUsage } from './looking.ts';
+import { command, milliseconds, type Terminal } from './command.ts';
+import { failuresOf, looking, lookingFlags } from './looking.ts';
 import { jobLines, jobsOf, nodeLines } from './views.ts';
 
-export const watch: Command = {
+export const watch = command({
   says: 'nodes and the oldest jobs, until Ctrl-C',
-  usage: `muster watch: shows nodes and the oldest jobs until Ctrl-C. It dials unreachable nodes again each time.
-
-  muster watch --nodes A,B --secret FILE [options]
-
-  --every MS           milliseconds between updates, at least 100 (default 1000)
-  --limit N            at most N jobs, 1 to 1000 (default 20)
-${lookingUsage.replace('one JSON document', 'one JSON document a line, for each update')}`,
-  async run(argv, terminal) {
-    const args = read(argv, { ...lookingOptions, every: 'text', limit: 'text' });
-    const every = args.whole('every', 100, 2 ** 31 - 1) ?? 1_000;
-    const limit = args.whole('limit', 1, 1_000) ?? 20;
-    const show = args.is('json') ? lineOf : draw;
+  about: 'shows nodes and the oldest jobs until Ctrl-C. It dials unreachable nodes again each time.',
+  forms: { 'muster watch [options]': '' },
+  flags: {
+    every: option('MS', 'milliseconds between updates, at least 100', milliseconds(100), 1_000),
+    limit: option('N', 'at most N jobs, 1 to 1000', whole(1, 1_000), 20),
+    ...lookingFlags,
+    json: toggle('prints one JSON document a line, for each update'),
+  },
+  async run(args, terminal) {
+    const { every, limit } = args;
+    const show = args.json ? lineOf : draw;
     return looking(args, 'observer', terminal, async (observer) => {
       while (!terminal.end.aborted) {
         const seen = await look(observer, limit);
@@ -29,7 +28,7 @@ ${lookingUsage.replace('one JSON document', 'one JSON document a line, for each 
       return 0;
     });
   },
-};
+});
 
 interface Seen {
   readonly nodes: Answers<NodeFacts>;

@@ -1,6 +1,6 @@
+import { option, readFlags } from '@muster/base/cli';
 import { expect, it } from 'vitest';
-import { read } from './arguments.ts';
-import { lookingOptions } from './looking.ts';
+import { lookingFlags } from './looking.ts';
 import { located } from './whereabouts.ts';
 
 const dev = { pid: 1, nodes: ['ws://d1', 'ws://d2'], secret: 'of-dev' };
@@ -16,11 +16,15 @@ it.each([
   ['adds no nodes to those that dial', '--through host:1', env, [undefined, 'of-env']],
   ['adds nothing to a data directory', '--data here', env, [undefined, undefined]],
 ])('A command %s', (_what, line, variables, found) => {
-  const args = located(read(line.split(' ').filter(Boolean), { ...lookingOptions, data: 'text' }), dev, variables);
-  expect([args.text('nodes'), args.text('secret')]).toEqual(found);
+  const args = located(
+    readFlags(line.split(' ').filter(Boolean), { ...lookingFlags, data: option('DIR', '') }),
+    dev,
+    variables,
+  );
+  expect([args.nodes, args.secret]).toEqual(found);
 });
 
 it('A command takes the secret of the environment if muster dev has none to share', () => {
-  const args = located(read([], lookingOptions), { ...dev, secret: undefined }, { MUSTER_SECRET_FILE: 'of-env' });
-  expect([args.text('nodes'), args.text('secret')]).toEqual(['ws://d1,ws://d2', 'of-env']);
+  const args = located(readFlags([], lookingFlags), { ...dev, secret: undefined }, { MUSTER_SECRET_FILE: 'of-env' });
+  expect([args.nodes, args.secret]).toEqual(['ws://d1,ws://d2', 'of-env']);
 });

@@ -2,7 +2,6 @@
 /** Finds the nodes and the secret that a command line leaves out. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Arguments } from './arguments.ts';
 
 /** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
 export interface DevNodes {
@@ -32,25 +31,22 @@ function runningDev(): DevNodes | undefined {
   }
 }
 
-/** Options that name another place than nodes. */
-const otherPlaces = ['through', 'logs', 'data'];
+/** The flags that say where to look. A command has only some of them. */
+type Places = Partial<Record<'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data', string | undefined>>;
 
 /**
  * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev`. The secret of `muster dev` goes with
  * its nodes, and with no others. `dev`: null leaves it out.
  */
-export function located(
+export function located<Arguments extends Places>(
   args: Arguments,
   dev: DevNodes | null | undefined = runningDev(),
   env: NodeJS.ProcessEnv = process.env,
 ): Arguments {
-  const isElsewhere = otherPlaces.some((name) => args.text(name) !== undefined);
-  const nodes = args.text('nodes') ?? (isElsewhere ? undefined : env['MUSTER_NODES'] || dev?.nodes.join());
+  const isElsewhere = (args.through ?? args.logs ?? args.data) !== undefined;
+  const nodes = args.nodes ?? (isElsewhere ? undefined : env['MUSTER_NODES'] || dev?.nodes.join());
   const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address.trim())) === true;
-  const needsSecret = (nodes ?? args.text('through')) !== undefined && args.text('role-key') === undefined;
+  const needsSecret = (nodes ?? args.through) !== undefined && args['role-key'] === undefined;
   const found = (isDev && dev?.secret) || env['MUSTER_SECRET_FILE'] || undefined;
-  const secret = args.text('secret') ?? (needsSecret ? found : undefined);
-  const text = (name: string): string | undefined =>
-    name === 'nodes' ? nodes : name === 'secret' ? secret : args.text(name);
-  return { ...args, text, need: (name) => text(name) ?? args.need(name) };
+  return { ...args, nodes, secret: args.secret ?? (needsSecret ? found : undefined) };
 }

@@ -29,7 +29,7 @@ export async function run(onSignal: OnSignal): Promise<void> {
 
 async function obey(onSignal: OnSignal): Promise<void> {
   const { only, secret, ...settings } = readOptions(process.argv.slice(2));
-  if (only === 'help') return console.log(usage);
+  if (only === 'help') return console.log(usage(process.stdout.columns));
   if (only === 'version') return console.log(ownBuild.version);
   if (only === 'owned') return serveOwner(onSignal);
   const server = await objectServer({ ...settings, secret: readSecretFile(secret) });

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
-import { badUsage, parseCommandLine } from '@muster/base/cli';
+import { badUsage, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { reportPage } from '../chaos/report/page.ts';
@@ -16,43 +16,36 @@ import { lacking } from '../chaos/runs/needs.ts';
 import { scenarios, skipped } from '../chaos/runs/table.ts';
 import { orRefuse, wholeNumber } from './wrong-use.ts';
 
-const usage = `muster-chaos [--runs 30] [--seed 1] [--scenario name,name] [--beside 2] [--report file.html]
-    runs random faults against real processes on this machine, and checks what is left. A run that fails prints the
-    command that repeats it. --beside says how many run at a time (default: one for each processor)
-muster-chaos --scenario queue-lmdb,queue-postgres [--count 2000] [--postgres URL] [--jobs FILE --job NAME [--args JSON]]
-    passes at least so many jobs through a queue under faults, and checks that none is lost and no attempts overlap.
-    --jobs: your own job in place of Muster's (default count: 100). --postgres: your own server, which is only cut off
-muster-chaos --planted [--scenario name] [--seed 1]
-    plants a known bug in each scenario that has one, and checks that the run fails
-muster-chaos --soak [--minutes 10] [--seed 1]
-    runs a cluster at 60 % load with a fault each minute, and checks that memory and descriptors stay flat
-muster-chaos --list
-    lists the scenarios, and those that this machine cannot run
+const command = {
+  about: 'muster-chaos: runs random faults against real processes on this machine, and checks what is left.',
+  forms: {
+    'muster-chaos [options]': 'a run that fails prints the command that repeats it',
+    'muster-chaos --scenario queue-lmdb,queue-postgres': 'checks that a queue loses no job, and no attempts overlap',
+  },
+  flags: {
+    scenario: option('A,B', 'only these scenarios'),
+    runs: option('N', 'how many runs (default 30, or one for each named scenario)', wholeNumber),
+    seed: option('N', 'chooses the faults', wholeNumber, 1),
+    beside: option('N', 'how many run at a time (default: one for each processor)', wholeNumber),
+    report: option('FILE', 'writes a report as HTML'),
+    ...group('Scenarios with a queue', {
+      count: option('N', 'passes at least so many jobs through it (default 2000; with --jobs 100)', wholeNumber),
+      postgres: option('URL', 'your own server, which is only cut off'),
+      jobs: option('FILE', "a module with your own job, in place of Muster's"),
+      job: option('NAME', 'the name of that job'),
+      args: option('JSON', 'its arguments'),
+    }),
+    ...group('In place of runs', {
+      list: toggle('lists the scenarios, and those that this machine cannot run'),
+      planted: toggle('plants a known bug in each scenario that has one, and checks that the run fails'),
+      soak: toggle('runs at 60 % load with a fault each minute, and checks that memory and descriptors stay flat'),
+      minutes: option('N', 'how long --soak takes', wholeNumber, 10),
+    }),
+  },
+  notes: [`scenarios: ${scenarios.map(({ name }) => name).join(' ')}`],
+};
 
-scenarios: ${scenarios.map(({ name }) => name).join(' ')}
-`;
-
-const { values: given } = await orRefuse('muster-chaos', () =>
-  parseCommandLine({
-    options: {
-      runs: { type: 'string' },
-      seed: { type: 'string' },
-      scenario: { type: 'string' },
-      report: { type: 'string' },
-      beside: { type: 'string' },
-      count: { type: 'string' },
-      postgres: { type: 'string' },
-      jobs: { type: 'string' },
-      job: { type: 'string' },
-      args: { type: 'string' },
-      planted: { type: 'boolean', default: false },
-      soak: { type: 'boolean', default: false },
-      minutes: { type: 'string' },
-      list: { type: 'boolean', default: false },
-      help: { type: 'boolean', default: false },
-    },
-  }),
-);
+const given = await orRefuse('muster-chaos', () => readFlags(process.argv.slice(2), command.flags));
 
 // Mounts, frozen groups and cut cables would otherwise remain.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
@@ -79,7 +72,7 @@ function queueOrder(from: readonly Scenario[]): QueueOrder {
     throw badUsage(`--${ofQueues[0]} needs --scenario queue-lmdb, queue-postgres or both.`);
   if (postgres !== undefined && !(URL.canParse(postgres) && /^postgres(?:ql)?:\/\/[^/]/.test(postgres)))
     throw badUsage('--postgres must be like postgres://user@host:5432/database.');
-  const order = { say, postgres, count: count === undefined ? undefined : wholeNumber('count', count) };
+  const order = { say, postgres, count };
   if ((module ?? job ?? args) === undefined) return order;
   if (module === undefined || job === undefined) throw badUsage('Your own job needs both --jobs FILE and --job NAME.');
   if (!existsSync(module)) throw badUsage(`--jobs names the file "${module}", which does not exist.`);
@@ -106,12 +99,10 @@ function lineOf({ scenario, seed, verdict, cleanUp, bound, took }: RunReport): s
 
 async function many(): Promise<boolean> {
   const from = chosen(given.scenario);
-  const seed = wholeNumber('seed', given.seed ?? '1');
-  const runs = wholeNumber('runs', given.runs ?? (given.scenario === undefined ? '30' : String(from.length)));
+  const { seed, runs = given.scenario === undefined ? 30 : from.length, beside = availableParallelism() } = given;
   const queue = queueOrder(from);
   const not = impossible(from);
   const possible = from.filter(({ name }) => !not.some((one) => one.name === name));
-  const beside = wholeNumber('beside', given.beside ?? String(availableParallelism()));
   if (beside === 0) throw badUsage('--beside must be 1 or more.');
   const began = performance.now();
   // The address of a database may have a password.
@@ -149,7 +140,7 @@ async function many(): Promise<boolean> {
 
 /** Tests the checks: each planted bug must make its scenario fail. */
 async function planted(): Promise<boolean> {
-  const seed = wholeNumber('seed', given.seed ?? '1');
+  const { seed } = given;
   const from = chosen(given.scenario).filter(
     (scenario) => scenario.bug !== undefined && lacking(scenario) === undefined,
   );
@@ -170,8 +161,7 @@ function list(): true {
 }
 
 async function soaked(): Promise<boolean> {
-  const minutes = wholeNumber('minutes', given.minutes ?? '10');
-  const seed = wholeNumber('seed', given.seed ?? '1');
+  const { minutes, seed } = given;
   const { courses, load, faults, violations } = await soak({ minutes, seed, say });
   say(`\n${soakTable(courses)}\n`);
   const failed = Object.entries(load.failed).map(([code, count]) => `${count} ${code}`);
@@ -185,7 +175,7 @@ async function soaked(): Promise<boolean> {
   return violations.length === 0 && judged.length > 0 && judged.every(({ verdict }) => verdict === 'flat');
 }
 
-if (given.help) say(usage);
+if (given.help) say(helpText(command, process.stdout.columns));
 else
   process.exitCode = (await orRefuse('muster-chaos', () =>
     given.list ? list() : given.planted ? planted() : given.soak ? soaked() : many(),

@@ -1,40 +1,33 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- a command's own process: its output, its exit status and its clock */
-import { badUsage, parseCommandLine } from '@muster/base/cli';
+import { badUsage, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { Differ } from '../differ/differ.ts';
 import type { Program } from '../differ/program.ts';
 import { toldDifference, toldFailedSeed } from '../differ/story.ts';
 import { orRefuse, wholeNumber } from './wrong-use.ts';
 
-const usage = `muster-differ [--seeds 300] [--from 1]
-    runs random programs on a cluster and in plain JavaScript, and compares the results
-muster-differ --minutes 30 [--from n]
-    runs as many as there is time for, new ones each time unless --from is given
-muster-differ --seed n
-    repeats the program of one seed
-muster-differ --program '{"actions":[…]}'
-    runs this program; a failure prints one
-muster-differ --memory …
-    runs all nodes in one process: several times as fast, for jobs only
-`;
+const command = {
+  about: 'muster-differ: runs random programs on a cluster and in plain JavaScript, and compares the results.',
+  forms: {
+    'muster-differ [options]': '',
+  },
+  flags: {
+    seeds: option('N', 'how many programs', wholeNumber, 300),
+    minutes: option('N', 'as many as there is time for, new ones each time unless --from is given', wholeNumber),
+    from: option('N', 'the first seed (default 1)', wholeNumber),
+    memory: toggle('runs all nodes in one process: several times as fast, for jobs only'),
+    ...group('One program', {
+      seed: option('N', 'repeats the program of this seed', wholeNumber),
+      program: option('JSON', 'runs this program; a failure prints one', programOf),
+    }),
+  },
+};
 
 /** Interval between progress lines in ms. */
 const telling = 10_000;
 
-const { values: given } = await orRefuse('muster-differ', () =>
-  parseCommandLine({
-    options: {
-      seeds: { type: 'string' },
-      from: { type: 'string' },
-      minutes: { type: 'string' },
-      seed: { type: 'string' },
-      program: { type: 'string' },
-      memory: { type: 'boolean', default: false },
-      help: { type: 'boolean', default: false },
-    },
-  }),
-);
+const given = await orRefuse('muster-differ', () => readFlags(process.argv.slice(2), command.flags));
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.once(signal, () => void closeLabs().then(() => process.exit(1)));
@@ -50,10 +43,8 @@ function programOf(text: string): Program {
 }
 
 async function many(differ: Differ): Promise<boolean> {
-  const minutes = given.minutes === undefined ? undefined : wholeNumber('minutes', given.minutes);
-  const count = minutes === undefined ? wholeNumber('seeds', given.seeds ?? '300') : Infinity;
-  const from =
-    given.from === undefined && minutes !== undefined ? Date.now() % 1e9 : wholeNumber('from', given.from ?? '1');
+  const { minutes, from = minutes === undefined ? 1 : Date.now() % 1e9 } = given;
+  const count = minutes === undefined ? given.seeds : Infinity;
   const began = performance.now();
   const end = began + (minutes ?? Infinity) * 60_000;
   let [told, seed, failed] = [began, from, 0];
@@ -81,9 +72,8 @@ async function one(differ: Differ, program: Program): Promise<boolean> {
 }
 
 async function main(): Promise<boolean> {
-  if (given.help) return (say(usage), true);
-  const seed = given.seed === undefined ? undefined : wholeNumber('seed', given.seed);
-  const own = given.program === undefined ? undefined : programOf(given.program);
+  if (given.help) return (say(helpText(command, process.stdout.columns)), true);
+  const { seed, program: own } = given;
   await using differ = new Differ({ memory: given.memory });
   const program = own ?? (seed === undefined ? undefined : differ.programOf(seed));
   // Awaited here, because the nodes end with this block.

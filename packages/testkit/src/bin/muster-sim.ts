@@ -1,6 +1,6 @@
 #!/usr/bin/env -S node --conditions=@muster/failpoints
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
-import { badUsage, parseCommandLine } from '@muster/base/cli';
+import { badUsage, choice, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import type { FaultKind } from '../faults/fault.ts';
@@ -17,63 +17,45 @@ import { untold, variants } from '../variants/variants.ts';
 import type { Mode } from '../simulate.ts';
 import { orRefuse, wholeNumber } from './wrong-use.ts';
 
-const usage = `muster-sim [--seeds 200] [--from 1] [--mode safety|liveness] [--duration 60000] [--faults kind,kind] [--threads n]
-    simulates clusters with random faults; without --mode, one in six in liveness mode
-muster-sim --seed n [--mode …] [--keep 3,7] [--bug name] [--history file]
-    repeats one seed, with all or some of its faults, and writes its history
-muster-sim --planted [name,name] [--seeds 2000] [--from n]
-    plants known bugs, and runs seeds until each is caught; without --from, first one that has caught it before
-muster-sim --variants [--seeds 200]
-    leaves out one rule of the protocol at a time, and says which claims still hold
+const command = {
+  about: 'muster-sim: simulates clusters with random faults.',
+  forms: {
+    'muster-sim [options]': '',
+    'muster-sim --planted [BUG,BUG] [options]': '',
+  },
+  flags: {
+    seeds: option('N', 'how many seeds (default 200; with --planted 2000)', wholeNumber),
+    from: option('N', 'the first seed (default 1; with --planted, one that has caught the bug before)', wholeNumber),
+    mode: option('MODE', 'safety or liveness (default: one in six in liveness mode)', choice(['safety', 'liveness'])),
+    duration: option('MS', 'simulated milliseconds of each seed', wholeNumber, 60_000),
+    faults: option('A,B', 'only these kinds of faults', kindsOf),
+    threads: option('N', 'how many run at a time (default: one for each processor)', wholeNumber),
+    ...group('One seed', {
+      seed: option('N', 'repeats this seed', wholeNumber),
+      keep: option('3,7|none', 'keeps only these of its faults'),
+      history: option('FILE', 'writes its history'),
+    }),
+    ...group('Tests of the checker', {
+      bug: option('BUG', 'plants this bug'),
+      planted: toggle('plants known bugs, and runs seeds until each is caught'),
+      variants: toggle('leaves out one rule of the protocol at a time, and says which claims still hold'),
+    }),
+  },
+  notes: [`faults: ${faultKinds.join(' ')}`, `bugs: ${plantedBugs.map(({ name }) => name).join(' ')}`],
+};
 
-faults: ${faultKinds.join(' ')}
-bugs: ${plantedBugs.map(({ name }) => name).join(' ')}
-`;
-
-const { values: given, positionals } = await orRefuse('muster-sim', () =>
-  parseCommandLine({
-    allowPositionals: true,
-    options: {
-      seeds: { type: 'string' },
-      from: { type: 'string' },
-      mode: { type: 'string' },
-      duration: { type: 'string', default: '60000' },
-      faults: { type: 'string' },
-      threads: { type: 'string' },
-      seed: { type: 'string' },
-      keep: { type: 'string' },
-      bug: { type: 'string' },
-      history: { type: 'string' },
-      planted: { type: 'boolean', default: false },
-      variants: { type: 'boolean', default: false },
-      help: { type: 'boolean', default: false },
-    },
-  }),
-);
+const given = await orRefuse('muster-sim', () => readFlags(process.argv.slice(2), command.flags, { takesWords: true }));
 
 // The reader has closed the pipe.
 process.stdout.on('error', () => process.exit(1));
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-function kindsOf(text: string | undefined): readonly FaultKind[] | undefined {
-  const kinds = text?.split(',').filter(Boolean);
-  const wrong = kinds?.find((kind) => !(faultKinds as readonly string[]).includes(kind));
-  if (wrong !== undefined) throw badUsage(`Unknown fault "${wrong}"; known: ${faultKinds.join(', ')}.`);
-  return kinds as readonly FaultKind[] | undefined;
+function kindsOf(text: string, name: string): readonly FaultKind[] {
+  const kinds = text.split(',').filter(Boolean);
+  return kinds.map((kind) => choice(faultKinds)(kind, name));
 }
 
-function modeOf(text: string | undefined): Mode | undefined {
-  if (text === undefined || text === 'safety' || text === 'liveness') return text;
-  throw badUsage(`--mode must be safety or liveness, not "${text}".`);
-}
-
-const { mode, kinds, duration, threads, from } = await orRefuse('muster-sim', () => ({
-  mode: modeOf(given.mode),
-  kinds: kindsOf(given.faults),
-  duration: wholeNumber('duration', given.duration),
-  threads: given.threads === undefined ? availableParallelism() : wholeNumber('threads', given.threads),
-  from: wholeNumber('from', given.from ?? '1'),
-}));
+const { mode, faults: kinds, duration, threads = availableParallelism(), from = 1 } = given;
 
 function orderOf(seed: number, of: Mode, rest: Partial<SeedOrder> = {}): SeedOrder {
   return {
@@ -155,7 +137,7 @@ async function one(seed: number): Promise<boolean> {
 }
 
 /** The planted bugs that were named, after --planted or with --bug. */
-const asked = [...positionals, given.bug ?? ''].flatMap((names) => names.split(',')).filter(Boolean);
+const asked = [...given.words, given.bug ?? ''].flatMap((names) => names.split(',')).filter(Boolean);
 
 /** Alternates between safety and liveness until the planted bug is caught. */
 async function* hunt(all: SeedThreads, name: string, count: number): AsyncGenerator<SeedReport> {
@@ -205,14 +187,14 @@ async function tryVariants(count: number): Promise<boolean> {
 }
 
 async function main(): Promise<boolean> {
-  if (given.help) return (say(usage), true);
+  if (given.help) return (say(helpText(command, process.stdout.columns)), true);
   const unknown = asked.find((name) => !plantedBugs.some((bug) => bug.name === name));
   if (unknown !== undefined) throw badUsage(`Unknown bug "${unknown}".`);
-  if (positionals.length > 0 && !given.planted) throw badUsage(`Unexpected argument "${positionals[0]}".`);
-  if (given.variants) return tryVariants(wholeNumber('seeds', given.seeds ?? '200'));
-  if (given.planted) return planted(wholeNumber('seeds', given.seeds ?? '2000'));
-  if (given.seed !== undefined) return one(wholeNumber('seed', given.seed));
-  return many(wholeNumber('seeds', given.seeds ?? '200'));
+  if (given.words.length > 0 && !given.planted) throw badUsage(`Unexpected argument "${given.words[0]}".`);
+  if (given.variants) return tryVariants(given.seeds ?? 200);
+  if (given.planted) return planted(given.seeds ?? 2_000);
+  if (given.seed !== undefined) return one(given.seed);
+  return many(given.seeds ?? 200);
 }
 
 process.exitCode = (await orRefuse('muster-sim', main)) ? 0 : 1;

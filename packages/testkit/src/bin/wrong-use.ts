@@ -5,7 +5,7 @@ import { badUsage } from '@muster/base/cli';
 const hint = ' (see --help)';
 
 /** @throws ClusterError `bad_options` for anything but a non-negative integer. */
-export function wholeNumber(name: string, text: string): number {
+export function wholeNumber(text: string, name: string): number {
   const value = Number(text);
   if (text !== '' && isInteger(value)) return value;
   throw badUsage(`--${name} must be a non-negative integer; got "${text}".`);

@@ -14,7 +14,6 @@ import { poolSettings } from '../pool/pool-options.ts';
 import { processes } from '../reaper/processes.ts';
 import { loadEnvFiles } from './environment.ts';
 import { limitExit } from './limit-exit.ts';
-import { nodeOptions } from './node-options.ts';
 import type { WorkerOptions } from './options.ts';
 import { readOptions, usage } from './options.ts';
 import { Output } from './output.ts';
@@ -48,7 +47,7 @@ async function obey(signals: Signals): Promise<void> {
   }
   const options = readOptions(process.argv.slice(2));
   if (options.only !== undefined) return console.log(await informationFor(options));
-  loadEnvFiles(options.envFiles);
+  loadEnvFiles(options['env-file']);
   formatsWritten(); // Reports an unsupported setting before anything is stored.
   const output = new Output(options);
   const terminal = new Terminal();
@@ -61,7 +60,7 @@ async function obey(signals: Signals): Promise<void> {
     ...(health === undefined ? [] : [`its health at ${health}`]),
     ...(metrics === undefined || metrics === `${health}/metrics` ? [] : [`its metrics at ${metrics}`]),
   ];
-  const { limits, starts } = poolSettings(nodeOptions(options).pool ?? {});
+  const { limits, starts } = poolSettings(options.node.pool ?? {});
   const { executors } = limits;
   output.say(
     'ready',
@@ -76,17 +75,17 @@ async function obey(signals: Signals): Promise<void> {
 }
 
 async function informationFor(options: WorkerOptions): Promise<string> {
-  if (options.only === 'help') return usage;
+  if (options.only === 'help') return usage(process.stdout.columns);
   if (options.only === 'version') return ownBuild.version;
-  if (options.only === 'config') return JSON.stringify(constants(options.constants), undefined, 2);
+  if (options.only === 'config') return JSON.stringify(constants(options.node.constants), undefined, 2);
   await loadJobObjects();
-  return [describeNode(nodeOptions(options)), ...describeSystem()].join('\n');
+  return [describeNode(options.node), ...describeSystem()].join('\n');
 }
 
 async function start(options: WorkerOptions, output: Output): Promise<WorkerNode> {
-  const { id, json, logLevel: level } = options;
+  const { id = '', secret: file = '', json, 'log-level': level } = options;
   // Reading asynchronously, so that Ctrl-C works while somebody types.
-  const secret = options.secret === '-' ? await text(process.stdin) : readSecret(options.secret);
+  const secret = file === '-' ? await text(process.stdin) : readSecret(file);
   const log = pinoLog({ node: id, level, json, now, secrets: [secret], write: output.log });
   logWarnings(log);
   if (process.pid === 1)
@@ -95,7 +94,7 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
       'ended processes stay in the process table: start the container with an init program, such as tini',
     );
   return startNode({
-    ...nodeOptions(options),
+    ...options.node,
     ...(options.snapshots !== undefined &&
       isStoreFile(options.snapshots) && { snapshots: readStoreFile('snapshots', options.snapshots) }),
     ...(options.logs !== undefined && isStoreFile(options.logs) && { logs: readStoreFile('logs', options.logs) }),
@@ -209,7 +208,7 @@ function reportEarlyExit(node: WorkerNode): void {
 }
 
 /** Reloads certificates and jobs. If that fails, the reason is reported and the old ones stay in use. */
-function reloadAll(node: WorkerNode, { tls }: WorkerOptions, output: Output): void {
+function reloadAll(node: WorkerNode, { node: { tls } }: WorkerOptions, output: Output): void {
   if (tls !== undefined) {
     node.reloadTls().then(
       () => output.say('tls-reloaded', { id: node.id }, `${node.id} has reloaded its certificates`),

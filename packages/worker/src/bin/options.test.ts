@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { readOptions } from './options.ts';
 
 const needed = ['--id', 'a', '--jobs', 'jobs.mjs', '--secret', 'secret'];
-const read = (...more: readonly string[]): ReturnType<typeof readOptions> => readOptions([...needed, ...more]);
+const read = (...more: readonly string[]) => readOptions([...needed, ...more]).node;
 
 describe('--limit', () => {
   it('applies to all jobs, or to those of one lane, whatever other limits there are', () => {
@@ -47,7 +47,7 @@ describe('A wrong option', () => {
   it.each([
     ['a word that is no option', /'jobs\.mjs'.*see --help/, [...needed, 'jobs.mjs']],
     ['nothing', /--id is missing/, []],
-    ['an option of nothing', /--data-dir "": it is empty/, [...needed, '--data-dir', '']],
+    ['an option of nothing', /--data-dir "": it must not be empty/, [...needed, '--data-dir', '']],
     ['a lane that is none', /--lane x=y: it must be NAME=N/, [...needed, '--lane', 'x=y']],
     ['a lane without room', /--lane x=0: it must be NAME=N.*at least 1/, [...needed, '--lane', 'x=0']],
     ['a label that is none', /--label zone: it must be NAME=VALUE/, [...needed, '--label', 'zone']],

@@ -14,7 +14,7 @@ export class Output {
   readonly #history: LineStream | undefined;
 
   constructor(options: WorkerOptions) {
-    const { jsonFd } = options;
+    const { 'json-fd': jsonFd } = options;
     const reader = readerOf(standardOutput);
     this.#options = options;
     this.#log = new LineStream(jsonFd ?? standardError);
@@ -34,7 +34,7 @@ export class Output {
 
   /** Reports a problem, whatever the log level. A descriptor for JSON lines gets nothing else. */
   complain(msg: string): void {
-    const { id, jsonFd } = this.#options;
+    const { id, 'json-fd': jsonFd } = this.#options;
     const line = { level: 'error', time: now(), node: id, msg };
     this.log(jsonFd === undefined ? `muster-worker: ${msg}\n` : `${JSON.stringify(line)}\n`);
   }

@@ -1,26 +1,25 @@
-import { badUsage, flag, parseCommandLine, text } from '@muster/base/cli';
+import { badUsage, helpText, option, readFlags } from '@muster/base/cli';
 import { residentOf } from '../pool/life.ts';
 import { processes } from '../reaper/processes.ts';
 
-export const reloadUsage = `muster-worker reload: a node of this machine loads its jobs module anew, and its certificates, as on SIGHUP.
-
-  muster-worker reload --data-dir DIR
-  muster-worker reload --id NAME
-
-  --data-dir DIR       the node's own directory
-  --id NAME            the same as --data-dir ./.muster/NAME
-  --help
-
-Running jobs finish with the previous module. The node's log contains the result; muster reload waits for it.
-Only that command is for nodes of Cluster.local, startNode and muster dev.`;
+const command = {
+  about: 'muster-worker reload: a node of this machine loads its jobs module anew, and its certificates, as on SIGHUP.',
+  forms: { 'muster-worker reload --data-dir DIR': '', 'muster-worker reload --id NAME': '' },
+  flags: {
+    'data-dir': option('DIR', "the node's own directory"),
+    id: option('NAME', 'the same as --data-dir ./.muster/NAME'),
+  },
+  notes: [
+    "Running jobs finish with the previous module. The node's log contains the result; muster reload waits for it. Only that command is for nodes of Cluster.local, startNode and muster dev.",
+  ],
+};
 
 /** Asks the node. Resolves with a message for the user. @throws ClusterError `bad_options` if there is no such node */
 export async function reload(argv: readonly string[]): Promise<string> {
-  const options = { id: text, 'data-dir': text, help: flag };
-  const { id, 'data-dir': given, help } = parseCommandLine({ args: [...argv], options }).values;
-  if (help === true) return reloadUsage;
+  const { id, 'data-dir': given, help } = readFlags(argv, command.flags);
+  if (help) return helpText(command, process.stdout.columns);
   const dataDir = given ?? (id === undefined ? undefined : `.muster/${id}`);
-  if (dataDir === undefined || dataDir === '') throw badUsage('--data-dir is missing, or --id (see --help).');
+  if (dataDir === undefined) throw badUsage('--data-dir is missing, or --id (see --help).');
   const node = await residentOf(dataDir);
   if (node === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
   if (node.isEmbedded)

@@ -1,23 +1,21 @@
-import type { Cluster } from '@muster/coordinator';
-import type { Arguments, Options } from '../arguments.ts';
+import { option, toggle, type Given } from '@muster/base/cli';
 import type { Terminal } from '../command.ts';
-import { clusterOf as connected } from '../looking.ts';
+import { serviceFlags } from '../looking.ts';
+import type { Verb } from '../verbs.ts';
 
-/** One of the things that `muster actors` does. */
-export interface Action {
-  /** Its command line after `muster actors`, and what it does. */
-  readonly usage: readonly [line: string, says: string];
-  readonly options: Options;
-  /** `args.words`: the words after its name. Resolves with the exit code. @throws ClusterError */
-  run(args: Arguments, terminal: Terminal): Promise<number>;
-}
-
-export const clusterOptions: Options = {
-  ...{ nodes: 'text', secret: 'text' },
-  ...{ 'tls-ca': 'text', 'tls-cert': 'text', 'tls-key': 'text', 'tls-pin': 'text' },
+export const flags = {
+  logs: option('STORE', 'a log store in place of --nodes; a directory only while its node is stopped'),
+  json: toggle('for list and nodes: prints one JSON document'),
+  ...serviceFlags(),
 };
 
-/** Connects as a service does. @throws ClusterError */
-export function clusterOf(args: Arguments): Promise<Cluster> {
-  return connected(args, { reminders: false });
+/** The flags of the actions that reach nodes. */
+export const ofNodes: readonly string[] = Object.keys(serviceFlags());
+
+export type Arguments = Given<typeof flags>;
+
+/** One of the things that `muster actors` does. */
+export interface Action extends Verb {
+  /** `args.words`: the words after its name. Resolves with the exit code. @throws ClusterError */
+  run(args: Arguments, terminal: Terminal): Promise<number>;
 }

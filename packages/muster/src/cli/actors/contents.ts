@@ -1,18 +1,16 @@
 /** The actions about what actors have stored. */
 import { ClusterError } from '@muster/base';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, needed } from '@muster/base/cli';
 import { many, printable } from '@muster/base/text';
 import { LogKeepers } from '@muster/coordinator';
 import { LogError } from '@muster/log';
 import type { StoredActors } from '@muster/worker';
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
-import type { Arguments } from '../arguments.ts';
-import type { Terminal } from '../command.ts';
-import { printJson } from '../looking.ts';
+import { printSaid, type Terminal } from '../command.ts';
+import { clusterOf } from '../looking.ts';
 import { located } from '../whereabouts.ts';
-import type { Action } from './action.ts';
-import { clusterOf, clusterOptions } from './action.ts';
+import { ofNodes, type Action, type Arguments } from './action.ts';
 import type { ActorLog } from './backup-file.ts';
 import { readBackup, writeBackup } from './backup-file.ts';
 import { openStore } from './move.ts';
@@ -25,30 +23,31 @@ interface Source {
   read(actor: string): Promise<Uint8Array[]>;
 }
 
-const sourceOptions = { ...clusterOptions, logs: 'text' } as const;
+const ofSources = [...ofNodes, 'logs'];
 
 export const list: Action = {
-  usage: ['list [KIND...]', 'prints KIND/KEY for each actor that has a state; with --nodes, name the kinds'],
-  options: { ...sourceOptions, json: 'switch' },
+  words: '[KIND...]',
+  says: 'prints KIND/KEY for each actor that has a state; with --nodes, name the kinds',
+  flags: [...ofSources, 'json'],
   run: (args, terminal) =>
     withSource(args, async (source) => {
       const slashed = args.words.find((word) => word.includes('/'));
       if (slashed !== undefined) throw badUsage(`Name kinds, not actors; got ${slashed}.`);
       const actors: string[] = [];
       for await (const actor of namesOf(source, args.words, terminal))
-        if (args.is('json')) actors.push(actor);
+        if (args.json) actors.push(actor);
         else terminal.out(`${printable(actor)}\n`);
-      if (args.is('json')) printJson(terminal, { actors: actors.map(partsOf) });
+      printSaid(terminal, args, [{ actors: actors.map(partsOf) }, []]);
     }),
 };
 
 export const show: Action = {
-  usage: ['show KIND/KEY', "prints an actor's log: its lives, events, snapshots and reminders"],
-  options: sourceOptions,
+  words: 'KIND/KEY',
+  says: "prints an actor's log: its lives, events, snapshots and reminders",
+  flags: ofSources,
   async run(args, terminal) {
-    const [actor = '', ...more] = args.words;
-    if (actor.indexOf('/') < 1 || more.length > 0)
-      throw badUsage('Name one actor, as in muster actors show account/ada.');
+    const [actor = ''] = args.words;
+    if (actor.indexOf('/') < 1) throw badUsage('Name one actor, as in muster actors show account/ada.');
     return withSource(args, async (source) => {
       const { explain } = await import('@muster/worker');
       const whole = { depth: null, breakLength: Infinity, compact: true, maxArrayLength: null, maxStringLength: null };
@@ -59,17 +58,14 @@ export const show: Action = {
 };
 
 export const exportLogs: Action = {
-  usage: [
-    'export FILE [KIND | KIND/KEY]...',
-    'writes logs to a backup, also while their actors run; with --nodes, name the kinds',
-  ],
-  options: sourceOptions,
+  words: 'FILE [KIND|KIND/KEY]...',
+  says: 'writes logs to a backup, also while their actors run; with --nodes, name the kinds',
+  flags: ofSources,
   async run(args, terminal) {
-    const [path, ...chosen] = args.words;
-    if (path === undefined) throw badUsage('Name the file, as in muster actors export backup.jsonl account.');
+    const [path = '', ...chosen] = args.words;
     return withSource(args, async (source) => {
       // A cluster refuses a kind that it does not know. A store cannot tell it from one without actors.
-      const logs = nonEmpty(logsOf(source, chosen, terminal), chosen, args.text('logs') !== undefined);
+      const logs = nonEmpty(logsOf(source, chosen, terminal), chosen, args.logs !== undefined);
       terminal.out(`Wrote the logs of ${many(await writeBackup(path, logs), 'actor')} to ${path}.\n`);
     });
   },
@@ -112,14 +108,11 @@ async function* nonEmpty(
 }
 
 export const importLogs: Action = {
-  usage: [
-    'import FILE [KIND | KIND/KEY]...',
-    'writes the logs of a backup into the store of --logs, whose nodes are stopped',
-  ],
-  options: { logs: 'text' },
+  words: 'FILE [KIND|KIND/KEY]...',
+  says: 'writes the logs of a backup into the store of --logs, whose nodes are stopped',
+  flags: ['logs'],
   async run(args, terminal) {
-    const [path, ...chosen] = args.words;
-    if (path === undefined) throw badUsage('Name the file, as in muster actors import backup.jsonl --logs redis.json.');
+    const [path = '', ...chosen] = args.words;
     const isChosen = (actor: string): boolean =>
       chosen.length === 0 || chosen.includes(actor) || chosen.includes(partsOf(actor).kind);
     const missing = new Set(chosen);
@@ -189,9 +182,9 @@ function partsOf(actor: string): { readonly kind: string; readonly key: string }
 }
 
 async function withSource(args: Arguments, work: (source: Source) => Promise<void>): Promise<0> {
-  if ((args.text('logs') === undefined) === (located(args).text('nodes') === undefined))
+  if ((args.logs === undefined) === (located(args).nodes === undefined))
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
-  if (args.text('logs') !== undefined) return withStore(args, 'read', work);
+  if (args.logs !== undefined) return withStore(args, 'read', work);
   const { entriesOf } = await import('@muster/worker');
   await using cluster = await clusterOf(args);
   new LogKeepers(cluster).expectAll();
@@ -214,7 +207,7 @@ async function withStore(
   use: 'read' | 'write',
   work: (stored: StoredActors) => Promise<void>,
 ): Promise<0> {
-  const word = args.need('logs');
+  const word = needed(args, 'logs');
   const { StoredActors } = await import('@muster/worker');
   try {
     const store = await openStore(word, use === 'read');

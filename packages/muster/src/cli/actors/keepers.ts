@@ -1,16 +1,14 @@
 /** The actions about nodes and their logs. */
-import { badUsage } from '@muster/base/cli';
 import { printable, table } from '@muster/base/text';
 import { LogKeepers } from '@muster/coordinator';
-import { printJson } from '../looking.ts';
-import type { Action } from './action.ts';
-import { clusterOf, clusterOptions } from './action.ts';
+import { clusterOf } from '../looking.ts';
+import { ofNodes, type Action } from './action.ts';
+import { printSaid } from '../command.ts';
 
 export const nodes: Action = {
-  usage: ['nodes', 'shows which nodes hold logs, and which of them are missing'],
-  options: { ...clusterOptions, json: 'switch' },
+  says: 'shows which nodes hold logs, and which of them are missing',
+  flags: [...ofNodes, 'json'],
   async run(args, terminal) {
-    if (args.words.length > 0) throw badUsage(`muster actors nodes takes no names; got ${args.words.join(' ')}.`);
     await using cluster = await clusterOf(args);
     const keepers = await new LogKeepers(cluster).list();
     const lines = table<(typeof keepers)[number]>(
@@ -21,17 +19,16 @@ export const nodes: Action = {
       ],
       keepers,
     );
-    if (args.is('json')) printJson(terminal, { nodes: keepers });
-    else terminal.out(keepers.length > 0 ? `${lines.join('\n')}\n` : 'No node holds logs of its own.\n');
+    printSaid(terminal, args, [{ nodes: keepers }, keepers.length > 0 ? lines : ['No node holds logs of its own.']]);
     return 0;
   },
 };
 
 export const giveUp: Action = {
-  usage: ['give-up NODE...', 'lets the actors of lost nodes begin anew; their state is lost for good'],
-  options: clusterOptions,
+  words: 'NODE...',
+  says: 'lets the actors of lost nodes begin anew; their state is lost for good',
+  flags: ofNodes,
   async run(args, terminal) {
-    if (args.words.length === 0) throw badUsage('Name the lost nodes, as in muster actors give-up n3.');
     await using cluster = await clusterOf(args);
     await new LogKeepers(cluster).giveUp(args.words);
     for (const name of args.words) terminal.out(`The missing logs of ${name} are given up.\n`);
@@ -40,10 +37,10 @@ export const giveUp: Action = {
 };
 
 export const accept: Action = {
-  usage: ['accept NODE...', 'lets nodes go on with a store that lacks their logs; those actors begin anew'],
-  options: clusterOptions,
+  words: 'NODE...',
+  says: 'lets nodes go on with a store that lacks their logs; those actors begin anew',
+  flags: ofNodes,
   async run(args, terminal) {
-    if (args.words.length === 0) throw badUsage('Name the nodes, as in muster actors accept n3.');
     await using cluster = await clusterOf(args);
     const keepers = new LogKeepers(cluster);
     for (const name of args.words)

@@ -9,11 +9,9 @@ import { dirname, join, resolve } from 'node:path';
 import type { Action } from './action.ts';
 
 export const move: Action = {
-  usage: ['move FROM... TO', 'moves the logs of stopped nodes to another store'],
-  options: {},
+  words: 'FROM... TO',
+  says: 'moves the logs of stopped nodes to another store',
   async run({ words }, terminal) {
-    if (words.length < 2)
-      throw badUsage('Name the old stores and then the new one, as in muster actors move n1/logs redis.json.');
     const { moveLogs } = await import('@muster/worker');
     const places: { store: LogStore; label: string }[] = [];
     try {

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { certs as command } from './command.ts';
 import type { Terminal } from '../command.ts';
-import { readOptions } from './options.ts';
 
 const day = 86_400_000;
 
@@ -102,8 +101,8 @@ describe('muster certs', () => {
   it.each([
     [[], 'Name one directory'],
     [['x', 'y'], 'Name one directory'],
-    [['x', '--days', '0'], '--days "0"'],
-    [['x', '--days', '4000'], '--days "4000"'],
+    [['x', '--days', '0'], '--days 0:'],
+    [['x', '--days', '4000'], '--days 4000:'],
     [['x', '--node', '../a'], '--node "../a"'],
     [['x', '--node', '.a'], '--node ".a"'],
     [['x', '--coordinator', 'a=b'], '--coordinator "a=b"'],
@@ -112,8 +111,8 @@ describe('muster certs', () => {
     [['x', '--operator', 'a', '--operator', 'a'], 'The id "a" is given twice as operator'],
     [['x', '--observer', 'ca'], 'The id "ca" is the authority'],
     [['x', '--nodes', 'a'], /'--nodes' \(see --help\)/],
-  ])('refuses %j', (argv, says) => {
-    expect(() => readOptions(argv)).toThrow(expect.objectContaining({ code: 'bad_options' }));
-    expect(() => readOptions(argv)).toThrow(says);
+  ])('refuses %j', async (argv, says) => {
+    await expect(certs(argv)).rejects.toThrow(expect.objectContaining({ code: 'bad_options' }));
+    await expect(certs(argv)).rejects.toThrow(says);
   });
 });

@@ -6,9 +6,9 @@ import { ClusterError } from '@muster/base';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Authority, Issued, Validity } from './authority.ts';
-import type { Command } from '../command.ts';
+import { command } from '../command.ts';
 import type { CertsOptions } from './options.ts';
-import { readOptions, usage } from './options.ts';
+import { flags, optionsOf } from './options.ts';
 
 /** Its library takes longer to load than most commands take to run. */
 const loadAuthority = () => import('./authority.ts');
@@ -35,11 +35,19 @@ const columns: readonly Column<Row>[] = [
   { head: 'pin', of: ({ pin }) => pin },
 ];
 
-export const certs: Command = {
+export const certs = command({
   says: 'makes certificates for wss://, from an authority of your own',
-  usage,
-  run: (argv, { out }) => make(readOptions(argv), (text) => out(`${text}\n`)),
-};
+  about: 'makes certificates for wss://, from an authority of your own, for tests and small private clusters.',
+  forms: { 'muster certs DIR [--node ID[=HOST,HOST...]]... [--coordinator ID]... [options]': '' },
+  flags,
+  notes: [
+    'An ID that is given for several roles gets one certificate with all of them.',
+    'It creates the authority in DIR (ca.pem, ca.key) if there is none, and ID.pem and ID.key for each of the above. Keys that exist are kept, so pins stay valid.',
+    'Give the files to muster-worker as --tls-ca, --tls-cert and --tls-key, and to connect() as tls: { ca, cert, key }.',
+  ],
+  takesWords: true,
+  run: (args, { out }) => make(optionsOf(args), (text) => out(`${text}\n`)),
+});
 
 async function make(options: CertsOptions, say: (text: string) => void): Promise<number> {
   const { dir, days, holders } = options;

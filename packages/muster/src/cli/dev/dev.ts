@@ -1,7 +1,7 @@
 import { makeDirectory } from '@muster/base/files';
 import { descriptorIn, isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
-import { badUsage, storePath } from '@muster/base/cli';
+import { badUsage, group, option, storePath, toggle, whole } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError, onAbort } from '@muster/base';
 import type { Constants } from '@muster/rexi';
@@ -11,8 +11,7 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { read } from '../arguments.ts';
-import type { Command, Terminal } from '../command.ts';
+import { command, type Terminal } from '../command.ts';
 import { clusterSecret } from '../looking.ts';
 import { announceDev } from '../whereabouts.ts';
 import { keptDirectory, neededNodes } from '../../local/kept-directory.ts';
@@ -22,47 +21,46 @@ import { loadError, shortPath } from './messages.ts';
 import { savesOf } from './sources.ts';
 import { TypeCheck } from './type-check.ts';
 
-const ownOptions = { count: 'text', port: 'text', secret: 'text', data: 'text', logs: 'text' } as const;
-
-export const dev: Command = {
+export const dev = command({
   says: 'runs jobs on this machine while you write them',
-  usage: `muster dev: starts nodes on this machine that load your jobs again whenever you save them, and a dashboard. Ctrl-C ends them.
-
-  muster dev FILE [options]
-
-  FILE                 the module that exports the jobs (.ts needs tsx or Node 22.18)
-  --count N            how many nodes, 1 to 16 (default 2; with --inspect 1; more if --data has logs of more)
-  --port N             port of the first node; the others have the next ones (default 7101)
-  --secret FILE        file (mode 0600) with the cluster secret (default .muster/secret, which is created)
-  --data DIR           keeps the nodes' data, such as the state of actors, for the next time (default: it is removed)
-  --logs FILE          a .json file (mode 0600) with the log store of durable actors, as for muster-worker
-  --set NAME=N,…       changes constants of the nodes, as for muster-worker
-  --inspect            a debugger can attach to all jobs at 127.0.0.1:9229
-  --inspect-port N     the same at another port
-  --help
-
-Failed jobs, and errors in the module, are shown with file and line. Type errors too, if the project has typescript and a
-tsconfig.json. As long as the module cannot be loaded, the nodes keep the previous jobs. Other commands in this folder,
-such as muster call, find the nodes by themselves.`,
-  async run(argv, terminal) {
-    const args = read(
-      argv,
-      { ...ownOptions, set: 'text', inspect: 'switch', 'inspect-port': 'text', help: 'switch' },
-      'words',
-    );
+  about:
+    'starts nodes on this machine that load your jobs again whenever you save them, and a dashboard. Ctrl-C ends them.',
+  forms: { 'muster dev FILE [options]': '' },
+  terms: { Arguments: { FILE: 'the module that exports the jobs (.ts needs tsx or Node 22.18)' } },
+  flags: {
+    ...group('Nodes', {
+      count: option(
+        'N',
+        'how many, 1 to 16 (default 2; with --inspect 1; more if --data has logs of more)',
+        whole(1, 16),
+      ),
+      port: option('N', 'port of the first node; the others have the next ones', whole(1, 65_000), 7_101),
+      secret: option('FILE', 'file (mode 0600) with the cluster secret (default .muster/secret, which is created)'),
+      data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default: it is removed)'),
+      logs: option('FILE', 'a .json file (mode 0600) with the log store of actors, as for muster-worker', storePath),
+      set: option('NAME=N,…', 'changes constants of the nodes, as for muster-worker'),
+    }),
+    inspect: toggle('a debugger can attach to all jobs at 127.0.0.1:9229'),
+    'inspect-port': option('N', 'the same at another port', whole(1, 65_535)),
+  },
+  notes: [
+    'Failed jobs, and errors in the module, are shown with file and line. Type errors too, if the project has typescript and a tsconfig.json. As long as the module cannot be loaded, the nodes keep the previous jobs.',
+    'Other commands in this folder, such as muster call, find the nodes by themselves.',
+  ],
+  takesWords: true,
+  async run(args, terminal) {
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0) throw badUsage('Name one file, as in muster dev jobs.ts (see --help).');
     const jobs = resolve(file);
     if (!existsSync(jobs)) throw badUsage(`There is no file ${file}.`);
-    const logs = storePath('logs', args.text('logs'));
-    const debugPort = args.whole('inspect-port', 1, 65_535) ?? (args.is('inspect') ? 9_229 : undefined);
-    const data = args.text('data');
+    const { logs, data, port } = args;
+    const debugPort = args['inspect-port'] ?? (args.inspect ? 9_229 : undefined);
     const needed = data === undefined ? 0 : await neededNodes(data);
-    const count = args.whole('count', 1, 16) ?? Math.max(needed, debugPort === undefined ? 2 : 1);
-    const changes = constantsOf(args.text('set'));
+    const count = args.count ?? Math.max(needed, debugPort === undefined ? 2 : 1);
+    const changes = constantsOf(args.set);
     const options = {
       count,
-      port: args.whole('port', 1, 65_000) ?? 7_101,
+      port,
       constants: changes,
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
@@ -70,7 +68,7 @@ such as muster call, find the nodes by themselves.`,
         data === undefined ? undefined : await waitFor(keptDirectory(data, count, '--count', changes.drain), terminal),
     };
     if (terminal.end.aborted) return 0;
-    const secretFile = args.text('secret') ?? (await ownSecret());
+    const secretFile = args.secret ?? (await ownSecret());
     const secret = clusterSecret(secretFile);
     const inspector = debugPort === undefined ? undefined : await inspect(debugPort, jobs);
     const nodes = new LocalNodes({ jobs, secret, debugging: inspector?.option, ...options });
@@ -94,7 +92,7 @@ such as muster call, find the nodes by themselves.`,
       await Promise.all([nodes.close(), page?.close()]);
     }
   },
-};
+});
 
 /**
  * Loads the module, and loads it again after each save, until the command is to end or a node has ended. `started` is called after the first

@@ -1,5 +1,5 @@
 /** Finds the nodes of a run: those of a cluster, or one on this machine that lives as long as the command. */
-import { badUsage } from '@muster/base/cli';
+import { badUsage, group, option, type Given } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { connect } from '@muster/coordinator';
@@ -10,41 +10,37 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Arguments, Options } from '../arguments.ts';
 import type { Terminal } from '../command.ts';
-import { clusterOf, followStoredMap, secretHelp } from '../looking.ts';
+import { clusterOf, followStoredMap, serviceFlags } from '../looking.ts';
 import { startNode } from '../../start-node.ts';
 
-export const nodesOptions: Options = {
-  ...{ nodes: 'text', secret: 'text', data: 'text', help: 'switch' },
-  ...{ 'tls-ca': 'text', 'tls-cert': 'text', 'tls-key': 'text', 'tls-pin': 'text' },
+/** The flags that say where the runs are. */
+export const placeFlags = {
+  ...serviceFlags('a node on this machine while the command runs'),
+  ...group('Nodes', { data: option('DIR', 'where the node on this machine keeps runs (default .muster)') }),
 };
 
-export const nodesUsage: string = `  --nodes A,B          addresses of nodes that have the jobs module (default: MUSTER_NODES, or a node on this machine while the command runs)
-${secretHelp}
-  --tls-ca FILE, --tls-cert FILE, --tls-key FILE, --tls-pin A,B
-                       certificates for wss:// nodes; yours must have OU=coordinator (see muster certs)
-  --data DIR           where the node on this machine keeps runs (default .muster)
-  --help`;
+export type Place = Given<typeof placeFlags>;
 
-/** The options that say where the runs are, and those of them that name files. */
-const fileOptions = ['secret', 'data', 'tls-ca', 'tls-cert', 'tls-key'];
-export const placeOptions: readonly string[] = ['nodes', 'tls-pin', ...fileOptions];
+export const placeOptions = Object.keys(placeFlags) as (keyof typeof placeFlags)[];
 
 /** The same arguments with absolute paths, which hold in any directory. */
-export function withPlaces(args: Arguments): Arguments {
-  const given = (name: string): string | undefined =>
-    args.text(name) ?? (name === 'data' && args.text('nodes') === undefined ? '.muster' : undefined);
-  const paths = new Map(fileOptions.map((name) => [name, given(name)]));
-  for (const [name, path] of paths) if (path !== undefined && path !== '-') paths.set(name, resolve(path));
-  const text = (name: string): string | undefined => paths.get(name) ?? args.text(name);
-  return { ...args, text, need: (name) => text(name) ?? args.need(name) };
+export function withPlaces<Line extends Place>(args: Line): Line {
+  const placed: Record<string, unknown> = { ...args, data: args.data ?? (args.nodes ? undefined : '.muster') };
+  for (const [name, { value }] of Object.entries(placeFlags)) {
+    const path = placed[name];
+    if ((value === 'FILE' || value === 'DIR') && typeof path === 'string' && path !== '-') placed[name] = resolve(path);
+  }
+  return placed as Line;
 }
 
 /** Those of these options that were given, as words of a command. */
-export function wordsOf(args: Arguments, names: readonly string[]): string[] {
+export function wordsOf<Name extends string>(
+  args: Record<NoInfer<Name>, string | undefined>,
+  names: readonly Name[],
+): string[] {
   return names.flatMap((name) => {
-    const text = args.text(name);
+    const text = args[name];
     if (text === undefined) return [];
     return text.length > 1 && text.startsWith('-') ? [`--${name}=${text}`] : [`--${name}`, text];
   });
@@ -76,7 +72,7 @@ const lookMs = 100;
  * @throws ClusterError
  */
 export async function withNodes<T>(
-  args: Arguments,
+  args: Place,
   jobs: Checkpoints | undefined,
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
@@ -93,17 +89,17 @@ export async function withNodes<T>(
 }
 
 async function onNodes<T>(
-  args: Arguments,
+  args: Place,
   jobs: Checkpoints | undefined,
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
-  if (args.text('nodes') !== undefined) {
-    await using cluster = await clusterOf(args);
+  if (args.nodes !== undefined) {
+    await using cluster = await clusterOf(args, {});
     followStoredMap(cluster, terminal);
     return await work(cluster);
   }
-  const dir = resolve(args.text('data') ?? '.muster');
+  const dir = resolve(args.data ?? '.muster');
   if (jobs === undefined && !existsSync(dir))
     throw badUsage(`There are no runs in ${dir}; name the place with --data, or the nodes with --nodes.`);
   for (let began = systemClock.now(); ; await sleep(lookMs)) {

@@ -5,9 +5,8 @@ import { printable } from '@muster/base/text';
 import type { ListedRun } from '@muster/engine';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Arguments } from '../arguments.ts';
 import type { Terminal } from '../command.ts';
-import type { Checkpoints } from './nodes.ts';
+import type { Checkpoints, Place } from './nodes.ts';
 import { withNodes } from './nodes.ts';
 import { commandOf, entryOf, secretsOf, waitingOn } from './run.ts';
 
@@ -16,10 +15,9 @@ type Entry = Pick<ListedRun, 'name' | 'command'>;
 const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Resolves with the exit code. */
-export async function remove(args: Arguments, terminal: Terminal): Promise<number> {
-  const [, name, ...more] = args.words;
-  const age = args.text('older-than');
-  if ((name === undefined) === (age === undefined) || more.length > 0)
+export async function remove(args: Place, age: string | undefined, terminal: Terminal): Promise<number> {
+  const [, name] = args.words;
+  if ((name === undefined) === (age === undefined))
     throw badUsage('Name one run or an age, as in muster runs remove release, or muster runs remove --older-than 30d.');
   const before = age === undefined ? Infinity : wallClock() - millisecondsOf(age);
   const { EngineError, listRuns, Run } = await import('@muster/engine');
@@ -34,7 +32,7 @@ export async function remove(args: Arguments, terminal: Terminal): Promise<numbe
     terminal.err(`muster runs: ${printable(`${names}: not removed. ${error.message}`)}\n`);
     code = 1;
   };
-  const isHere = args.text('nodes') === undefined;
+  const isHere = args.nodes === undefined;
   for (const { jobs, entries } of byModule(chosen, isHere)) {
     if (terminal.end.aborted) return 1;
     await withNodes(args, jobs, terminal, async (cluster) => {
@@ -83,7 +81,7 @@ function byModule(chosen: readonly Entry[], isHere: boolean): { jobs: Checkpoint
 function checkpointsOf(entry: Entry): Checkpoints | undefined {
   const command = commandOf(entry);
   const [module] = command.words;
-  return module === undefined ? undefined : { module, directory: resolve(command.text('directory') ?? '.') };
+  return module === undefined ? undefined : { module, directory: resolve(command.directory ?? '.') };
 }
 
 /** The module or the directory of a run, if it is not there any more. */

@@ -1,5 +1,17 @@
 import { MusterError } from '@muster/base';
-import { badUsage, badValue } from '@muster/base/cli';
+import {
+  badUsage,
+  badValue,
+  choice,
+  defined,
+  group,
+  needed,
+  option,
+  readFlags,
+  toggle,
+  type Flag,
+  type Given,
+} from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import type {
@@ -15,66 +27,75 @@ import type {
 import { existsSync, realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
-import type { Arguments, Options } from '../arguments.ts';
-import { read } from '../arguments.ts';
-import type { Command, Terminal } from '../command.ts';
+import { command, type Terminal } from '../command.ts';
 import { located } from '../whereabouts.ts';
-import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
+import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { Drawing, lineOf, treeLines } from './tree.ts';
 
-export const runOptions: Options = {
-  ...nodesOptions,
-  ...{ run: 'text', define: 'text', args: 'text', secrets: 'text', directory: 'text', changed: 'text' },
-  ...{ from: 'text', 'pause-before': 'text', 'back-to': 'text', accept: 'text', 'mark-done': 'text' },
-  ...{ plan: 'switch', 'dry-run': 'switch', 'keep-going': 'switch', 'take-over': 'switch', yes: 'switch' },
+/** The flags that `muster runs resume` passes on. */
+export const resumeFlags = {
+  changed: option(
+    'WHAT',
+    'what happens to completed checkpoints that have changed: again (default), keep or refuse',
+    choice(['again', 'keep', 'refuse']),
+  ),
+  yes: toggle('does not ask before something is undone; without a terminal, nothing is asked'),
 };
 
-export const run: Command = {
+const flags = {
+  ...group('The run', {
+    run: option('NAME', 'the name of the run (default: that of the export that defines it)'),
+    define: option('NAME', 'the export that defines the run, if there are several'),
+    args: option('JSON', `what the definition gets, such as '{"version":42}'. It is stored and printed`),
+    secrets: once('A,B', 'environment variables that checkpoints get as ctx.secrets; only their names are stored'),
+    directory: option(
+      'DIR',
+      'where relative paths of the module and its checkpoints begin (default: here; not on --nodes)',
+    ),
+  }),
+  ...group('Checkpoints', {
+    from: once('CHECKPOINT', 'starts here; what was completed from here on is undone'),
+    'pause-before': once('CHECKPOINT', 'does not start this checkpoint, nor what waits for it'),
+    'back-to': once('CHECKPOINT', 'only undoes this checkpoint and all that was completed later'),
+    accept: once('CHECKPOINT', 'only lets this completed checkpoint stay completed, as it is now'),
+    'mark-done': once('CHECKPOINT', 'only notes this checkpoint as completed, without running it'),
+  }),
+  ...resumeFlags,
+  plan: toggle('only prints what would run, and why'),
+  'dry-run': toggle('runs the checkpoints without keeping their changes'),
+  'keep-going': toggle('after a failure, runs what does not wait for the failed checkpoint'),
+  'take-over': toggle('takes the run from a process that still has it'),
+  ...placeFlags,
+};
+
+type Arguments = Given<typeof flags>;
+
+export const run = command({
   says: 'executes a run that a module defines, or continues it',
-  usage: `muster run: executes a run that a module defines, or continues it where it was. Ctrl-C cancels it.
-
-  muster run FILE [options]
-
-  --run NAME           the name of the run (default: that of the export that defines it)
-  --define NAME        the export that defines the run, if there are several
-  --args JSON          what the definition gets, such as '{"version":42}'. It is stored and printed
-  --secrets A,B        environment variables that checkpoints get as ctx.secrets; only their names are stored
-  --directory DIR      where the relative paths of the module and its checkpoints begin (default: here; not on --nodes)
-  --from CHECKPOINT    start here; what was completed from here on is undone
-  --pause-before CHECKPOINT
-                       do not start this checkpoint, nor what waits for it
-  --back-to CHECKPOINT only undo this checkpoint and all that was completed later
-  --changed WHAT       what happens to completed checkpoints that have changed: again (default), keep or refuse
-  --accept CHECKPOINT  only let this completed checkpoint stay completed, as it is now
-  --mark-done CHECKPOINT
-                       only note this checkpoint as completed, without running it
-  --yes                do not ask before something is undone; without a terminal, nothing is asked
-  --plan               only print what would run, and why
-  --dry-run            run the checkpoints without keeping their changes
-  --keep-going         after a failure, run what does not wait for the failed checkpoint
-  --take-over          take the run from a process that still has it
-${nodesUsage}`,
-  async run(argv, terminal) {
-    const args = withPlaces(located(read(argv, runOptions, 'words'), null));
+  about: 'executes a run that a module defines, or continues it where it was. Ctrl-C cancels it.',
+  forms: { 'muster run FILE [options]': '' },
+  flags,
+  takesWords: true,
+  async run(given, terminal) {
+    const args = withPlaces(located(given, null));
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0)
       throw badUsage('Name one file, as in muster run release.mjs (see --help).');
-    checkRepeats(argv);
     const path = resolve(file);
     const amendment = amendmentOf(args);
-    const needsSecrets = amendment === undefined && !args.is('plan');
+    const needsSecrets = amendment === undefined && !args.plan;
     // Mistakes are reported before a node starts.
     const { backTo } = optionsOf(args);
     secretsOf(args, needsSecrets);
     const place = placeOf(args);
-    const directory = enter(args.text('directory') ?? '.');
-    const { name, definition } = await definitionIn(path, args.text('define'));
+    const directory = enter(args.directory ?? '.');
+    const { name, definition } = await definitionIn(path, args.define);
     const engines = await import('@muster/engine');
     return withNodes(args, { module: path, directory }, terminal, async (cluster) => {
-      const run = args.text('run') ?? name;
+      const run = args.run ?? name;
       const before = async (): Promise<Arguments> => commandOf(await entryOf(cluster, run));
       const earlier = (amendment ?? backTo) === undefined ? undefined : await before();
-      if (!args.is('plan') && !args.is('dry-run')) checkDirectory(args, earlier ?? (await before()), directory);
+      if (!args.plan && !args['dry-run']) checkDirectory(args, earlier ?? (await before()), directory);
       const all = earlier === undefined ? args : withEarlier(args, earlier);
       const options = optionsOf(all);
       const command = wordsToContinue(path, directory, all);
@@ -87,14 +108,14 @@ ${nodesUsage}`,
         terminal.out(`${amendment.name}: ${amendment.does === 'accept' ? 'accepted' : 'marked as done'}\n`);
         return 0;
       }
-      if (args.is('plan')) {
+      if (args.plan) {
         terminal.out(`${String(await engine.plan(options))}\n`);
         return 0;
       }
       const check = async ({ undo, steps }: Plan): Promise<void> => {
         // Two modules may export their runs under one name, such as `default`.
         const names = new Set(steps.map((step) => step.name));
-        if (args.text('run') !== undefined || undo.every((each) => names.has(each))) return;
+        if (args.run !== undefined || undo.every((each) => names.has(each))) return;
         const [other = path] = (await before()).words;
         if (other !== path)
           throw badUsage(
@@ -104,15 +125,17 @@ ${nodesUsage}`,
       return execute(engine, { options, check }, args, terminal, forShell([engine.run, ...place]));
     });
   },
-};
+});
 
 /** Of two equal options the last one counts, and these look as if they added up. */
-function checkRepeats(argv: readonly string[]): void {
-  for (const name of ['accept', 'mark-done', 'from', 'pause-before', 'back-to', 'secrets'])
-    if (argv.filter((word) => word.split('=', 1)[0] === `--${name}`).length > 1)
-      throw badUsage(
-        `--${name} can be given only once; ${name === 'secrets' ? 'put commas between the names' : 'name one checkpoint in each command'}.`,
-      );
+function once(value: 'CHECKPOINT' | 'A,B', help: string): Flag<string | undefined> {
+  const flag = option(value, help);
+  const advice = value === 'A,B' ? 'put commas between the names' : 'name one checkpoint in each command';
+  const read: typeof flag.read = (texts, name) => {
+    if (texts.length > 1) throw badUsage(`--${name} can be given only once; ${advice}.`);
+    return flag.read(texts, name);
+  };
+  return { ...flag, read };
 }
 
 /** Tells of a wait for the run, which Ctrl-C ends. */
@@ -132,23 +155,22 @@ export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun 
 /** A program may have given its run any words. */
 export function commandOf({ command = [] }: Pick<ListedRun, 'command'> = {}): Arguments {
   try {
-    return read(command, runOptions, 'words');
+    return readFlags(command, flags, { takesWords: true });
   } catch {
-    return read([], runOptions);
+    return readFlags([], flags);
   }
 }
 
 /** A command that only corrects a run leaves it what it was started with. Otherwise `resume` would find all of it changed. */
-function withEarlier(args: Arguments, earlier: Arguments): Arguments {
-  const text = (name: string): string | undefined =>
-    args.text(name) ?? (['args', 'secrets', 'changed'].includes(name) ? earlier.text(name) : undefined);
-  return { ...args, text };
+function withEarlier(given: Arguments, earlier: Arguments): Arguments {
+  const { args = earlier.args, secrets = earlier.secrets, changed = earlier.changed } = given;
+  return { ...given, args, secrets, changed };
 }
 
 /** Elsewhere, a relative path names another folder, and a snapshot would replace that one. A directory that is gone has moved. */
 function checkDirectory(args: Arguments, earlier: Arguments, directory: string): void {
-  const last = earlier.text('directory');
-  if (args.text('directory') !== undefined || last === undefined || !existsSync(last)) return;
+  const last = earlier.directory;
+  if (args.directory !== undefined || last === undefined || !existsSync(last)) return;
   if (realpathSync(last) !== realpathSync(directory))
     throw badUsage(
       `The run has worked in ${last}, and this command would work in ${directory}. Add --directory ${forShell([last])}, or --directory . if the run has moved here.`,
@@ -168,7 +190,7 @@ async function execute(
   let isDeclined = false;
   const confirm = async (plan: Plan): Promise<boolean> => {
     await check(plan);
-    if (ask === undefined || args.is('yes')) return true;
+    if (ask === undefined || args.yes) return true;
     const lines = String(plan).split('\n').map(printable);
     // With `| tee`, only the question reaches the terminal for certain.
     if (terminal.isScreen) drawing.draw([], lines);
@@ -200,7 +222,7 @@ async function execute(
 
 /** The options that another command in this directory needs to find the same runs. */
 function placeOf(args: Arguments): string[] {
-  const isUsual = args.text('data') === resolve('.muster');
+  const isUsual = args.data === resolve('.muster');
   return wordsOf(args, isUsual ? placeOptions.filter((name) => name !== 'data') : placeOptions);
 }
 
@@ -209,16 +231,16 @@ function forShell(words: readonly string[]): string {
 }
 
 function amendmentOf(args: Arguments): { readonly does: 'accept' | 'markDone'; readonly name: string } | undefined {
-  const texts = ['accept', 'mark-done', 'from', 'pause-before', 'back-to'].filter((name) => args.text(name));
-  const [first, second] = [...texts, ...['plan', 'dry-run', 'take-over'].filter((name) => args.is(name))];
+  const names = ['accept', 'mark-done', 'from', 'pause-before', 'back-to', 'plan', 'dry-run', 'take-over'] as const;
+  const [first, second] = names.filter((name) => args[name]);
   if (first !== 'accept' && first !== 'mark-done') return undefined;
   if (second !== undefined) throw badUsage(`--${first} does nothing else; give --${second} in a command of its own.`);
-  return { does: first === 'accept' ? 'accept' : 'markDone', name: args.need(first) };
+  return { does: first === 'accept' ? 'accept' : 'markDone', name: needed(args, first) };
 }
 
 /** The variables that `--secrets` names. Unless they are `needed`, those that are not set are left out. */
 export function secretsOf(args: Arguments, areNeeded: boolean): Record<string, string> {
-  const names = (args.text('secrets') ?? '').split(',').map((name) => name.trim());
+  const names = (args.secrets ?? '').split(',').map((name) => name.trim());
   // What was given instead of a name may be the secret itself.
   if (names.some((name) => !/^(?:[a-z_]\w*)?$/i.test(name)))
     throw badUsage(
@@ -268,7 +290,7 @@ async function definitionIn(
 }
 
 function jsonOf(args: Arguments): unknown {
-  const text = args.text('args');
+  const text = args.args;
   if (text === undefined) return {};
   try {
     return JSON.parse(text);
@@ -278,25 +300,18 @@ function jsonOf(args: Arguments): unknown {
 }
 
 function optionsOf(args: Arguments): ExecuteOptions {
-  const [from, pauseBefore, backTo] = ['from', 'pause-before', 'back-to'].map((name) => args.text(name));
-  const changed = args.text('changed');
-  if (changed !== undefined && changed !== 'again' && changed !== 'keep' && changed !== 'refuse')
-    throw badValue('changed', changed, 'it must be again, keep or refuse');
   return {
-    ...(changed !== undefined && { changed }),
-    ...(backTo !== undefined && { backTo }),
-    ...(from !== undefined && { from }),
-    ...(pauseBefore !== undefined && { pauseBefore }),
-    ...(args.is('dry-run') && { dryRun: true }),
-    ...(args.is('keep-going') && { stopOnError: false }),
-    ...(args.is('take-over') && { takeOver: true }),
+    ...defined({ changed: args.changed, backTo: args['back-to'], from: args.from, pauseBefore: args['pause-before'] }),
+    ...(args['dry-run'] && { dryRun: true }),
+    ...(args['keep-going'] && { stopOnError: false }),
+    ...(args['take-over'] && { takeOver: true }),
   };
 }
 
 /** The same command without what concerns one execution. */
 function wordsToContinue(path: string, directory: string, args: Arguments): string[] {
   // With nodes, the run may be continued from another machine.
-  const here = args.text('nodes') === undefined ? ['--directory', directory] : [];
+  const here = args.nodes === undefined ? ['--directory', directory] : [];
   return [path, ...here, ...wordsOf(args, ['run', 'define', 'args', 'secrets', 'changed', ...placeOptions])];
 }
 

@@ -1,19 +1,27 @@
 import { ClusterError, onAbort, systemClock, type Clock, type Timer } from '@muster/base';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, group, option, toggle, type Given } from '@muster/base/cli';
 import { table } from '@muster/base/text';
 import type { Level, Run, RunLine } from '@muster/engine';
 import type { Cluster } from '@muster/coordinator';
-import type { Arguments } from '../arguments.ts';
-import { read } from '../arguments.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Command, Terminal } from '../command.ts';
-import { printJson } from '../looking.ts';
+import { command, printSaid, type Command, type Terminal } from '../command.ts';
 import { located } from '../whereabouts.ts';
-import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
+import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { remove } from './remove.ts';
-import { entryOf, run as runCommand } from './run.ts';
+import { entryOf, resumeFlags, run as runCommand } from './run.ts';
 import { Drawing, lineOf, statusOf, timeText, treeLines } from './tree.ts';
+import { Verbs, type Verb } from '../verbs.ts';
+
+const flags = {
+  follow: toggle('log and errors go on, until no process executes the run'),
+  'older-than': option('AGE', 'for remove: all runs that nobody has executed for so long: 30d, 12h, 5m'),
+  json: toggle('prints the list as one JSON document'),
+  ...group('For resume', resumeFlags),
+  ...placeFlags,
+};
+
+type Arguments = Given<typeof flags>;
 
 /** What a verb gets beside its run. */
 interface Asked {
@@ -24,23 +32,37 @@ interface Asked {
   printed: number;
 }
 
-/** An action on one run. Resolves with the exit code. */
-type Verb = (run: Run, asked: Asked) => Promise<number>;
+interface Action extends Verb {
+  /** Resolves with the exit code. Absent: the verb needs more than one connected run, so the command does its work. */
+  readonly run?: (run: Run, asked: Asked) => Promise<number>;
+}
 
-const verbs: Readonly<Record<string, Verb>> = {
-  watch,
-  log: (run, asked) => print(run, undefined, asked),
-  errors: (run, asked) => print(run, 'error', asked),
-  pause: (run) => run.pause().then(() => 0),
-  cancel: (run) => run.cancel().then(() => 0),
-  level: async (run, { words: [level = '', checkpoint] }) => {
-    const { levels } = await import('@muster/engine');
-    if (!isLevel(level, levels))
-      throw badUsage(`The level must be one of ${levels.join(', ')}; got ${JSON.stringify(level)}.`);
-    await run.level(level, checkpoint);
-    return 0;
+const verbs = new Verbs<Action>('muster runs', {
+  '': { says: 'lists all runs' },
+  start: { words: 'FILE', says: 'is the same as muster run FILE' },
+  watch: { words: 'NAME', says: 'shows its checkpoints, until it ends or Ctrl-C', run: watch },
+  pause: {
+    words: 'NAME',
+    says: 'lets what runs complete, and starts no more',
+    run: (run) => run.pause().then(() => 0),
   },
-};
+  cancel: { words: 'NAME', says: 'kills what runs; nothing of it is kept', run: (run) => run.cancel().then(() => 0) },
+  resume: { words: 'NAME', says: 'continues it, as muster run has started it' },
+  log: { words: 'NAME', says: 'prints what its checkpoints wrote', run: (run, asked) => print(run, undefined, asked) },
+  errors: { words: 'NAME', says: 'says who failed, and what to do', run: (run, asked) => print(run, 'error', asked) },
+  remove: { words: '[NAME]', says: 'removes its document, its log and its snapshots; nothing is undone' },
+  level: {
+    words: 'NAME LEVEL [CHECKPOINT]',
+    says: 'sets which lines are kept from now on: debug, info, warn or error',
+    async run(run, { words: [level = '', checkpoint] }) {
+      const { levels } = await import('@muster/engine');
+      if (!isLevel(level, levels))
+        throw badUsage(`The level must be one of ${levels.join(', ')}; got ${JSON.stringify(level)}.`);
+      await run.level(level, checkpoint);
+      return 0;
+    },
+  },
+});
 
 /** Lines that are read at a time. */
 const count = 5_000;
@@ -59,13 +81,12 @@ async function print(run: Run, level: Level | undefined, asked: Asked): Promise<
   for (let lines; !terminal.end.aborted && (lines = await run.log({ level, count, after: asked.printed })).length > 0;)
     say(lines);
   try {
-    if (args.is('follow'))
-      for await (const line of run.tail({ level, after: asked.printed }, terminal.end)) say([line]);
+    if (args.follow) for await (const line of run.tail({ level, after: asked.printed }, terminal.end)) say([line]);
   } catch (error) {
     if (!terminal.end.aborted) throw error;
   }
   // On this machine, no other owner can have the run.
-  const mayGoOn = args.is('follow') && args.text('nodes') !== undefined && !terminal.end.aborted;
+  const mayGoOn = args.follow && args.nodes !== undefined && !terminal.end.aborted;
   return mayGoOn ? endOfFollowing(run, terminal) : 0;
 }
 
@@ -82,51 +103,28 @@ function isLevel(text: string, levels: readonly string[]): text is Level {
   return levels.includes(text);
 }
 
-export const runs: Command = {
+const ownVerbs = command({
   says: 'lists runs, and watches, pauses, resumes and cancels them',
-  usage: `muster runs: lists runs, and watches, pauses, resumes and cancels them. muster run starts one.
-
-  muster runs [options]                     all runs
-  muster runs start FILE                    the same as muster run FILE
-  muster runs watch NAME                    its checkpoints, until it ends or Ctrl-C
-  muster runs pause NAME                    lets what runs complete, and starts nothing more
-  muster runs cancel NAME                   kills what runs; nothing of it is kept
-  muster runs resume NAME                   continues it, as muster run has started it
-  muster runs log NAME                      what its checkpoints have written
-  muster runs errors NAME                   who failed, where, and what to do
-  muster runs level NAME LEVEL [CHECKPOINT] which lines are kept from now on: debug, info, warn or error
-  muster runs remove NAME                   its document, its log and its snapshots; nothing is undone
-  muster runs remove --older-than AGE       the same for all runs that nobody has executed for so long: 30d, 12h, 5m
-
-  --follow             log and errors go on, until no process executes the run
-  --yes, --changed WHAT
-                       for resume, as for muster run
-  --json               the list as one JSON document
-${nodesUsage}`,
-  async run(argv, terminal) {
-    if (argv[0] === 'start') return runCommand.run(argv.slice(1), terminal);
-    const own = { json: 'switch', follow: 'switch', yes: 'switch', changed: 'text', 'older-than': 'text' } as const;
+  about: 'lists runs, and watches, pauses, resumes and cancels them. muster run starts one.',
+  forms: verbs.forms,
+  flags,
+  takesWords: true,
+  async run(given, terminal) {
     // Runs that `muster run` has made in this folder come before those of `muster dev`.
     const dev = existsSync(join('.muster', 'node')) ? null : undefined;
-    const args = withPlaces(located(read(argv, { ...nodesOptions, ...own }, 'words'), dev));
-    const [verb, name, ...words] = args.words;
+    const args = withPlaces(located(given, dev));
+    const known = verbs.find(args.words, args.named).run;
+    const [verb = '', name = '', ...words] = args.words;
     const look = <T>(work: (cluster: Cluster) => Promise<T>): Promise<T> =>
       withNodes(args, undefined, terminal, (cluster) => unlessEnded(work(cluster), terminal.end));
-    if (verb === undefined) return look((cluster) => list(cluster, args.is('json'), terminal));
-    if (verb === 'remove') return remove(args, terminal);
-    const known = Object.hasOwn(verbs, verb) ? verbs[verb] : undefined;
-    if (known === undefined && verb !== 'resume')
-      throw badUsage(
-        `Unknown verb ${JSON.stringify(verb)}; there are start, resume, remove, ${Object.keys(verbs).join(', ')}.`,
-      );
-    if (name === undefined) throw badUsage(`Name the run, as in muster runs ${verb} release.`);
-    const extra = words[verb === 'level' ? 2 : 0];
-    if (extra !== undefined) throw badUsage(`muster runs ${verb} takes one run, and not also "${extra}" (see --help).`);
+    if (verb === '') return look((cluster) => list(cluster, args, terminal));
+    if (verb === 'remove') return remove(args, args['older-than'], terminal);
+    if (verb === 'start') throw badUsage('Write start before its options, as in muster runs start FILE --yes.');
     const { listRuns, Run } = await import('@muster/engine');
     const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
       return look((cluster) => {
-        if (args.text('nodes') !== undefined) tellOfOutages(cluster, terminal);
+        if (args.nodes !== undefined) tellOfOutages(cluster, terminal);
         return known(new Run(cluster, { run: name }), asked);
       });
     const entry = await look(async (cluster) => {
@@ -138,10 +136,17 @@ ${nodesUsage}`,
     if (entry.command === undefined)
       throw badUsage(`"${name}" was not started by muster run; execute it where it is defined.`);
     // Of two equal options the last one counts, and the run is where it was found now.
-    const more = [...wordsOf(args, ['changed', ...placeOptions]), ...(args.is('yes') ? ['--yes'] : [])];
+    const more = [...wordsOf(args, ['changed', ...placeOptions]), ...(args.yes ? ['--yes'] : [])];
     const pause = entry.pauseBefore === undefined ? [] : [`--pause-before=${entry.pauseBefore}`];
     return runCommand.run([...entry.command, ...more, ...pause], terminal);
   },
+});
+
+/** `start` has the flags of `muster run`. */
+export const runs: Command = {
+  ...ownVerbs,
+  run: (argv, terminal) =>
+    argv[0] === 'start' ? runCommand.run(argv.slice(1), terminal) : ownVerbs.run(argv, terminal),
 };
 
 /** Milliseconds for which a command that is to end still waits for its answer. */
@@ -177,7 +182,7 @@ export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: 
   });
 }
 
-async function list(cluster: Cluster, asJson: boolean, terminal: Terminal): Promise<number> {
+async function list(cluster: Cluster, args: Arguments, terminal: Terminal): Promise<number> {
   const { listRuns, Run } = await import('@muster/engine');
   const found = await Promise.all(
     (await listRuns(cluster)).map(async (entry) => {
@@ -187,16 +192,13 @@ async function list(cluster: Cluster, asJson: boolean, terminal: Terminal): Prom
       return { ...entry, status };
     }),
   );
-  if (asJson) printJson(terminal, found);
-  else {
-    const columns = [
-      { head: 'RUN', of: (run: (typeof found)[number]) => run.name },
-      { head: 'STATUS', of: (run: (typeof found)[number]) => run.status },
-      { head: 'SINCE', of: (run: (typeof found)[number]) => timeText(run.time) },
-      { head: 'BY', of: (run: (typeof found)[number]) => run.by },
-    ];
-    terminal.out(`${table(columns, found).join('\n')}\n`);
-  }
+  const columns = [
+    { head: 'RUN', of: (run: (typeof found)[number]) => run.name },
+    { head: 'STATUS', of: (run: (typeof found)[number]) => run.status },
+    { head: 'SINCE', of: (run: (typeof found)[number]) => timeText(run.time) },
+    { head: 'BY', of: (run: (typeof found)[number]) => run.by },
+  ];
+  printSaid(terminal, args, [found, table(columns, found)]);
   return 0;
 }
 

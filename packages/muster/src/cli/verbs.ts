@@ -1,0 +1,49 @@
+import { badUsage } from '@muster/base/cli';
+
+/** One of the things that a command does, such as `retry` in `muster queue NAME retry ID`. */
+export interface Verb {
+  /** The words behind it. `[WORD]` may be left out, and `WORD...` may be repeated. */
+  readonly words?: string;
+  readonly says: string;
+  /** The flags that it takes, of those that not all verbs take. */
+  readonly flags?: readonly string[];
+}
+
+/** The verbs of a command, in the order of its help. The empty name stands for the command without a verb. */
+export class Verbs<V extends Verb> {
+  readonly #front: string;
+  readonly #all: ReadonlyMap<string, V>;
+
+  /** `front`: the words before a verb. */
+  constructor(front: string, all: Readonly<Record<string, V>>) {
+    this.#front = front;
+    this.#all = new Map(Object.entries(all));
+  }
+
+  get forms(): Record<string, string> {
+    return Object.fromEntries(Array.from(this.#all, ([name, { says }]) => [this.#formOf(name), says]));
+  }
+
+  /** The verb with which the words begin. @throws ClusterError `bad_options` for words and flags that it does not take */
+  find([name = '', ...words]: readonly string[], flags: readonly string[]): V {
+    const [verb, names] = [this.#all.get(name), [...this.#all.keys()].filter(Boolean)];
+    if (verb === undefined) {
+      const what = name === '' ? 'An action is missing' : `Unknown action ${JSON.stringify(name)}`;
+      throw badUsage(`${what}. Actions: ${names.join(', ')} (see --help).`);
+    }
+    const form = verb.words?.split(' ') ?? [];
+    const most = verb.words?.includes('...') ? Infinity : form.length;
+    if (words.length > most || words.length < form.filter((word) => !word.startsWith('[')).length)
+      throw badUsage(`Write it as: ${this.#formOf(name)} (see --help).`);
+    for (const flag of flags) {
+      const takers = names.filter((one) => this.#all.get(one)?.flags?.includes(flag));
+      if (takers.length > 0 && !takers.includes(name))
+        throw badUsage(`--${flag} is an option of ${takers.join(', ')} (see --help).`);
+    }
+    return verb;
+  }
+
+  #formOf(name: string): string {
+    return [this.#front, name, this.#all.get(name)?.words].filter(Boolean).join(' ');
+  }
+}
