@@ -1,4 +1,12 @@
-/* What nodes and coordinators share to keep a shard map and to move replicas (PROTOCOL.md, section 4.8). */
+/*
+ * The part of a cast says what its job works on. A node tells these forms by their first bytes, and decodes none:
+ *
+ *   { id, term, … }   a shard                     this file
+ *   [alone, …]        a job from a queue          queued-part.ts
+ *   "batch"           several items of a map      batch-part.ts
+ *
+ * This file also has what nodes and coordinators share to keep a shard map and to move replicas (PROTOCOL.md, section 4.8).
+ */
 
 /** The detail of `unavailable` if a node does not serve the shard of a cast. */
 export const shardMoved = 'moved';
