@@ -72,21 +72,25 @@ function stateOf(folder) {
   return { wanted: hashOf([asked, lock]), installed: hashOf([read('node_modules/.package-lock.json'), versions]) };
 }
 
-/** Installs once for each state, and again if that changes meanwhile. */
-async function install(folder = root, what = 'dependencies') {
+/** What npm installs. The demo depends on the tools that bundle it, and does without the others, which are four fifths of all. */
+const [everything, forDemo] = [['--include=dev'], ['--omit=dev', '--workspace=apps/demo']];
+
+/** Installs once for each state, and again if that changes meanwhile. A complete installation serves for a part too. */
+async function install({ folder = root, what = 'dependencies', part = everything }) {
   const mark = `${folder}node_modules/.muster-installed`;
   for (;;) {
     const { wanted, installed } = stateOf(folder);
-    if (existsSync(mark) && readFileSync(mark, 'utf8') === wanted + installed) return;
+    const enough = [part, everything].map((words) => wanted + installed + words.join());
+    if (existsSync(mark) && enough.includes(readFileSync(mark, 'utf8'))) return;
     console.error(`Installing ${what} …`);
     // npm would keep what an interrupted run has left, since the workspace has the name of one of its packages. The mark goes first.
     for (const old of [mark, dirname(mark)]) rmSync(old, { recursive: true, force: true, maxRetries: 5 });
     // What the workspace's own scripts would do comes next, and no dependency needs one.
-    await run(...npm('ci', '--include=dev', '--no-audit', '--no-fund', '--ignore-scripts'), {
+    await run(...npm('ci', ...part, '--no-audit', '--no-fund', '--ignore-scripts'), {
       quiet: true,
       cwd: folder,
     });
-    writeFileSync(mark, wanted + stateOf(folder).installed);
+    writeFileSync(mark, wanted + stateOf(folder).installed + part.join());
   }
 }
 
@@ -269,9 +273,9 @@ if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit
 // For tests of this script: even a cached build replaces the files that other tests are using.
 const isBuilt = process.env.MUSTER_BUILT !== undefined;
 // npm has installed what there is before it calls for the package.
-if (task !== 'prepare' && !isBuilt) await install();
+if (task !== 'prepare' && !isBuilt) await install({ part: task === 'start' ? forDemo : everything });
 if (task === 'install') process.exit(0);
-if (task === 'docs') await install(`${root}scripts/site/`, 'the tools that build the site');
+if (task === 'docs') await install({ folder: `${root}scripts/site/`, what: 'the tools that build the site' });
 // Node reads these authorities whenever a process starts, which takes longer than all else that it does then, and nothing from here
 // on asks anybody beyond this machine. But benchmarks install what they compare with, and long tests give them back to npm.
 if (process.env.NODE_EXTRA_CA_CERTS) process.env.REGISTRY_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;

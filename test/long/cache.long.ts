@@ -112,6 +112,22 @@ it('The installation is repeated if the lockfile changes while npm installs, or 
   expect(install()).toBe('122');
 });
 
+it('npm start installs only what the demo needs, another task completes that, and npm start then keeps all', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'muster-install-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
+  mkdirSync(join(cwd, 'apps/demo/dist'), { recursive: true });
+  for (const name of ['scripts/bundle-all.mjs', 'apps/demo/dist/main.js']) writeFileSync(join(cwd, name), '');
+  const npm = `const fs = require('node:fs');
+    fs.mkdirSync('node_modules');
+    fs.appendFileSync('installed', process.argv[3] + ' ');`;
+  writeFileSync(join(cwd, 'npm-cli.js'), npm);
+  const env = { npm_execpath: join(cwd, 'npm-cli.js') };
+  for (const task of ['start', 'start', 'install', 'start'])
+    execFileSync(process.execPath, ['scripts/run.mjs', task], { cwd, env, stdio: 'pipe' });
+  expect(readFileSync(join(cwd, 'installed'), 'utf8')).toBe('--omit=dev --include=dev ');
+});
+
 it('The surroundings of cached tests tell which of two programs with one name is found', () => {
   const dir = mkdtempSync(join(tmpdir(), 'muster-path-'));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));

@@ -1,5 +1,5 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { leavesNothing, nodesOf, runDemo, saysWhatItKilled, saysWhatItQueued } from '../harness/demo.ts';
+import { leavesNothing, nodesOf, runDemo } from '../harness/demo.ts';
 import { Lab } from '../harness/lab.ts';
 import { within } from '../harness/wait.ts';
 
@@ -9,25 +9,15 @@ afterAll(() => lab.close());
 const numbers = (text: string): number[] =>
   Array.from(text.matchAll(/[\d,]+/g), ([n]) => Number(n.replaceAll(',', '')));
 
-it('The demo asks five queries of the cities, kills a coordinator in three ways, and leaves nothing', async () => {
-  // With a short lease, the demo's own work on so many rows would count as a standstill on a busy machine.
-  const demo = runDemo(lab, 'main.js', '--jobs', '24');
+it('The demo asks five queries of the cities, and leaves nothing', async () => {
+  // The demo's test in test/faults has the kills.
+  const demo = runDemo(lab, 'main.js', '--no-kill');
   onTestFinished(() => void demo.signal('SIGKILL'));
   const { code } = await within('the demo has ended', 170_000, demo.ended);
   expect([demo.errors, code]).toEqual(['', 0]);
   expect(nodesOf(lab, demo).map(({ id }) => id)).toEqual(['n1', 'n2', 'n3', 'n4']);
-  const [
-    ,
-    ingest = '',
-    nearest = '',
-    grouped = '',
-    prefixed = '',
-    object = '',
-    documents = '',
-    kill = '',
-    queue = '',
-    end = '',
-  ] = demo.output.split(/\n(?=Ingest|\d  |Clean-up)/);
+  const [, ingest = '', nearest = '', grouped = '', prefixed = '', object = '', documents = '', end = ''] =
+    demo.output.split(/\n(?=Ingest|\d  |Clean-up)/);
 
   expect(ingest).toContain('135,233 cities into 16 shards, 2 copies each, on 4 nodes');
   expect(ingest).toContain('270,466 rows acknowledged');
@@ -58,9 +48,6 @@ it('The demo asks five queries of the cities, kills a coordinator in three ways,
   expect(documents).toMatch(/Their rows have \d{3} different sets of fields; one row of each came back unchanged/);
   expect(demo.output).toContain('1 left, and the other 9 kept reading.');
 
-  saysWhatItKilled(kill, ['n1', 'n2', 'n3', 'n4'], 24);
-  saysWhatItQueued(queue, 48);
-  expect(queue).toContain('246 groups of 135,233 rows');
   expect(end).toContain('none of it is left.');
   await leavesNothing(lab);
 });

@@ -8,7 +8,7 @@ describe('options', () => {
       replicas: 2,
       shards: 16,
       lease: 5_000,
-      jobs: 64,
+      jobs: 16,
       kill: true,
       keep: false,
     });
