@@ -1,5 +1,7 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { statSync } from 'node:fs';
 import Module from 'node:module';
+import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -9,14 +11,46 @@ const withLogs = fileURLToPath(new URL('../fixtures/cluster/log-clients.mjs', im
 const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.url).href;
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
-let loaded: { readonly service: readonly string[]; readonly executor: readonly string[]; readonly compiled: number };
+let loaded: {
+  readonly service: readonly string[];
+  readonly executor: readonly string[];
+  readonly sizes: { readonly service: number; readonly executor: number };
+  readonly compiled: number;
+};
 
 beforeAll(async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [script], { timeout: 60_000 });
   loaded = JSON.parse(stdout) as typeof loaded;
 }, 60_000);
 
+const built = (file: string): string => fileURLToPath(new URL(`../../packages/${file}`, import.meta.url));
+
+/** The bytes that a program loads, if it has nothing to do. A reaper ends since its pipe is closed. */
+async function bytesOf(file: string, ...args: readonly string[]): Promise<number> {
+  const preload = new URL('../fixtures/processes/loaded-bytes.mjs?print', import.meta.url).href;
+  const child = spawn(process.execPath, ['--import', preload, built(file), ...args], {
+    stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
+  });
+  child.stdio[3]?.destroy();
+  const printed = child.stderr && (await text(child.stderr));
+  expect(printed).toMatch(/^\d+$/);
+  return Number(printed);
+}
+
 describe('a process that starts', () => {
+  // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
+  it.each([
+    [1_750, 'a service', () => loaded.sizes.service],
+    [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
+    [1_750, 'an agent', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
+    [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
+    [740, 'an executor', () => loaded.sizes.executor],
+  ])('loads at most %i KiB of code if it is %s', async (bound, _, measure) => {
+    const kib = (await measure()) / 1_024;
+    expect(kib).toBeLessThanOrEqual(bound);
+    expect(kib, 'The count misses files, or the bound can be lowered.').toBeGreaterThan(bound / 2);
+  });
+
   it('loads nothing for connections if it is an executor', () => {
     expect(loaded.executor).toContain('net');
     expect(loaded.executor.filter((name) => ['crypto', 'http', 'tls'].includes(name))).toEqual([]);

@@ -215,10 +215,10 @@ export class PoolBench {
   }
 
   /** A bench whose pool is open, and has its spares. */
-  static async open(settings: Partial<PoolSettings> = {}): Promise<PoolBench> {
+  static async open(settings: Partial<PoolSettings> = {}, idleMs: number = 1_000): Promise<PoolBench> {
     const bench = new PoolBench(settings);
     await bench.during(bench.pool.open());
-    await bench.clock.pass(1_000);
+    await bench.clock.pass(idleMs);
     return bench;
   }
 

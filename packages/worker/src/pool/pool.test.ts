@@ -33,6 +33,18 @@ describe('a pool', () => {
     expect(b.all).toHaveLength(2);
   });
 
+  it('starts its first spares only after the time for a first call, unless a job waits', async () => {
+    const [idle, asked] = [await PoolBench.open({ spares: 2 }, 100), await PoolBench.open({ spares: 2 }, 0)];
+    expect(idle.all).toHaveLength(1);
+    await idle.clock.pass(200);
+    expect(idle.all).toHaveLength(2);
+    await asked.acquire('exclusive');
+    const waiting = asked.acquire('exclusive');
+    await asked.clock.pass(1);
+    expect(asked.pool.size).toBeGreaterThan(1);
+    await asked.during(waiting);
+  });
+
   it('does not count a kill as a failed start', async () => {
     const b = await PoolBench.open({ spares: 0 });
     for (let task = 1; task < 10; task += 1) {

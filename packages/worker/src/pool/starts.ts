@@ -45,6 +45,9 @@ const slowLoadMs = 5_000;
 /** Delay before starting a spare executor, in ms. By then, executors that were just killed have ended. */
 const spareDelayMs = 25;
 
+/** The same for the first spares. A service that has waited for the node connects and calls now, and needs the processors. */
+const firstSpareDelayMs = 250;
+
 /**
  * Milliseconds between two looks at a start. It holds others up while it computes, since on a machine that has much to do each of them may take
  * seconds, and the longer the more there are; but no longer than for two looks where its jobs module only waits for something.
@@ -65,6 +68,7 @@ export class Starts<E extends PooledExecutor> {
   #reload: Trial | undefined;
   #stopped = false;
   #retrying = false;
+  #delayMs = firstSpareDelayMs;
   /** More executors are needed than can be started at once. */
   #held = false;
 
@@ -80,7 +84,8 @@ export class Starts<E extends PooledExecutor> {
     if (this.#opening !== undefined) return;
     const { clock, demand } = this.#options;
     if (demand.isUrgent) return this.#plan('soon', (run) => clock.soon(run));
-    this.#plan('later', (run) => void clock.after(spareDelayMs, run));
+    this.#plan('later', (run) => void clock.after(this.#delayMs, run));
+    this.#delayMs = spareDelayMs;
   }
 
   #plan(when: 'soon' | 'later', call: (run: () => void) => void): void {
