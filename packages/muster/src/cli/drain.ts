@@ -2,7 +2,7 @@ import { defined, option, toggle } from '@muster/base/cli';
 import { duration, many } from '@muster/base/text';
 import type { NodeAnswer, Operator } from '@muster/coordinator';
 import type { OperationAnswers } from '@muster/rexi';
-import { systemClock } from '@muster/base';
+import { isDoneWithin, systemClock } from '@muster/base';
 import { defaults } from '@muster/rexi';
 import { command, milliseconds, type Terminal } from './command.ts';
 import { chosenNodes, looking, lookingFlags, printAnswers } from './looking.ts';
@@ -43,12 +43,9 @@ async function follow(
 ): Promise<boolean> {
   say(`${node} drains: ${jobs === 0 ? 'it has no jobs' : `${many(jobs, 'job')} may run for another ${duration(ms)}`}.`);
   if (!waits) return false;
-  const late = new Promise<'late'>((resolve) =>
-    systemClock.after(Math.min(ms + slack, 2 ** 31 - 1), () => resolve('late')),
-  );
-  const came = await Promise.race([operator.whenGone(node), late]);
+  const isGone = await isDoneWithin(operator.whenGone(node), { ms: ms + slack, clock: systemClock });
   if (terminal.end.aborted) say(`${node} continues to drain.`);
-  else if (came === 'late') terminal.err(`muster: ${node} should have ended by now, but has not.\n`);
+  else if (!isGone) terminal.err(`muster: ${node} should have ended by now, but has not.\n`);
   else say(`${node} has ended.`);
-  return came !== 'late' && !terminal.end.aborted;
+  return isGone && !terminal.end.aborted;
 }

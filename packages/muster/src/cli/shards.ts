@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import { readGiven, readInput } from '@muster/base/os';
 import { badUsage, option, toggle } from '@muster/base/cli';
 import { many, percent, table } from '@muster/base/text';
@@ -32,7 +33,7 @@ function mapIn(file: string): ShardMap {
   try {
     given = JSON.parse(file === '-' ? readInput() : readGiven(file));
   } catch (error) {
-    throw badUsage(`${file} cannot be read as a shard map: ${error instanceof Error ? error.message : String(error)}.`);
+    throw badUsage(`${file} cannot be read as a shard map: ${messageOf(error)}.`);
   }
   return checkedMap(given as ShardMap);
 }

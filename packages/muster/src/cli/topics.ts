@@ -1,4 +1,4 @@
-import { ClusterError, isObject } from '@muster/base';
+import { ClusterError, isObject, messageOf } from '@muster/base';
 import { badUsage, group, needed, option, whole, type Given } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
@@ -96,7 +96,7 @@ async function load(path: string): Promise<unknown> {
     return await ((await importModule(pathToFileURL(path).href)) as { readonly default?: unknown }).default;
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    throw badUsage(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);
+    throw badUsage(`${path} cannot be loaded: ${messageOf(error)}`);
   }
 }
 

@@ -2,6 +2,7 @@
 /** Finds the nodes and the secret that a command line leaves out. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { livenessOf } from '@muster/base/os';
 
 /** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
 export interface DevNodes {
@@ -24,8 +25,7 @@ export function announceDev(nodes: readonly string[], secret: string | undefined
 function runningDev(): DevNodes | undefined {
   try {
     const { pid, nodes, secret } = JSON.parse(readFileSync(devFile, 'utf8')) as DevNodes;
-    process.kill(pid, 0);
-    return { pid, nodes: [...nodes], secret };
+    return livenessOf(pid) === 'alive' ? { pid, nodes: [...nodes], secret } : undefined;
   } catch {
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
-import { ClusterError, systemClock } from '@muster/base';
+import { ClusterError, messageOf, systemClock } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
 import { ownBuild } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
@@ -22,7 +22,7 @@ export async function run(onSignal: OnSignal): Promise<void> {
     await obey(onSignal);
   } catch (error) {
     const isUsage = error instanceof ClusterError && error.code === 'bad_options';
-    console.error(`muster-objects: ${error instanceof Error ? error.message : String(error)}`);
+    console.error(`muster-objects: ${messageOf(error)}`);
     process.exit(isUsage ? 2 : 1);
   }
 }

@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import { ClusterError, constants, formatsWritten, ownBuild } from '@muster/rexi';
 import { isStoreFile, readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
@@ -32,7 +33,7 @@ export async function run(signals: Signals): Promise<void> {
     await obey(signals);
   } catch (error) {
     const usage = error instanceof ClusterError && error.code === 'bad_options';
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     limitExit();
     console.error(`muster-worker: ${usage ? named(error) : message}`);
     if (error instanceof Error && error.cause !== undefined && !usage) console.error(error.cause);

@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { ClusterError, looksLikeRoleKey } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
@@ -198,5 +199,5 @@ function reason(error: unknown): string {
     EPERM: 'permission is denied',
     EROFS: 'the file system is read-only',
   };
-  return known[code ?? ''] ?? (error instanceof Error ? error.message : String(error));
+  return known[code ?? ''] ?? messageOf(error);
 }

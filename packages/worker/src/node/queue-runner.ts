@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
-import { backoffDelay, holdProcess, messageOf, pause } from '@muster/base';
+import { backoffDelay, messageOf, within } from '@muster/base';
 import { ownFile } from '@muster/base/files';
 import { expectPassed, withPipeTexts } from '@muster/base/os';
 import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
@@ -135,8 +135,7 @@ export class QueueRunner {
     if (life === undefined) return undefined;
     const ms = drainShare * drainMs;
     send(life.child, { do: 'finish', ms });
-    const release = holdProcess();
-    return Promise.race([life.finished, pause(ms + constants.killGrace + reportMs, { clock })]).finally(release);
+    return within(life.finished, { ms: ms + constants.killGrace + reportMs, clock, holdsProcess: true });
   }
 
   /** Kills the jobs, gives the runner a moment to report that, and ends it. Undefined: there is none. */

@@ -1,9 +1,9 @@
 /* oxlint-disable no-restricted-globals -- a command may read the date */
-import { makeDirectory, readSecretFile } from '@muster/base/files';
+import { makeDirectory, readSecretFile, replaceUnflushed } from '@muster/base/files';
 import { table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Authority, Issued, Validity } from './authority.ts';
 import { command } from '../command.ts';
@@ -64,7 +64,7 @@ async function make(options: CertsOptions, say: (text: string) => void): Promise
   for (const holder of holders) {
     const file = join(dir, holder.id);
     const issued = authority.issue(holder, { ...wanted, until }, keyIf(`${file}.key`));
-    await save(file, issued);
+    save(file, issued);
     const role = holder.roles.join(', ');
     rows.push({ id: holder.id, role, file: `${file}.pem`, until, pin: pinOfCertificate(issued.cert) });
   }
@@ -84,7 +84,7 @@ async function authorityIn(dir: string, days: number): Promise<Authority> {
     throw new ClusterError('bad_options', text);
   }
   const made = Authority.create(validity(Math.max(days, leastAuthorityDays)));
-  await save(file, made);
+  save(file, made);
   return made;
 }
 
@@ -94,14 +94,9 @@ function validity(days: number): Validity {
 }
 
 /** Renames each file into place, so that a node reads either the old or the new one. */
-async function save(file: string, { cert, key }: Issued): Promise<void> {
-  for (const [name, text, mode] of [
-    [`${file}.key`, key, 0o600],
-    [`${file}.pem`, cert, 0o644],
-  ] as const) {
-    await writeFile(`${name}.new`, text, { mode });
-    await rename(`${name}.new`, name);
-  }
+function save(file: string, { cert, key }: Issued): void {
+  replaceUnflushed(`${file}.key`, key, 0o600);
+  replaceUnflushed(`${file}.pem`, cert, 0o644);
 }
 
 /** Refuses a key that all users can read, as nodes do. */

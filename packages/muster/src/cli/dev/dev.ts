@@ -3,14 +3,13 @@ import { descriptorIn, isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
 import { badUsage, group, option, storePath, toggle, whole } from '@muster/base/cli';
 import { many } from '@muster/base/text';
-import { ClusterError, onAbort } from '@muster/base';
+import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { command, type Terminal } from '../command.ts';
 import { clusterSecret } from '../looking.ts';
 import { announceDev } from '../whereabouts.ts';
@@ -105,7 +104,6 @@ async function develop(
   started: () => Promise<string>,
 ): Promise<void> {
   const types = new TypeCheck(jobs, terminal);
-  const over = endOf(terminal);
   try {
     for await (const files of savesOf(jobs, terminal)) {
       if (nodes.ended) return;
@@ -113,7 +111,7 @@ async function develop(
       void types.check(files);
       const isFirst = nodes.addresses.length === 0;
       try {
-        await Promise.race([nodes.load(), over]);
+        await within(nodes.load(), { signal: terminal.end });
         if (terminal.end.aborted) return;
         terminal.out(isFirst ? await started() : `Loaded again: ${nodes.jobs.join(', ')}\n`);
       } catch (error) {
@@ -129,14 +127,10 @@ async function develop(
 
 /** The previous run may still take last snapshots there. Undefined: the command is to end. */
 async function waitFor(directory: Promise<string>, terminal: Terminal): Promise<string | undefined> {
-  const over = Promise.race([directory, endOf(terminal)]);
-  const isSlow = await Promise.race([over.then(() => false), sleep(1_000, true, { ref: false })]);
+  const over = within(directory, { signal: terminal.end });
+  const isSlow = !(await isDoneWithin(over, { ms: 1_000, clock: systemClock }));
   if (isSlow) terminal.err('Waiting for the nodes that use --data to end.\n');
   return over;
-}
-
-function endOf({ end }: Terminal): Promise<undefined> {
-  return new Promise((resolve) => (end.aborted ? resolve(undefined) : onAbort(end, () => resolve(undefined))));
 }
 
 /** @throws ClusterError `bad_options` */

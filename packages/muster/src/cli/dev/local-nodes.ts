@@ -1,12 +1,11 @@
 import { printable } from '@muster/base/text';
-import { ClusterError } from '@muster/base';
+import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import { logLevels } from '@muster/rexi';
 import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
 import { removeTree } from '@muster/worker';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { sharedSnapshots } from '../../local/kept-directory.ts';
 import { markEndIn } from '../../local/marks.ts';
@@ -80,11 +79,11 @@ export class LocalNodes {
   async close(): Promise<void> {
     this.#isClosing = true;
     const closing = this.#closeTogether();
-    const isSlow = await Promise.race([closing, sleep(300, true, { ref: false })]);
-    if (isSlow === true && this.#options.data !== undefined)
+    const isSlow = !(await isDoneWithin(closing, { ms: 300, clock: systemClock }));
+    if (isSlow && this.#options.data !== undefined)
       this.#options.tell('Waiting for actors to end. Another Ctrl-C would lose what they have not saved.');
     await closing;
-    await Promise.race([this.#loading?.catch(() => undefined), sleep(lastStartMs, undefined, { ref: false })]);
+    if (this.#loading) await within(this.#loading, { ms: lastStartMs, clock: systemClock }).catch(() => undefined);
     await this.#closeNodes();
     if (this.#temporary !== undefined) await removeTree(this.#temporary);
   }

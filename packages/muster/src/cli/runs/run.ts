@@ -1,4 +1,4 @@
-import { MusterError } from '@muster/base';
+import { messageOf, MusterError } from '@muster/base';
 import {
   badUsage,
   badValue,
@@ -278,7 +278,7 @@ async function definitionIn(
   try {
     module = await importModule(pathToFileURL(path).href);
   } catch (error) {
-    throw badUsage(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);
+    throw badUsage(`${path} cannot be loaded: ${messageOf(error)}`);
   }
   const found = runsIn(module);
   const [name = ''] = wanted === undefined && found.size === 1 ? found.keys() : [wanted];

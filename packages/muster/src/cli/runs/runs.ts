@@ -1,4 +1,4 @@
-import { ClusterError, onAbort, systemClock, type Clock, type Timer } from '@muster/base';
+import { ClusterError, systemClock, within, type Clock } from '@muster/base';
 import { badUsage, group, option, toggle, type Given } from '@muster/base/cli';
 import { table } from '@muster/base/text';
 import type { Level, Run, RunLine } from '@muster/engine';
@@ -155,19 +155,10 @@ const lastMs = 2_000;
 /** The owner of a run may not answer for a long time. @throws ClusterError `cancelled` */
 export async function unlessEnded<T>(work: Promise<T>, end: AbortSignal, clock: Clock = systemClock): Promise<T> {
   const text = 'The command was ended before the owner of the run answered. Check its node, and the store of its log.';
-  let timer: Timer | undefined;
-  let forget: (() => void) | undefined;
-  const ended = new Promise<never>((_, reject) => {
-    const begin = (): void => void (timer = clock.after(lastMs, () => reject(new ClusterError('cancelled', text))));
-    if (end.aborted) begin();
-    else forget = onAbort(end, begin);
-  });
-  try {
-    return await Promise.race([work, ended]);
-  } finally {
-    forget?.();
-    timer?.cancel();
-  }
+  const giveUp = (): never => {
+    throw new ClusterError('cancelled', text);
+  };
+  return await within(work, { signal: end }, () => within(work, { ms: lastMs, clock }, giveUp));
 }
 
 /** A verb waits for nodes that are gone. Says so once each time. */
