@@ -34,6 +34,7 @@ const internal = new Set([
   './rexi/core',
   './store/core',
   './worker/core',
+  './rexi/certificates',
   './rexi/testing',
   './worker/testing',
   './coordinator/testing',

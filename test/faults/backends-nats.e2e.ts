@@ -21,7 +21,7 @@ import {
 import { lacks, newFolder, openSockets, poll } from '@muster/rigs/servers';
 import { systemClock, type Clock } from '../../packages/base/src/index.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
-import { Authority } from '../../packages/muster/src/cli/certs/authority.ts';
+import { Authority } from '@muster/rexi/certificates';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';
 import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';

@@ -1,4 +1,4 @@
-import { Authority, type CertifiedRole, type Holder, type Issued } from '../../muster/src/cli/certs/authority.ts';
+import { Authority, type CertifiedRole, type Holder, type Issued } from '../src/handshake/certificate-authority.ts';
 import type { TlsOptions } from '../src/transport/tls-source.ts';
 import { certifiedRole } from '../src/handshake/certificate.ts';
 import type { Role } from '../src/seams.ts';

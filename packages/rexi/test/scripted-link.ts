@@ -5,7 +5,7 @@ import { encodeMessage, decodeMessage, trafficOf } from '../src/message/codec.ts
 import type { Traffic } from '../src/message/layouts.ts';
 import type { Message } from '../src/message/message.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Role } from '../src/seams.ts';
-import { virtualClock, type VirtualClock } from '../src/testing/virtual-clock.ts';
+import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import { Channel, type ChannelOptions, flowOf } from '../src/channel/channel.ts';
 import { Inbox } from '../src/channel/inbox.ts';
 

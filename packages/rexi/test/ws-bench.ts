@@ -16,7 +16,7 @@ import type { WsLimits } from '../src/transport/ws-limits.ts';
 import { wsTransport } from '../src/transport/ws.ts';
 import { coordinator, finish, secret, type LinkBench } from '../src/testing/link-bench.ts';
 import { seededEntropy } from '../src/testing/seeded-entropy.ts';
-import { virtualClock } from '../src/testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 
 /** Real sockets with a clock whose timers wait for the test. */
 export interface WsBench extends LinkBench {

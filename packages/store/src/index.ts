@@ -45,16 +45,16 @@ export type {
   PutOptions,
   Reply,
 } from './connector.ts';
-export { openConnector, registerConnector } from './backend/open-connector.ts';
-export type { OpenConnector } from './backend/open-connector.ts';
+export { openConnector, registerConnector } from './connectors/open-connector.ts';
+export type { OpenConnector } from './connectors/open-connector.ts';
 export { isStoreFile, readStoreFile } from './backend/store-file.ts';
 export { MemoryConnector } from './connectors/memory.ts';
 export type { MemoryConnectorOptions } from './connectors/memory.ts';
 export { BackendConnector } from './backend/backend-connector.ts';
 export type { BackendConnectorOptions, ConnectorSeams } from './backend/backend-connector.ts';
 export type { Backend, BackendItem } from './backend/backend.ts';
-export { engineOver, openEngine } from './backend/storage-engine.ts';
-export type { StorageEngine } from './backend/storage-engine.ts';
+export { engineOver, openEngine } from './connectors/storage-engine.ts';
+export type { StorageEngine } from './connectors/storage-engine.ts';
 
 // The object server: owners, borrowers, leases and futures.
 export { ServerConnector } from './server/server-connector.ts';

@@ -4,7 +4,7 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryConnector } from './connectors/memory.ts';
 import { ObjectRef } from './object-ref.ts';
-import { registerConnector } from './backend/open-connector.ts';
+import { registerConnector } from './connectors/open-connector.ts';
 import { routed } from './store-names.ts';
 import { configFor, findStore, openStore, registerStore, storeFor, unregisterStore } from './store-registry.ts';
 

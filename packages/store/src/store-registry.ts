@@ -3,7 +3,7 @@ import { anything, CallerContext, checkOptions, ClusterError, isObject, type Rul
 import type { ConnectorSeams } from './backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from './connector.ts';
 import { StoreError } from './errors.ts';
-import { openConnector } from './backend/open-connector.ts';
+import { openConnector } from './connectors/open-connector.ts';
 import type { CompressOptions } from './serial/compress.ts';
 import { findStoresBy, storeNameOf, storePrefix, unknownStore } from './store-names.ts';
 import { Store } from './store.ts';

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import type { Fault } from '../src/testing/faults.ts';
+import type { Fault } from '@muster/base/testing';
 import { lacks } from '@muster/rigs/servers';
 
 /** Whether the tests with a full disk must be skipped. */

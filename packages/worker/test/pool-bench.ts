@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
-import { virtualClock } from '../../rexi/src/testing/virtual-clock.ts';
-import type { VirtualClock } from '../../rexi/src/testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
+import type { VirtualClock } from '@muster/base/testing';
 import type { Isolation, JobEntry, Make, Usage, AcquireOptions } from '../src/contract/executor.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';

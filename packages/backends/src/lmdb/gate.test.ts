@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { virtualClock } from '../../../rexi/src/testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { Gate, type Flag } from './gate.ts';
 
 /** Processes that share one database. */

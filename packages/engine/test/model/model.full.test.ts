@@ -1,7 +1,7 @@
 import { rounds } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { differenceOf } from './run.ts';
-import { searchOf } from './seeds.ts';
+import { searchOf } from '@muster/rigs/seeds';
 
 const { timeout, run } = searchOf(rounds(10, 3), process.env['MUSTER_RUNS']);
 

@@ -3,7 +3,7 @@ import { rounds, virtualClock } from '@muster/rexi/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Ownership } from '../../src/run/ownership.ts';
 import { brokenPromiseOf } from './partitions.ts';
-import { searchOf } from './seeds.ts';
+import { searchOf } from '@muster/rigs/seeds';
 
 const { timeout, run } = searchOf(rounds(60, 3), process.env['MUSTER_RUNS']);
 

@@ -6,7 +6,7 @@ import { holdPort } from '@muster/rigs/held-port';
 import { Messages, NatsConnection } from '@muster/backends/nats';
 import { manage, mirror, natsCluster, natsServer } from '@muster/rigs/nats-servers';
 import { lacks, openSockets, startNats, type TestServer } from '@muster/rigs/servers';
-import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
+import { FaultyProxy } from '@muster/base/testing';
 import { bundledSuite, readsManyOverSlowLink, sharesSlowLink } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../../test/survives-cuts.ts';

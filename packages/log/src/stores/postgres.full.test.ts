@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { PostgresConnection } from '@muster/backends/postgres';
 import { addressOf } from '@muster/rigs/redis-servers';
 import { holdPort } from '@muster/rigs/held-port';
-import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
+import { FaultyProxy } from '@muster/base/testing';
 import { holding, lacksPgBouncer, sql, startPgBouncer, startPostgres, untilWaiting } from '@muster/rigs/postgres';
 import { openSockets, type TestServer } from '@muster/rigs/servers';
 import type { Log, LogStore } from '../log.ts';

@@ -4,7 +4,7 @@ import { systemClock } from '@muster/base';
 import { holdPort } from '@muster/rigs/held-port';
 import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
 import { lacks, openSockets, startRedis, type TestServer } from '@muster/rigs/servers';
-import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
+import { FaultyProxy } from '@muster/base/testing';
 import { bundledSuite, sharesSlowLink } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../../test/survives-cuts.ts';

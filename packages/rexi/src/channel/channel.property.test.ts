@@ -8,7 +8,7 @@ import { anyOf } from '../../test/spoken.ts';
 import { ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer.ts';
 import type { LinkEnd, Peer, Role } from '../seams.ts';
-import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { rounds } from '../testing/rounds.ts';

@@ -7,7 +7,7 @@ import { Codec, layoutOf, maySkip, type Layouts } from '../message/codec.ts';
 import { layouts, type Layout } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import { anyMessage } from '../../test/spoken.ts';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { Channel } from './channel.ts';
 import { Inbox } from './inbox.ts';
 import { ScriptedLink } from '../../test/scripted-link.ts';

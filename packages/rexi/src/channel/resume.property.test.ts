@@ -8,7 +8,7 @@ import type { Traffic } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import { anyOf } from '../../test/spoken.ts';
 import type { Link, LinkEnd, Peer, Role } from '../seams.ts';
-import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { resume } from './resume.ts';

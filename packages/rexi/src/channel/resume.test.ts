@@ -3,7 +3,7 @@ import { CloseCode } from '../close-code.ts';
 import { constants } from '../constants.ts';
 import type { Message } from '../message/message.ts';
 import type { LinkEnd } from '../seams.ts';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { Channel } from './channel.ts';
 import { readFrame } from './frame.ts';
 import { resume, type ResumeAnswer } from './resume.ts';

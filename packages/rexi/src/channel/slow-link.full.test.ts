@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { constants, type Constants } from '../constants.ts';
 import type { Message } from '../message/message.ts';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { Channel } from './channel.ts';
 import { slowLinks, type SlowLink } from '../../test/slow-link.ts';
 

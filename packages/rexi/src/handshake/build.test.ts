@@ -3,7 +3,7 @@ import { type Build, firstBuild, ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer.ts';
 import type { Identity } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { requestTo } from '../transport/memory.ts';
 import { readBuild, writeBuild } from './build.ts';
 import { reply } from './client.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Identity } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
-import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import type { Certificate, Underlay } from './certificate.ts';
 import { everyRole } from './claim.ts';
 import { reply, type HandshakeAnswer, type Reply } from './client.ts';

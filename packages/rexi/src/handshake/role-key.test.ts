@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Credential, Role } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { reply, type Reply } from './client.ts';
 import { Gate } from './gate.ts';
 import { newIdentity } from './identity.ts';

@@ -8,7 +8,7 @@ export { Life } from './life.ts';
 export { rounds } from './rounds.ts';
 export { seededEntropy } from './seeded-entropy.ts';
 export { Stoppable } from './stoppable.ts';
-export { virtualClock, type VirtualClock } from './virtual-clock.ts';
+export { virtualClock, type VirtualClock } from '@muster/base/testing';
 
 // Both sides of the handshake, for simulated networks.
 export { authority, hostAndPort } from '@muster/base';

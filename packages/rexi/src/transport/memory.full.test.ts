@@ -3,7 +3,7 @@ import { plain } from '../handshake/certificate.ts';
 import { linkSuite } from '../testing/link-suite.ts';
 import { bytes, dial, dialling, failure, listen, onlyOne, pair, type LinkBench } from '../testing/link-bench.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
-import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import { memoryNetwork, type MemoryNetwork, type MemoryOptions } from './memory.ts';
 
 interface MemoryBench extends LinkBench {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, Socket, type AddressInfo, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { openTcp, Reached } from './open-tcp.ts';
 
 const name = 'node.test:7101';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls, createSecureContext } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Authority, pinOfCertificate } from '../../../muster/src/cli/certs/authority.ts';
+import { Authority, pinOfCertificate } from '../handshake/certificate-authority.ts';
 import { plain } from '../handshake/certificate.ts';
 import { reply } from '../handshake/client.ts';
 import { writeBytes, writeParams } from '../handshake/header.ts';

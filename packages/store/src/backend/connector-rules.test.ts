@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { openConnector } from './open-connector.ts';
+import { openConnector } from '../connectors/open-connector.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'connector-rules-'));
 const file = join(root, 'file');

@@ -2,7 +2,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Connector, ConnectorConfig } from '../connector.ts';
-import { openConnector } from '../backend/open-connector.ts';
+import { openConnector } from './open-connector.ts';
 import { connectorSuite } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { newFolder } from '@muster/rigs/servers';

@@ -13,7 +13,7 @@ import type {
 import { checkConnector, isListOf } from '../backend/connector-rules.ts';
 import { StoreError } from '../errors.ts';
 import { maxKeyBytes } from '../objects/object-key.ts';
-import { openConnector } from '../backend/open-connector.ts';
+import { openConnector } from './open-connector.ts';
 import { bounded, refuseOver } from '../single-flight.ts';
 import { accepts, checkPolicy, isOpenAt, type Policy } from './policy.ts';
 

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { privateDirectory } from '@muster/base/files';
 import type { Connector, ConnectorConfig } from '../connector.ts';
 import { StoreError } from '../errors.ts';
-import { openConnector } from '../backend/open-connector.ts';
+import { openConnector } from '../connectors/open-connector.ts';
 import type { ServerSpill } from './object-server.ts';
 
 /**

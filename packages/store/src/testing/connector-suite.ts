@@ -2,7 +2,7 @@ import type { Check } from './owned.ts';
 import assert from 'node:assert/strict';
 import type { Connector, ConnectorConfig } from '../connector.ts';
 import { maxKeyBytes } from '../objects/object-key.ts';
-import { openConnector } from '../backend/open-connector.ts';
+import { openConnector } from '../connectors/open-connector.ts';
 import { batchChecks } from './batch-checks.ts';
 import { survives, type FaultOptions } from './faults.ts';
 import { agreesWithMap } from './map-check.ts';

@@ -1,15 +1,10 @@
 /* oxlint-disable no-restricted-globals -- time passes here as it does for users */
 import assert from 'node:assert/strict';
+import type { Fault } from '@muster/base/testing';
 import type { Connector } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import type { Owned } from './owned.ts';
 import { pattern, same } from './pattern.ts';
-
-/** A fault of a backend, with functions that start and end it. */
-export interface Fault {
-  readonly begin: () => Promise<unknown> | void;
-  readonly end: () => Promise<unknown> | void;
-}
 
 export interface FaultOptions {
   /**

@@ -1,4 +1,4 @@
 export { connectorSuite } from './connector-suite.ts';
 export type { SuiteOptions, TestTools } from './connector-suite.ts';
-export type { Fault, FaultOptions } from './faults.ts';
-export { FaultyProxy } from './faulty-proxy.ts';
+export type { FaultOptions } from './faults.ts';
+export { FaultyProxy, type Fault } from '@muster/base/testing';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { virtualClock } from '../../../rexi/src/testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import type { ProcessTree } from './processes.ts';
 import type { ReaperEffect, ReaperEvent, ReaperState } from './reaper-core.ts';
 import { interval, newReaper, reap } from './reaper-core.ts';

@@ -5,13 +5,13 @@ import type { Column } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Authority, Issued, Validity } from './authority.ts';
+import type { Authority, Issued, Validity } from '@muster/rexi/certificates';
 import { command } from '../command.ts';
 import type { CertsOptions } from './options.ts';
 import { flags, optionsOf } from './options.ts';
 
 /** Its library takes longer to load than most commands take to run. */
-const loadAuthority = () => import('./authority.ts');
+const loadAuthority = () => import('@muster/rexi/certificates');
 
 const day = 86_400_000;
 /** Clocks differ: a new certificate must be valid at once on every machine. */

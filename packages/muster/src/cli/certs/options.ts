@@ -1,7 +1,7 @@
 import { badUsage, group, option, repeated, whole, type Given } from '@muster/base/cli';
 import { isId } from '@muster/rexi';
 import { isIP } from 'node:net';
-import type { CertifiedRole, Holder } from './authority.ts';
+import type { CertifiedRole, Holder } from '@muster/rexi/certificates';
 
 export const flags = {
   ...group('Who gets a certificate', {

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { virtualClock } from '../../testing/virtual-clock.ts';
+import { virtualClock } from '@muster/base/testing';
 import { MapStream } from './map-stream.ts';
 import type { MappingOptions, Settled } from './mapping.ts';
 

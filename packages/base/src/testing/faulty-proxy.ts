@@ -1,7 +1,12 @@
 /* oxlint-disable no-restricted-globals -- time passes here as it does for users */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import type { Fault } from './faults.ts';
+
+/** A fault of a backend, with functions that start and end it. */
+export interface Fault {
+  readonly begin: () => Promise<unknown> | void;
+  readonly end: () => Promise<unknown> | void;
+}
 
 type Way = 'cutting' | 'fine' | 'refusing' | 'resetting' | 'silent' | 'slow';
 

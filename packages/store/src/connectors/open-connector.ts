@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
-import type { ConnectorSeams } from './backend-connector.ts';
+import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from '../connector.ts';
-import { MemoryConnector } from '../connectors/memory.ts';
+import { MemoryConnector } from './memory.ts';
 
 /**
  * Opens a connector of one kind from its config. Only use configs from trusted sources, because they contain addresses
@@ -15,20 +15,20 @@ const optionsOf = <O>(config: ConnectorConfig, seams: ConnectorSeams): O => ({ .
 /** The code of each connector and its client library is loaded on first use. */
 const kinds = new Map<string, OpenConnector>([
   ['memory', (config, seams) => new MemoryConnector(optionsOf(config, seams))],
-  ['file', async (config, seams) => (await import('../connectors/file.ts')).fileConnector(optionsOf(config, seams))],
-  ['lmdb', async (config, seams) => (await import('../connectors/lmdb.ts')).lmdbConnector(optionsOf(config, seams))],
-  ['redis', async (config, seams) => (await import('../connectors/redis.ts')).redisConnector(optionsOf(config, seams))],
-  ['nats', async (config, seams) => (await import('../connectors/nats.ts')).natsConnector(optionsOf(config, seams))],
+  ['file', async (config, seams) => (await import('./file.ts')).fileConnector(optionsOf(config, seams))],
+  ['lmdb', async (config, seams) => (await import('./lmdb.ts')).lmdbConnector(optionsOf(config, seams))],
+  ['redis', async (config, seams) => (await import('./redis.ts')).redisConnector(optionsOf(config, seams))],
+  ['nats', async (config, seams) => (await import('./nats.ts')).natsConnector(optionsOf(config, seams))],
   [
     'postgres',
-    async (config, seams) => (await import('../connectors/postgres.ts')).postgresConnector(optionsOf(config, seams)),
+    async (config, seams) => (await import('./postgres.ts')).postgresConnector(optionsOf(config, seams)),
   ],
   [
     'server',
-    async (config, seams) => (await import('../connectors/server.ts')).serverConnector(optionsOf(config, seams)),
+    async (config, seams) => (await import('./server.ts')).serverConnector(optionsOf(config, seams)),
   ],
-  ['s3', async (config, seams) => (await import('../connectors/s3.ts')).s3Connector(optionsOf(config, seams))],
-  ['multi', async (config, seams) => (await import('../connectors/multi.ts')).multiConnector(optionsOf(config, seams))],
+  ['s3', async (config, seams) => (await import('./s3.ts')).s3Connector(optionsOf(config, seams))],
+  ['multi', async (config, seams) => (await import('./multi.ts')).multiConnector(optionsOf(config, seams))],
 ]);
 
 /**

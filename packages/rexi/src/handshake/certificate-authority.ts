@@ -1,7 +1,10 @@
+// oxlint-disable-next-line triple-slash-reference -- packages that read this source need these types too
+/// <reference path="./node-forge.d.ts" />
+// oxlint-disable-next-line no-restricted-imports -- keys and serial numbers must never follow from a seed
 import { createPublicKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { pinOf } from '@muster/rexi';
 import forge, { type Certificate, type Name } from 'node-forge';
+import { pinOf } from './certificate.ts';
 
 /** From when to when a certificate is valid. */
 export interface Validity {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryConnector } from '../connectors/memory.ts';
+import { MemoryConnector } from './memory.ts';
 import { openConnector, registerConnector } from './open-connector.ts';
 import { engineOver, openEngine } from './storage-engine.ts';
 import { valueOf } from '../testing/batch-checks.ts';

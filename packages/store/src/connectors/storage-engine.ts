@@ -1,8 +1,8 @@
-import type { ConnectorSeams } from './backend-connector.ts';
+import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import type { CallOptions, Connector, ObjectStat, PutOptions, Reply } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { openConnector } from './open-connector.ts';
-import { settleEach } from './backend.ts';
+import { settleEach } from '../backend/backend.ts';
 
 /**
  * Reads and writes many values by key, as a basis for other storage packages. Each call returns a result for each item,
