@@ -1,19 +1,12 @@
-import { execFile, execFileSync } from 'node:child_process';
-import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { processes } from '@muster/base/processes';
+import { giveToPostgres, postgresProgram as find } from '@muster/base/testing';
 import pg from 'pg';
 import { freePort, lacks, newFolder, poll, start, stateOf, type TestServer } from './servers.ts';
-
-/** Debian keeps the programs off the path, in a folder for each version, and PgBouncer off that of ordinary users. */
-const versions = '/usr/lib/postgresql';
-const newest = existsSync(versions) ? Math.max(...readdirSync(versions).map(Number)) : undefined;
-
-function find(command: string): string {
-  return [`${versions}/${newest}/bin/${command}`, `/usr/sbin/${command}`].find((path) => existsSync(path)) ?? command;
-}
 
 export const lacksPostgres = (): boolean => lacks(find('postgres'), 'apt-get install postgresql');
 export const lacksPgBouncer = (): boolean => lacksPostgres() || lacks(find('pgbouncer'), 'apt-get install pgbouncer');
@@ -158,13 +151,9 @@ async function ready(server: TestServer): Promise<TestServer> {
 
 type User = { readonly uid: number; readonly gid: number } | undefined;
 
-/** Both programs refuse to run as root. */
 function ownFolder(name: string): { readonly dir: string; readonly user: User } {
   const dir = newFolder(name);
-  if (process.getuid?.() !== 0) return { dir, user: undefined };
-  const [uid = 0, gid = 0] = ['-u', '-g'].map((flag) => Number(execFileSync('id', [flag, 'postgres']).toString()));
-  chownSync(dir, uid, gid);
-  return { dir, user: { uid, gid } };
+  return { dir, user: giveToPostgres(dir) };
 }
 
 /** `initdb` takes a second of processor time, so its result is kept with the other caches of the project. */

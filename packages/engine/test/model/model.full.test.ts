@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { differenceOf } from './run.ts';
 import { searchOf } from '@muster/rigs/seeds';
 
-const { timeout, run } = searchOf(rounds(10, 3), process.env['MUSTER_RUNS']);
+const { timeout, run } = searchOf('engine', rounds(10, 3));
 
 it(
   'Random programs get what the model of the guide gets, while checkpoints fail and change, and processes are killed',

@@ -5,7 +5,7 @@ import { Ownership } from '../../src/run/ownership.ts';
 import { brokenPromiseOf } from './partitions.ts';
 import { searchOf } from '@muster/rigs/seeds';
 
-const { timeout, run } = searchOf(rounds(60, 3), process.env['MUSTER_RUNS']);
+const { timeout, run } = searchOf('engine', rounds(60, 3));
 
 /** No spies, which would remember millions of calls. */
 async function play(seed: number): Promise<string | undefined> {

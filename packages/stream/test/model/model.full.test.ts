@@ -1,10 +1,10 @@
-import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rounds } from '@muster/rexi/testing';
+import { isChosen, searchOf } from '@muster/rigs/seeds';
 import { afterAll, beforeAll, describe, it, vi } from 'vitest';
 import * as servers from '@muster/rigs/servers';
 import { programOf } from './program.ts';
@@ -12,11 +12,6 @@ import { runProgram } from './run.ts';
 import { World, type Kind } from './world.ts';
 
 const { lacks } = servers;
-
-/** The options of `npm run streams`. */
-const given = JSON.parse(process.env['MUSTER_STREAMS'] ?? '{}') as Record<string, string | undefined>;
-const minutes = Number(given['minutes'] ?? 0);
-const first = Number(given['seed'] ?? (minutes > 0 ? randomInt(2 ** 30) : 1));
 
 /** `together`: programs on brokers mostly wait, so several run at a time. Those in memory would starve them. */
 const kinds: { kind: Kind; needs?: string; programs: number; together: number }[] = [
@@ -36,7 +31,7 @@ async function failureOf(seed: number, kind: Kind): Promise<string | undefined> 
   if (broken.length === 0) return undefined;
   const file = join(tmpdir(), `muster-streams-${kind}-${seed}.txt`);
   writeFileSync(file, [JSON.stringify({ ...programOf(seed), steps: undefined }), ...history, ...broken, ''].join('\n'));
-  return `${broken[0]}\n  History: ${file}\n  Repeat: npm run streams -- --on ${kind} --seed ${seed}`;
+  return `${broken[0]}\n  History: ${file}`;
 }
 
 it.skipIf(lacks('redis-server'))(
@@ -53,24 +48,11 @@ it.skipIf(lacks('redis-server'))(
 );
 
 describe('Random programs keep the promises of the guide while consumers, producers, brokers and the store fail,', () => {
-  const chosen = kinds.filter(({ kind }) => given['on']?.split(',').includes(kind) ?? true);
-  const timeout = minutes * 60_000 + rounds(600_000);
-  it.concurrent.for(chosen)('on $kind', { timeout }, async ({ kind, needs, programs, together }, { skip, expect }) => {
-    skip(needs !== undefined && lacks(needs));
-    const end = performance.now() + minutes * 60_000;
-    const count = Number(given['programs'] ?? (given['seed'] === undefined ? programs : 1));
-    const failures: string[] = [];
-    let next = first;
-    const work = async (): Promise<void> => {
-      while (failures.length < 10 && (minutes > 0 ? performance.now() < end : next < first + count)) {
-        const failure = await failureOf(next++, kind);
-        if (failure === undefined) continue;
-        console.log(failure);
-        failures.push(failure);
-      }
-    };
-    await Promise.all(Array.from({ length: together }, work));
-    console.log(`${kind}: ${next - first} programs, seeds ${first} to ${next - 1}, ${failures.length} failed`);
-    expect(failures).toEqual([]);
-  });
+for (const { kind, needs, programs, together } of kinds.filter((each) => isChosen(each.kind))) {
+const { timeout, run } = searchOf(`stream --on ${kind}`, programs);
+it.concurrent(`on ${kind}`, { timeout }, async ({ skip, expect }) => {
+skip(needs !== undefined && lacks(needs));
+expect(await run((seed) => failureOf(seed, kind), together)).toEqual([]);
+});
+}
 });

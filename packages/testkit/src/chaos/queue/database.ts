@@ -1,20 +1,14 @@
-import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
-import { chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { freePort, giveToPostgres, postgresProgram as find, start, type TestServer } from '@muster/base/testing';
+import { execFile, spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePort } from '../bank/log-server.ts';
-import { Child } from '../process/child.ts';
 import { childrenOf } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
 
-/** Debian keeps the programs off the path, in a folder for each version. */
-function find(command: string): string {
-  const versions = '/usr/lib/postgresql';
-  const path = existsSync(versions) && `${versions}/${Math.max(...readdirSync(versions).map(Number))}/bin/${command}`;
-  return path !== false && existsSync(path) ? path : command;
-}
+const patience = 120_000;
 
 export function hasPostgres(): boolean {
   try {
@@ -24,15 +18,10 @@ export function hasPostgres(): boolean {
   }
 }
 
-/** Ends the server when the pipe from this process closes. */
-const keeper = '"$@" >/dev/null 2>&1 & cat >/dev/null; kill -CONT $!; kill -QUIT $!; wait';
-
 /** A PostgreSQL on loopback that may be killed. */
 export class Database {
   readonly #dir: string = mkdtempSync(join(tmpdir(), 'muster-database-'));
-  #port = 0;
-  #user: { readonly uid: number; readonly gid: number } | undefined;
-  #end: (() => Promise<unknown>) | undefined;
+  #server: TestServer | undefined;
 
   /** Its first process, and one for each connection. */
   get pids(): number[] {
@@ -47,35 +36,31 @@ export class Database {
 
   /** Resolves with its address. */
   async create(): Promise<string> {
-    // It refuses to run as root.
-    if (process.getuid?.() === 0) {
-      const [uid = 0, gid = 0] = ['-u', '-g'].map((flag) => Number(execFileSync('id', [flag, 'postgres']).toString()));
-      chownSync(this.#dir, uid, gid);
-      this.#user = { uid, gid };
-    }
-    const args = ['-D', this.#dir, '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', '-N'];
-    await promisify(execFile)(find('initdb'), args, { ...this.#user, cwd: this.#dir });
-    this.#port = await freePort();
-    await this.start();
-    return `postgres://postgres@127.0.0.1:${this.#port}/postgres`;
+    const [dir, user, port] = [this.#dir, giveToPostgres(this.#dir), await freePort()];
+    const layout = ['-D', dir, '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', '-N'];
+    await promisify(execFile)(find('initdb'), layout, { ...user, cwd: dir });
+    // By default, parts of its shared memory are files in /dev/shm that outlast a crash.
+    const args = ['-D', dir, '-h', '127.0.0.1', '-p', port, '-k', '', '-c', 'dynamic_shared_memory_type=mmap'];
+    const command = find('postgres');
+    this.#server = await start({ command, args, dir, port, scheme: 'postgres', user, endedBy: 'QUIT', patience });
+    await this.#untilReady();
+    return `postgres://postgres@127.0.0.1:${port}/postgres`;
   }
 
-  /** Also after a kill. */
+  /** Starts it again after a kill. */
   async start(): Promise<void> {
-    await this.#end?.();
-    const [before] = this.#status;
-    // By default, parts of its shared memory are files in /dev/shm that outlast a crash.
-    const settings = ['-h', '127.0.0.1', '-p', String(this.#port), '-k', '', '-c', 'dynamic_shared_memory_type=mmap'];
-    const words = ['-c', keeper, 'sh', find('postgres'), '-D', this.#dir, ...settings];
-    const shell = spawn('sh', words, { ...this.#user, cwd: this.#dir, stdio: ['pipe', 'ignore', 'ignore'] });
-    const { ended } = new Child(shell);
-    this.#end = () => (shell.stdin.end(), ended);
-    const isReady = ([pid, ...rest]: string[]): boolean => pid !== before && rest[6]?.trim() === 'ready';
-    await until('PostgreSQL is ready', () => isReady(this.#status), 120_000);
+    await this.#server?.kill();
+    await this.#server?.revive();
+    await this.#untilReady();
+  }
+
+  /** It has replaced the status of a killed server before it listens. */
+  async #untilReady(): Promise<void> {
+    await until('PostgreSQL is ready', () => this.#status[7]?.trim() === 'ready', patience);
   }
 
   async stop(): Promise<void> {
-    await this.#end?.();
+    await this.#server?.kill();
   }
 
   remove(): void {
