@@ -1,5 +1,25 @@
-// Which folders of a package may import which others: a configuration for oxlint, which `npm run lint` runs after the main one.
-// Imports of types count too; `type x` allows only those. Files directly in `src`, tests and `testing` are outside the table.
+// Which packages, and which folders of a package, may import which others: a configuration for oxlint, which `npm run lint` runs after the main one.
+// Imports of types count too; `type x` allows only those. Files directly in `src`, tests and `testing` are outside the table of folders.
+
+/** Each package, and those that it may import besides `base`. Lowest first. Its tests may import all that come before it. */
+const packages = {
+  base: [],
+  rigs: [],
+  backends: [],
+  rexi: [],
+  metrics: ['rexi'],
+  store: ['backends', 'rexi', 'metrics'],
+  log: ['backends', 'rexi', 'metrics'],
+  stream: ['backends', 'rexi', 'metrics', 'store'],
+  queue: ['backends', 'rexi', 'metrics', 'store'],
+  worker: ['backends', 'rexi', 'metrics', 'store', 'log', 'queue'],
+  batch: ['rexi', 'metrics', 'store', 'worker/jobs'],
+  coordinator: ['rexi', 'metrics', 'store', 'queue'],
+  engine: ['rexi', 'metrics', 'worker/jobs', 'coordinator'],
+  dashboard: ['rexi', 'store', 'stream', 'queue', 'batch', 'coordinator', 'engine'],
+  testkit: ['rexi', 'store', 'log', 'queue', 'worker', 'batch', 'coordinator'],
+  muster: ['rexi', 'store', 'log', 'stream', 'queue', 'worker', 'batch', 'coordinator', 'engine', 'dashboard'],
+};
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */
 const mayImport = {
@@ -102,14 +122,14 @@ const mayImport = {
     transport: ['handshake', 'reverse-dial'],
   },
   store: {
-    backend: ['connectors'], // upward: connectors
+    backend: [],
     objects: [],
     serial: [],
     lazy: ['serial'],
-    server: ['backend', 'connectors', 'objects'], // upward: connectors
+    server: ['backend', 'objects'],
     owned: ['server'],
-    bin: ['backend', 'server'],
     connectors: ['backend', 'objects', 'server'],
+    bin: ['backend', 'connectors', 'server'],
   },
   stream: {
     memory: [],
@@ -160,8 +180,26 @@ function restriction(files, ...patterns) {
   return { files: [files], rules: { 'eslint/no-restricted-imports': ['error', { patterns }] } };
 }
 
-function restrictionsOf(name, folders) {
-  return Object.entries(folders).map(([folder, allowed]) => {
+/** Patterns that let a package import only these others, and only by their names. */
+function onlyPackages(name, allowed) {
+  const exceptions = [name, ...allowed].flatMap((other) => [`!@muster/${other}`, `!@muster/${other}/*`]);
+  return [
+    {
+      group: ['@muster/**', ...(name === 'muster' ? [] : ['muster', 'muster/**']), ...exceptions],
+      message: `Here, ${name} may import ${allowed.join(', ')} (scripts/folders.lint.mjs).`,
+    },
+    { regex: String.raw`^(\.\./)+[a-z-]+/(src|test|dist)/`, message: 'Import another package by its name.' },
+  ];
+}
+
+const unlisted = { regex: String.raw`^\.\./`, message: 'Add this folder to scripts/folders.lint.mjs.' };
+
+/** Of the restrictions that match a file, only the last one counts. */
+function restrictionsOf(name, at, names) {
+  const [root, folders] = [`**/packages/${name}`, mayImport[name] ?? {}];
+  const ofProduct = onlyPackages(name, ['base', ...packages[name]]);
+  const ofTests = onlyPackages(name, names.slice(0, at));
+  const ofFolders = Object.entries(folders).map(([folder, allowed]) => {
     const message = `${folder} may import ${allowed.join(', ') || 'no other folder'} (scripts/folders.lint.mjs).`;
     const others = Object.keys(folders).filter((other) => other !== folder && !allowed.includes(other));
     const patterns = others.map((other) => ({
@@ -169,21 +207,19 @@ function restrictionsOf(name, folders) {
       allowTypeImports: allowed.includes(`type ${other}`),
       message,
     }));
-    return restriction(`**/packages/${name}/src/${folder}/**`, ...patterns);
+    return restriction(`${root}/src/${folder}/**`, ...ofProduct, ...patterns);
   });
+  const tests = ['**/*.{test,test-d,long}.ts', 'src/testing/**', 'test/**'];
+  return [
+    restriction(`${root}/src/*`, ...ofProduct),
+    restriction(`${root}/src/*/**`, ...ofProduct, unlisted),
+    ...ofFolders,
+    ...tests.map((files) => restriction(`${root}/${files}`, ...ofTests)),
+  ];
 }
-
-const unlisted = { regex: String.raw`^\.\./`, message: 'Add this folder to scripts/folders.lint.mjs.' };
 
 export default {
   plugins: ['typescript'],
   categories: { correctness: 'off' },
-  overrides: [
-    restriction('**/packages/*/src/*/**', unlisted),
-    ...Object.entries(mayImport).flatMap(([name, folders]) => restrictionsOf(name, folders)),
-    {
-      files: ['**/*.{test,test-d,long}.ts', '**/packages/*/src/**/testing/**'],
-      rules: { 'eslint/no-restricted-imports': 'off' },
-    },
-  ],
+  overrides: Object.keys(packages).flatMap(restrictionsOf),
 };

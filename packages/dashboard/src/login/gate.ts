@@ -1,3 +1,4 @@
+// oxlint-disable-next-line no-restricted-imports -- secrets must never follow from a seed
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '@muster/base';

@@ -1,3 +1,4 @@
+// oxlint-disable-next-line no-restricted-imports -- secrets must never follow from a seed
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { ClusterError } from '@muster/base';
 import type { Person, Role } from '../options.ts';

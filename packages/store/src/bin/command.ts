@@ -3,7 +3,7 @@ import { ClusterError, messageOf, systemClock } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
 import { ownBuild } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
-import { objectServer } from '../server/settings.ts';
+import { objectServer } from '../connectors/serve.ts';
 import type { FirstWord, OwnedSettings } from '../server/start.ts';
 import { readOptions, usage } from './options.ts';
 

@@ -61,7 +61,7 @@ export async function serverConnector(settings: ServerConnectorSettings): Promis
   });
 }
 
-export { objectServer } from '../server/settings.ts';
+export { objectServer } from './serve.ts';
 export type { ServerSettings } from '../server/settings.ts';
 export { startObjectServer } from '../server/start.ts';
 export type { StartedServer } from '../server/start.ts';

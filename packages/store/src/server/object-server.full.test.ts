@@ -15,7 +15,7 @@ import { linkedPorts } from './linked-ports.ts';
 import { serveObjects, type ObjectServer, type ObjectServerOptions, type ServerSeams } from './object-server.ts';
 import { ServerConnector } from './server-connector.ts';
 import type { SharedMemory } from './ring.ts';
-import { objectServer } from './settings.ts';
+import { objectServer } from '../connectors/serve.ts';
 import { memoryOfMachine } from './shared-memory.ts';
 import type { MemorySharing } from './sharing.ts';
 import { serverLimits } from './wire.ts';

@@ -1,17 +1,14 @@
 import { availableParallelism } from 'node:os';
 // oxlint-disable-next-line no-restricted-imports -- here a clock is made
 import { nextTick } from 'node:process';
-import { isLoopback } from '@muster/base';
 import { ownUser } from '@muster/base/files';
-import { MetricsSnapshot, Registry } from '@muster/metrics';
 import type { PageAddress } from '@muster/metrics/server';
 import type { Clock, TlsOptions } from '@muster/rexi';
-import { authorityOf, ClusterError, systemClock, systemEntropy, wsTransport, type Transport } from '@muster/rexi';
+import { ClusterError, systemClock, systemEntropy, wsTransport, type Transport } from '@muster/rexi';
 import type { ConnectorConfig } from '../connector.ts';
-import { serveObjects, type ObjectServer, type ServerSeams } from './object-server.ts';
+import type { ServerSeams } from './object-server.ts';
 import type { WhenFull } from './room.ts';
 import { memoryOfMachine } from './shared-memory.ts';
-import { openSpill } from './spill-directory.ts';
 import { serverLimits } from './wire.ts';
 
 /** The options of an object server as plain data, for starting its process. */
@@ -74,42 +71,3 @@ export function turnsOf(): Clock | undefined {
   return availableParallelism() > 1 ? systemClock : undefined;
 }
 
-/**
- * Starts an object server in this process, which ends with it. To start one in its own process, use `startObjectServer`
- * or `muster-objects`.
- * @throws ClusterError `bad_options`, with the detail `EADDRINUSE` if a server with this name exists
- */
-export async function objectServer(settings: ServerSettings): Promise<ObjectServer> {
-  const { secret, spill: disk, listen, plaintext = false, metrics, ...options } = settings;
-  if (listen !== undefined) refusePlaintext(listen, plaintext);
-  const spill = disk && (await openSpill(disk));
-  try {
-    const server = await serveObjects({ ...options, listen, secret: secretOf(secret), spill }, ownSeams(options.tls));
-    return metrics === undefined ? server : await withPages(server, metrics);
-  } catch (error) {
-    await spill?.close();
-    throw error;
-  }
-}
-
-/** Only few servers need what serves HTTP. */
-async function withPages(server: ObjectServer, at: PageAddress): Promise<ObjectServer> {
-  const { observeProcess, serveMetrics } = await import('@muster/metrics/server');
-  const own = new Registry();
-  observeProcess(own);
-  const read = (): MetricsSnapshot => new MetricsSnapshot([...server.metrics().families, ...own.collect()]);
-  try {
-    const pages = await serveMetrics(at, read);
-    void server.closed.then(() => pages.close());
-    return { ...server, metricsUrl: `${pages.address}/metrics` };
-  } catch (error) {
-    await server.close();
-    throw error;
-  }
-}
-
-function refusePlaintext(listen: string, plaintext: boolean): void {
-  if (listen.startsWith('wss:') || plaintext || isLoopback(authorityOf(listen))) return;
-  const text = `${listen} can be reached from other machines and is not encrypted. Say wss://, with certificates, or plaintext if the network is trusted.`;
-  throw new ClusterError('bad_options', text, { detail: 'listen' });
-}

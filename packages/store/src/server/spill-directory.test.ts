@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { pattern, same } from '../testing/pattern.ts';
 import { newFolder } from '@muster/rigs/servers';
-import { openSpill } from './spill-directory.ts';
+import { openSpill } from '../connectors/spill-directory.ts';
 
 const root = newFolder('spill');
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -4,8 +4,8 @@ import { join, resolve } from 'node:path';
 import { privateDirectory } from '@muster/base/files';
 import type { Connector, ConnectorConfig } from '../connector.ts';
 import { StoreError } from '../errors.ts';
-import { openConnector } from '../connectors/open-connector.ts';
-import type { ServerSpill } from './object-server.ts';
+import { openConnector } from './open-connector.ts';
+import type { ServerSpill } from '../server/object-server.ts';
 
 /**
  * Opens the store for spilled objects. Files that a killed server left on a disk are removed by the next server with
