@@ -25,6 +25,7 @@ const names = [
   'metrics',
   'dashboard',
   'backends',
+  'own-actor',
   'base',
 ];
 /** Packages of the first release, which had a name of their own each. */
@@ -98,7 +99,7 @@ const forRequire = (file) => file.replace('./lib/', './lib/types/');
 function entryOf(name, path) {
   // The package `queue` has this entry.
   if (name === 'muster') return path === './queue' ? undefined : path;
-  if (name === 'base' || name === 'backends') return undefined;
+  if (descriptions.get(name).private) return undefined;
   if ('./public' in descriptions.get(name).exports && ['.', './public'].includes(path))
     return path === '.' ? undefined : `./${name}`;
   const entry = `./${name}${path.slice(1)}`;
@@ -192,7 +193,7 @@ export function assemble(compatible, to = root) {
       const here = `./lib/${name}/${file.replaceAll(sep, '/')}`;
       const text = readFileSync(join(root, 'packages', name, 'dist', file), 'utf8');
       const placed = optional(text, here, peers)
-        .replace(/(["'])(@muster\/[a-z/]+|#[a-z]+|msgpackr(?:\/pack)?)\1/g, (whole, quote, id) => {
+        .replace(/(["'])(@muster\/[a-z/-]+|#[a-z]+|msgpackr(?:\/pack)?)\1/g, (whole, quote, id) => {
           const there = modules.get(id);
           if (there === undefined) throw new Error(`${here} imports ${id}, which no package exports.`);
           const path = posix.relative(posix.dirname(here), there);

@@ -90,7 +90,7 @@ describe('The code in the pages', () => {
 });
 
 it('Each package imports only those that the table in ARCHITECTURE.md allows', () => {
-  const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| `packages\/(\w+)` \|.*\| (.*) \|$/gm)];
+  const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| `packages\/([\w-]+)` \|.*\| (.*) \|$/gm)];
   const names = rows.map(([, name = '']) => name);
   // Another branch may have left an ignored folder.
   const packages = readdirSync(join(root, 'packages')).filter((name) =>
@@ -103,7 +103,7 @@ it('Each package imports only those that the table in ARCHITECTURE.md allows', (
     const allowed = ['base', name, ...(cell.startsWith('all of the above') ? above : named)];
     const sources = readdirSync(join(root, 'packages', name, 'src'), { recursive: true, encoding: 'utf8' });
     return sources
-      .filter((file) => file.endsWith('.ts') && !/\.(?:test|test-d|long)\.ts$|(?:^|\/)(?:testing|model)\//.test(file))
+      .filter((file) => file.endsWith('.ts') && !/\.(?:test|test-d|long)\.ts$|(?:^|\/)testing\//.test(file))
       .flatMap((file) => {
         const code = readPage(`packages/${name}/src/${file}`).replaceAll(/^\s*(?:\/?\*|\/\/).*$/gm, '');
         return Array.from(code.matchAll(/(?:from |import ?\(?)'@muster\/(.+?)'/g), ([, path = '']) => path)

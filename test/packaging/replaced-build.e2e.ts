@@ -43,6 +43,7 @@ class Folder {
     for (const name of [
       'base',
       'backends',
+      'own-actor',
       'rexi',
       'metrics',
       'store',

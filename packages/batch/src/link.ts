@@ -1,16 +1,15 @@
 import {
-  backoffDelay,
   ClusterError,
   holdProcess,
+  messageOf,
   onAbort,
-  pause,
   systemClock,
   systemEntropy,
   wallClock,
   type Clock,
-  type ErrorCode,
   type Timer,
 } from '@muster/base';
+import { callWithRetry, isRetryable } from '@muster/own-actor';
 import { Catalog } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
 import { isRefused } from './catalog/ops.ts';
@@ -90,16 +89,6 @@ export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock 
   return handle;
 }
 
-/** Failures after which the catalog may answer, on this node or another. */
-const passing: ReadonlySet<ErrorCode> = new Set([
-  'executor_lost',
-  'unavailable',
-  'down',
-  'maintenance',
-  'overloaded',
-  'unreachable',
-  'lease_lost',
-]);
 const defaultTimeout = 30_000;
 /** Calls of one message, at most. */
 const mostOps = 500;
@@ -171,16 +160,10 @@ export class CatalogLink {
     const start = this.clock.now();
     // A timeout of 0 asks for one answer.
     const [until, limit] = [start + timeout, patience ? start + patience : Infinity];
-    let call = op;
-    for (let attempt = 0; ; attempt += 1) {
+    return this.#repeated(op, until, signal, async (call) => {
       if (signal?.aborted) throw cancelled(signal);
-      try {
-        return accepted<O>(await this.#enqueue(call, limit, signal));
-      } catch (error) {
-        await this.#mayRepeat(error, until, attempt);
-        call = again(op);
-      }
-    }
+      return accepted<O>(await this.#enqueue(call, limit, signal));
+    });
   }
 
   /** Makes a call that waits for rows or room. @throws BatchError `timeout` */
@@ -189,9 +172,8 @@ export class CatalogLink {
     const until = this.clock.now() + timeout;
     // Most calls need not wait, and so can share a message.
     let answer: ResultOf<O> = await this.ask(op, { timeout: Math.max(timeout, defaultTimeout), signal }, timeout);
-    let call = op;
     let waiter: number | undefined;
-    for (let attempt = 0; answer === 'empty' || answer === 'full';) {
+    const waitOnce = async (call: O): Promise<void> => {
       const left = until - this.clock.now();
       if (left <= 0) throw new BatchError('timeout', `${op.op} waited for ${timeout} ms`);
       if (signal?.aborted) throw cancelled(signal);
@@ -207,21 +189,20 @@ export class CatalogLink {
           ...(answer === 'full' && left > parkMs && { returns: true }),
         };
         answer = accepted<O>(await this.#park(parked, Math.min(left, parkMs), over, [signal, closed]));
-        [call, attempt] = [op, 0];
         const undo = signal?.aborted === true || closed?.aborted === true ? undoOf(op, answer) : undefined;
         if (undo !== undefined) {
           answer = 'empty' as ResultOf<O>;
           await this.ask(undo, { timeout: stopMs });
         }
       } catch (error) {
-        if ([over.signal, signal, closed].some((one) => one?.aborted)) continue;
-        await this.#mayRepeat(error, until, attempt);
-        [call, attempt] = [again(op), attempt + 1];
+        if (![over.signal, signal, closed].some((one) => one?.aborted)) throw error;
       } finally {
         timer?.cancel();
         release?.();
       }
-    }
+    };
+    // oxlint-disable-next-line no-unmodified-loop-condition -- waitOnce sets it
+    while (answer === 'empty' || answer === 'full') await this.#repeated(op, until, signal, waitOnce);
     return answer as Exclude<ResultOf<O>, 'empty' | 'full'>;
   }
 
@@ -253,19 +234,14 @@ export class CatalogLink {
     }
   }
 
-  async #mayRepeat(error: unknown, until: number, attempt: number): Promise<void> {
-    if (error instanceof BatchError) throw error;
-    if (isUnsendable(error))
-      throw new BatchError(
-        'bad_request',
-        `${error.text.replace(/\.$/, '')}; if it is too large, take fewer rows at a time`,
-        { cause: error },
-      );
-    const isPassing = error instanceof ClusterError && passing.has(error.code);
-    const delay = backoffDelay(backoff, attempt);
-    if (!isPassing || this.clock.now() + delay > until)
-      throw new BatchError('unavailable', error instanceof Error ? error.message : String(error), { cause: error });
-    await pause(delay, { clock: this.clock, holdsProcess: true });
+  #repeated<O extends Op, T>(
+    op: O,
+    deadline: number,
+    signal: AbortSignal | undefined,
+    send: (call: O) => Promise<T>,
+  ): Promise<T> {
+    const policy = { clock: this.clock, backoff, deadline, signal, isTemporary: isRetryable };
+    return callWithRetry((attempt) => send(attempt === 0 ? op : again(op)), policy).catch(throwBatchError);
   }
 
   #enqueue(op: Op, limit: number, signal: AbortSignal | undefined): Promise<OpOutcome> {
@@ -339,6 +315,13 @@ export class CatalogLink {
 /** Whether a call or its answer is too large for a message, or has a value that cannot travel. */
 export const isUnsendable = (error: unknown): error is ClusterError =>
   error instanceof ClusterError && error.code === 'not_serializable';
+
+function throwBatchError(cause: unknown): never {
+  if (cause instanceof BatchError) throw cause;
+  if (!isUnsendable(cause)) throw new BatchError('unavailable', messageOf(cause), { cause });
+  const text = `${cause.text.replace(/\.$/, '')}; if it is too large, take fewer rows at a time`;
+  throw new BatchError('bad_request', text, { cause });
+}
 
 /** Whether the answer grows with the catalog. */
 const isListing = (op: Op): boolean =>

@@ -4,12 +4,11 @@ import type { JobContext } from '@muster/worker/jobs';
 import type { LoadedFiles } from '../src/code/code-hash.ts';
 import type { EngineCluster } from '../src/run/job-calls.ts';
 import type { KeptRun } from '../src/run/kept-run.ts';
-import { LiveRun } from '../src/run/live-run.ts';
+import type { LiveRun } from '../src/run/live-run.ts';
 import type { ActorLike } from '../src/run/owner-client.ts';
 import type { RunEvent } from '../src/run/records.ts';
-import { runs } from '../src/run/runs.ts';
+import { apply, handlers, restore } from './owner.ts';
 
-type Handler = (run: LiveRun, args: unknown, ctx: object) => unknown;
 type Run = (args: never, ctx: JobContext) => unknown;
 type Jobs = Readonly<Record<string, { readonly run: Run }>>;
 type Placing = (place: object) => { readonly run: Run; readonly about: { readonly name: string; readonly run: Run } };
@@ -30,11 +29,11 @@ interface Owner {
 /** A cluster in this process for tests: jobs run here, and so do the owners of runs. Values are copied, as between processes. */
 export function clusterHere(first: Jobs, dataDir: string): ClusterHere {
   const owners = new Map<string, Owner>();
-  const { handlers } = runs.options as unknown as { readonly handlers: Readonly<Record<string, Handler>> };
   let jobs = tableOf(first);
+  const saved = async (): Promise<void> => undefined;
   let count = 0;
   const ownerOf = (key: string): Owner => {
-    const owner = owners.get(key) ?? { run: new LiveRun(key), kept: undefined, events: [] };
+    const owner = owners.get(key) ?? { run: restore(key, undefined, { saved }), kept: undefined, events: [] };
     owners.set(key, owner);
     return owner;
   };
@@ -43,7 +42,7 @@ export function clusterHere(first: Jobs, dataDir: string): ClusterHere {
     restart(takesSnapshot) {
       for (const [key, owner] of owners) {
         const { kept, events } = takesSnapshot ? { kept: owner.run.state.keep(), events: [] } : owner;
-        const run = new LiveRun(key, structuredClone(kept));
+        const run = restore(key, structuredClone(kept), { saved });
         for (const event of structuredClone(events)) run.apply(event);
         owners.set(key, { run, kept, events });
       }
@@ -52,9 +51,9 @@ export function clusterHere(first: Jobs, dataDir: string): ClusterHere {
       const ask = (handler: string, args: unknown, signal: AbortSignal): unknown => {
         const record = (...events: RunEvent[]): void => {
           ownerOf(key).events.push(...structuredClone(events));
-          for (const event of structuredClone(events)) ownerOf(key).run.apply(event);
+          for (const event of structuredClone(events)) apply(ownerOf(key).run, event);
         };
-        const ctx = { signal, record, saved: async () => undefined, node: 'here', delete: () => owners.delete(key) };
+        const ctx = { signal, record, saved, node: 'here', delete: () => owners.delete(key) };
         return handlers[handler]?.(ownerOf(key).run, structuredClone(args), ctx);
       };
       return {

@@ -39,9 +39,9 @@ export async function start(given: Command): Promise<TestServer & { pid(): numbe
   const launch = async (): Promise<Launched> => {
     const launched = await launchProcess(given);
     await answers(port, given.patience).catch(async (error: unknown) => {
-await launched.end();
-throw error;
-});
+      await launched.end();
+      throw error;
+    });
     return launched;
   };
   let server = await launch();
@@ -161,7 +161,10 @@ async function answers(port: number, patience: number | undefined): Promise<void
 }
 
 /** Polls until `look` returns something. @throws after `patience` ms */
-export async function poll<T>(look: () => Promise<T | undefined> | T | undefined, patience: number = 20_000): Promise<T> {
+export async function poll<T>(
+  look: () => Promise<T | undefined> | T | undefined,
+  patience: number = 20_000,
+): Promise<T> {
   const end = Date.now() + patience;
   for (;;) {
     const found = await look();

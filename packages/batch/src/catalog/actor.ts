@@ -1,5 +1,6 @@
 import { onAbort, systemClock, wallClock } from '@muster/base';
-import { actor, type Actor, type ActorContext, type MessageContext } from '@muster/worker/jobs';
+import { ownActor } from '@muster/own-actor';
+import type { Actor, ActorContext, MessageContext } from '@muster/worker/jobs';
 import { Catalog, type LoggedCall } from './catalog.ts';
 import { hideCatalog, showCatalog } from './catalog-figures.ts';
 import { Desk, type Record } from './desk.ts';
@@ -63,16 +64,12 @@ interface Handlers {
  * @example
  * export { catalog } from 'muster/batch';
  */
-export const catalog: Actor<State, Handlers> = actor<State, Handlers, object, LoggedCall>({
-  // Its process does not count among the executors of its node, which the jobs need.
-  ...{ [Symbol.for('muster.actor.own')]: true },
-  durable: true,
+export const catalog: Actor<State, Handlers> = ownActor({
   throws: 'reply',
   concurrent: ['ask', 'wait'],
-  mailbox: { size: 100_000 },
   idleMs: 'never',
-  init: (_, ctx) => begin(ctx),
-  apply(state, entry) {
+  init: (_: string, ctx: ActorContext) => begin(ctx),
+  apply(state, entry: LoggedCall) {
     state.answers = state.catalog.apply(entry);
   },
   handlers: {
@@ -91,12 +88,12 @@ export const catalog: Actor<State, Handlers> = actor<State, Handlers, object, Lo
         forget();
       }
     },
-  },
-  snapshot: (state) => snapshotOf(state.catalog),
+  } satisfies Handlers,
+  snapshot: (state: State) => snapshotOf(state.catalog),
   restore(_, stored: StoredCatalog, ctx) {
     const state = begin(ctx);
     restoreInto(state.catalog, stored);
     return state;
   },
-  terminate: ({ catalog: ended }) => hideCatalog(ended),
-});
+  terminate: ({ catalog: ended }: State) => hideCatalog(ended),
+}) as Actor<State, Handlers>;

@@ -91,8 +91,6 @@ export class LiveRun {
   readonly wakeUp: WakeUp = new WakeUp();
   /** Until when a process that had the run and has fallen silent may hang, by the clock of the owner. */
   silentUntil: number = -Infinity;
-  /** The owner's last question whether it has its log. */
-  check: { readonly at: number; readonly done: Promise<void> } | undefined;
   #holder: Holder | undefined;
   /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
   readonly #holders: Set<Holder> = new Set();

@@ -72,12 +72,12 @@ it('A watcher that has seen no change yet gets those that were made while it had
 
 it('A process stays alive while it waits to ask a lost owner again', async () => {
   const clock = virtualClock();
-  const pause = vi.spyOn(base, 'pause');
+  const retry = vi.spyOn(base, 'retry');
   const call = vi.fn<() => Promise<unknown>>().mockRejectedValueOnce(lost).mockResolvedValue({ is: 'value' });
   const asking = new OwnerClient({ actor: () => ({ call, stream: async function* () {} }) }, 'r', clock).value('facts');
   await clock.pass(50);
   await asking;
-  const waits = pause.mock.calls.filter(([, options]) => options.clock === clock);
+  const waits = retry.mock.calls.filter(([, options]) => options.clock === clock);
   expect(waits.map(([, options]) => options.holdsProcess)).toEqual([true]);
 });
 

@@ -1,4 +1,5 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
+import { callWithRetry, isRetryable } from '@muster/own-actor';
 import type { NodeInfo } from '@muster/coordinator';
 import { defaults, valueLimits } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
@@ -70,14 +71,8 @@ export class OwnerClient implements DocumentPort {
   async #repeated<T>(send: () => Promise<T>): Promise<T> {
     const dialled = whenDialled(this.#cluster);
     if (dialled !== undefined) await dialled;
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        return await send();
-      } catch (error) {
-        if (!isPassing(error) || attempt === attempts) throw error;
-        await pause(pauseMs, { clock: this.#clock, holdsProcess: true });
-      }
-    }
+    const isTemporary = (error: unknown, attempt: number): boolean => isPassing(error) && attempt + 1 < attempts;
+    return callWithRetry(send, { clock: this.#clock, backoff: { first: pauseMs, max: pauseMs }, isTemporary });
   }
 
   /** For handlers that know no transactions. */
@@ -224,5 +219,5 @@ function codeOf(error: unknown): ClusterError['code'] | undefined {
 
 /** The owner or its node was lost, and will be there again. Not so a node that the list leaves out. */
 export function isPassing(error: unknown): boolean {
-  return error instanceof ClusterError && error.retryable && error.detail !== 'keeper';
+  return isRetryable(error) && error.detail !== 'keeper';
 }

@@ -2,14 +2,10 @@
  * With a shared log, a process that cannot reach the owner of a run starts another one, which takes the log and does not know who executes
  * the run. So an owner keeps asking whether it has its log, and starts again if not; and a new one waits for that before it gives the run away.
  */
-import { pause, systemClock } from '@muster/base';
 import { livenessOf } from '@muster/base/os';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
-import type { LiveRun, Taken } from './live-run.ts';
-
-/** Milliseconds between two questions for the log. */
-const checkMs = 1_000;
+import type { Taken } from './live-run.ts';
 
 /** Milliseconds for which a new owner waits. A process that hangs does not come back, and its jobs live so long. */
 export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
@@ -59,30 +55,4 @@ export function thisProcess(): string {
 export function hasEnded(by: string): boolean {
   const pid = Number.parseInt(by, 10);
   return by === `${pid}@${hostname()}` && livenessOf(pid) === 'ended';
-}
-
-interface Saving {
-  saved(): Promise<void>;
-}
-
-/** Resolves if the owner had its log within the last second. If not, it ends, and its messages fail. All callers share one question. */
-export function hadLog(run: LiveRun, ctx: Saving): Promise<void> {
-  const now = systemClock.now();
-  if (run.check === undefined || now - run.check.at >= checkMs / 2) run.check = { at: now, done: ctx.saved() };
-  return run.check.done;
-}
-
-/** Keeps asking that, until the result is called. Streams would otherwise never hear of what the next owner records. */
-export function checkLog(run: LiveRun, ctx: Saving): () => void {
-  const over = new AbortController();
-  const { signal } = over;
-  const ask = async (): Promise<void> => {
-    for (;;) {
-      await pause(checkMs, { clock: systemClock, signal });
-      if (signal.aborted) return;
-      await hadLog(run, ctx);
-    }
-  };
-  ask().catch(() => undefined);
-  return () => over.abort();
 }

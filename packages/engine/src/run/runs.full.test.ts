@@ -4,14 +4,14 @@ import { virtualClock } from '@muster/rexi/testing';
 import { spawnSync } from 'node:child_process';
 import { hostname } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { LiveRun } from './live-run.ts';
+import type { LiveRun } from './live-run.ts';
 import { doubt, returnMs } from './presence.ts';
 import type { RunEvent } from './records.ts';
-import { runs, type Holding } from './runs.ts';
+import { apply, handlers, restore } from '../../test/owner.ts';
+import type { Holding } from './runs.ts';
 
 type Hold = (run: LiveRun, holding: Holding, ctx: object) => AsyncGenerator;
 type Note = (run: LiveRun, args: object, ctx: object) => Promise<unknown>;
-const { handlers } = runs.options as unknown as { readonly handlers: Readonly<Record<string, unknown>> };
 const [hold, note] = [handlers['hold'] as Hold, handlers['note'] as Note];
 
 /** An owner that has just read from its log that this process executes the run. */
@@ -21,11 +21,11 @@ function ownerAfter(by: string) {
   const now = vi.spyOn(systemClock, 'now').mockImplementation(() => clock.now());
   const end = new AbortController();
   onTestFinished(() => (end.abort(), timers.mockRestore(), now.mockRestore()));
-  const run = new LiveRun('r');
-  const record = (event: RunEvent): void => run.apply(event);
+  const saved = vi.fn(async () => undefined);
+  const run = restore('r', undefined, { saved });
+  const record = (event: RunEvent): void => apply(run, event);
   record({ is: 'owned', by });
   record({ is: 'status', status: 'running' });
-  const saved = vi.fn(async () => undefined);
   const claim = (holding: Holding, signal = end.signal): (() => Promise<unknown>) => {
     const rows = hold(run, { isDryRun: false, inRows: true, ...holding }, { signal, record, saved });
     return async () => (await rows.next()).value;
@@ -121,7 +121,7 @@ it('An owner that has lost its log does not tell its own process that it still h
   await expect(note(run, { fence: 1, events: [] }, { saved })).rejects.toThrow('lost its log');
 });
 
-it.each(['overview', 'facts', 'lines', 'runs', 'ask'])(
+it.each(['overview', 'facts', 'lines', 'runs', 'ask', 'snapshots'])(
   'An owner that has lost its log does not answer %s',
   async (name) => {
     const { run, saved } = ownerAfter('1@far');
@@ -132,7 +132,7 @@ it.each(['overview', 'facts', 'lines', 'runs', 'ask'])(
   },
 );
 
-it.each(['watch', 'follow'])('An owner asks for its log once a second for all who %s', async (name) => {
+it.each(['watch', 'follow', 'tail'])('An owner asks for its log once a second for all who %s', async (name) => {
   const { clock, run, saved } = ownerAfter('1@far');
   const { signal } = new AbortController();
   for (let watcher = 0; watcher < 3; watcher += 1)
@@ -151,7 +151,7 @@ describe('An order that a process has missed', () => {
     const { run, claim } = ownerAfter('1@far');
     await claim({ by: '1@far', fence: 1 })();
     for (const is of given) await order(run, { is }, { record: (event: RunEvent) => run.apply(event) });
-    const next = new LiveRun('r', run.state.keep());
+    const next = restore('r', run.state.keep(), { saved: async () => undefined });
     const end = new AbortController();
     const ctx = { signal: end.signal, record: (event: RunEvent) => next.apply(event) };
     const rows = hold(next, { isDryRun: false, ...holding }, ctx);

@@ -1,6 +1,6 @@
 import { onAbort, systemClock, systemEntropy } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/worker/jobs';
-import { actor } from '@muster/worker/jobs';
+import { ownActor } from '@muster/own-actor';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
 import { EngineError } from '../errors.ts';
@@ -9,7 +9,7 @@ import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
 import type { RunView, Taken, Title } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
-import { checkLog, doubt, hadLog, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
+import { doubt, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
@@ -39,24 +39,12 @@ export interface Holding {
 
 type Context = MessageContext<RunEvent>;
 
-/**
- * An owner that has lost its log lives until it notices that. It takes each later process for one that has lost the run, and its own for
- * the one that has it. So an answer that no event backs waits until the log is known to be this owner's.
- */
-async function recorded(ctx: Context, decide: () => readonly RunEvent[]): Promise<Reply> {
-  const answer = reply(() => {
+function recorded(ctx: Context, decide: () => readonly RunEvent[]): Reply {
+  return reply(() => {
     const events = decide();
     if (events.length > 0) ctx.record(...events);
     return events.length;
   });
-  if (answer.is !== 'value' || answer.value === 0) await ctx.saved();
-  return answer;
-}
-
-/** It reads first, so that the messages of a transaction keep their order. */
-function read<T>(run: LiveRun, ctx: Context, look: () => T): Promise<Reply<T>> {
-  const answer = reply(look);
-  return hadLog(run, ctx).then(() => answer);
 }
 
 /** Gives the process that had the run time to come to this owner. */
@@ -98,21 +86,11 @@ async function* changesOf(
 }
 
 async function* overviewsOf(run: LiveRun, inRows: boolean, ctx: Context): AsyncGenerator {
-  await hadLog(run, ctx);
+  await ctx.saved();
   while (!ctx.signal.aborted) {
     const { count } = run.wakeUp;
     yield* inRows ? rowsOf(run.overview()) : [reply(() => run.overview())];
     if (count === run.wakeUp.count) await run.wakeUp.next(ctx.signal);
-  }
-}
-
-/** Rows of a stream that ends if this owner loses its log. */
-async function* checked(run: LiveRun, ctx: Context, rows: AsyncIterable<unknown>): AsyncGenerator {
-  const stop = checkLog(run, ctx);
-  try {
-    yield* rows;
-  } finally {
-    stop();
   }
 }
 
@@ -121,22 +99,22 @@ async function* checked(run: LiveRun, ctx: Context, rows: AsyncIterable<unknown>
  * @example
  * export { runs } from 'muster/engine/jobs';
  */
-export const runs: Actor = actor({
-  // Its process does not count among the executors of its node, which the jobs need.
-  ...{ [Symbol.for('muster.actor.own')]: true },
-  durable: true,
+export const runs: Actor = ownActor({
   isolation: 'shared',
   throws: 'reply',
-  // Each watcher takes a place for as long as it watches.
-  mailbox: { size: 100_000 },
+  logChecks: {
+    ...{ ask: 'recent', overview: 'recent', facts: 'recent', lines: 'recent', runs: 'recent' },
+    // These concern only what this life has in memory, or end it.
+    ...{ rehearse: 'none', abort: 'none', report: 'none', remove: 'none' },
+  },
   concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'facts', 'inRows', 'follow', 'lines', 'tail'],
-  init: (key) => new LiveRun(key),
+  init: (key: string) => new LiveRun(key),
   apply: (run: LiveRun, event: RunEvent) => run.apply(event),
-  snapshot: (run) => run.state.keep(),
+  snapshot: (run: LiveRun) => run.state.keep(),
   restore: (key, kept: KeptRun) => new LiveRun(key, kept),
   handlers: {
-    ask: (run: LiveRun, { question, draft }: { question: Question; draft?: Draft }, ctx: Context) =>
-      read(run, ctx, () => run.documentOf(draft).ask(question, draft)),
+    ask: (run: LiveRun, { question, draft }: { question: Question; draft?: Draft }) =>
+      reply(() => run.documentOf(draft).ask(question, draft)),
 
     /** For a list that no message can carry. The first row has the revision, and each further one an item. */
     async *askInRows(run: LiveRun, { question, draft }: { question: Question; draft?: Draft }) {
@@ -165,7 +143,7 @@ export const runs: Actor = actor({
      * the caller goes on if he loses the stream. Earlier builds neither ask for that nor do it.
      */
     async *watch(run: LiveRun, args: Watching, ctx: Context) {
-      yield* checked(run, ctx, changesOf(run, args, ctx.signal));
+      yield* changesOf(run, args, ctx.signal);
     },
 
     complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
@@ -196,7 +174,6 @@ export const runs: Actor = actor({
           });
       });
       if (allowed.is !== 'value') return void (yield await ctx.saved().then(() => allowed));
-      const stopChecking = checkLog(run, ctx);
       let forget: (() => void) | undefined;
       const noteSilence = (): void => {
         if (hasFallenSilent(ctx.signal)) run.silentUntil = systemClock.now() + returnMs;
@@ -223,7 +200,6 @@ export const runs: Actor = actor({
         }
       } finally {
         forget?.();
-        stopChecking();
       }
     },
 
@@ -237,9 +213,9 @@ export const runs: Actor = actor({
         run.order(order);
       }),
 
-    overview: (run: LiveRun, _: undefined, ctx: Context) => read(run, ctx, () => run.overview()),
+    overview: (run: LiveRun) => reply(() => run.overview()),
 
-    facts: (run: LiveRun, _: undefined, ctx: Context) => read(run, ctx, () => run.facts(ctx.node)),
+    facts: (run: LiveRun, _: undefined, ctx: Context) => reply(() => run.facts(ctx.node)),
 
     snapshots: async (run: LiveRun) => reply(() => run.snapshots()),
 
@@ -257,10 +233,10 @@ export const runs: Actor = actor({
       }),
 
     async *follow(run: LiveRun, inRows: true | undefined, ctx: Context) {
-      yield* checked(run, ctx, overviewsOf(run, inRows === true, ctx));
+      yield* overviewsOf(run, inRows === true, ctx);
     },
 
-    lines: (run: LiveRun, filter: LineFilter, ctx: Context) => read(run, ctx, () => run.state.lines.read(filter)),
+    lines: (run: LiveRun, filter: LineFilter) => reply(() => run.state.lines.read(filter)),
 
     async *tail({ state, wakeUp }: LiveRun, filter: LineFilter, { signal }: Context) {
       let { after = 0 } = filter;
@@ -281,6 +257,6 @@ export const runs: Actor = actor({
         if (run !== undefined) ctx.record({ is: 'listed', run, isRemoved: true });
         return run !== undefined;
       }),
-    runs: (run: LiveRun, _: undefined, ctx: Context) => read(run, ctx, () => [...run.state.runs.values()]),
+    runs: (run: LiveRun) => reply(() => [...run.state.runs.values()]),
   },
-}) as unknown as Actor; // its messages are the engine's own
+}) as Actor; // its messages are the engine's own

@@ -1,12 +1,9 @@
 /** Nodes on virtual time, each with the owners of runs that were started on it. */
 import { ClusterError, onAbort, pause, type Clock } from '@muster/base';
-import { LiveRun } from '../../src/run/live-run.ts';
+import type { LiveRun } from '../../src/run/live-run.ts';
 import type { RunEvent } from '../../src/run/records.ts';
-import { runs } from '../../src/run/runs.ts';
+import { apply, handlers, restore } from '../owner.ts';
 import { WakeUp } from '../../src/wake-up.ts';
-
-type Handler = (run: LiveRun, args: unknown, ctx: object) => Promise<unknown> | AsyncIterable<unknown>;
-const { handlers } = runs.options as unknown as { readonly handlers: Readonly<Record<string, Handler>> };
 
 /** The log of an owner. Only the life that has opened it last may write. */
 export interface Log {
@@ -73,11 +70,7 @@ export class Machine {
     const life = this.lives.get(key) ?? this.#start(key);
     const { run, end } = life;
     const log = this.#net.logOf(key);
-    const save = (write: () => void = () => undefined): Promise<void> =>
-      (life.saved = life.saved.then(async () => {
-        if ((await this.#reachesLog()) && log.writer === life && !end.signal.aborted) write();
-        else this.#end(key, life, 'executor_lost');
-      })).then(() => end.signal.throwIfAborted());
+    const save = (write?: () => void): Promise<void> => this.#save(key, life, write);
     const stop = new AbortController();
     let fail: (error: unknown) => void = () => undefined;
     const ended = new Promise<never>((_, reject) => (fail = reject));
@@ -89,7 +82,7 @@ export class Machine {
     const ctx = {
       ...{ signal: stop.signal, node: this.name, saved: () => save() },
       record: (...events: RunEvent[]) => {
-        for (const event of structuredClone(events)) run.apply(event);
+        for (const event of structuredClone(events)) apply(run, event);
         save(() => log.events.push(...structuredClone(events))).catch(() => undefined);
       },
       delete: () => void save(() => ((log.events = []), (isDeleted = true))).catch(() => undefined),
@@ -113,6 +106,15 @@ export class Machine {
     }
   }
 
+  #save(key: string, life: Life, write?: () => void): Promise<void> {
+    const { signal } = life.end;
+    life.saved = life.saved.then(async () => {
+      if ((await this.#reachesLog()) && this.#net.logOf(key).writer === life && !signal.aborted) write?.();
+      else this.#end(key, life, 'executor_lost');
+    });
+    return life.saved.then(() => signal.throwIfAborted());
+  }
+
   async #reachesLog(): Promise<boolean> {
     const over = new AbortController();
     await pause(1, { clock: this.#net.clock });
@@ -124,7 +126,8 @@ export class Machine {
 
   #start(key: string): Life {
     const log = this.#net.logOf(key);
-    const life = { run: new LiveRun(key), end: new AbortController(), saved: Promise.resolve() };
+    const run = restore(key, undefined, { saved: () => this.#save(key, life) });
+    const life: Life = { run, end: new AbortController(), saved: Promise.resolve() };
     for (const event of structuredClone(log.events)) life.run.apply(event);
     this.lives.set(key, (log.writer = life));
     return life;

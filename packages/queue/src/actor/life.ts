@@ -126,11 +126,6 @@ export class Life {
     return this.#values.read(valueOf(value));
   }
 
-  /** See `Desk.confirmed`. */
-  confirmed<T>(handle: () => Promise<T>): Promise<T> {
-    return this.desk.confirmed(handle, () => this.#ctx.saved());
-  }
-
   async close(): Promise<void> {
     this.#inbox?.close();
     this.#figures.hide();

@@ -1,4 +1,5 @@
 import { ClusterError, shown } from '@muster/base';
+import { ownActor } from '@muster/own-actor';
 import { actorKey, workHandler, type Handlers } from '../protocol.ts';
 import type { Fact } from '../state/facts.ts';
 import { restoreInto, snapshotOf, type Snapshot } from '../state/snapshot.ts';
@@ -76,39 +77,28 @@ const handlers: {
  */
 export function queue(options: QueueOptions = {}): QueueDeclaration {
   const declared: Declared = { options, settings: settingsOf(options), name: '', jobs: [] };
-  // A durable actor, written out: workers and coordinators import this package, so it cannot import them.
-  return Object.freeze({
-    [Symbol.for('muster.actor')]: true,
-    [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => place(declared, name, jobs),
-    options: {
-      // Its process does not count among the executors of its node, which the jobs need.
-      [Symbol.for('muster.actor.own')]: true,
-      durable: true,
-      concurrent: Object.keys(handlers),
-      mailbox: { size: 100_000 },
-      idleMs: 'never',
-      // A caller that dies must not crash the queue of all others.
-      finishMs: 30_000,
-      startMs: 300_000,
-      snapshotMs: 5_000,
-      init: (_: string, ctx: ActorContext) => new State(declared, ctx),
-      apply: (state: State, facts: readonly Fact[]) => state.apply(facts),
-      snapshot: (state: State) => state.snapshot(),
-      restore(_: string, snapshot: Snapshot, ctx: ActorContext) {
-        const state = new State(declared, ctx);
-        restoreInto(state.table, snapshot);
-        return state;
-      },
-      terminate: (state: State) => state.close(),
-      handlers: Object.fromEntries(Object.entries(handlers).map(([name, handle]) => [name, confirmed(handle)])),
+  const actor = ownActor({
+    concurrent: Object.keys(handlers),
+    idleMs: 'never',
+    // A caller that dies must not crash the queue of all others.
+    finishMs: 30_000,
+    startMs: 300_000,
+    snapshotMs: 5_000,
+    init: (_: string, ctx: ActorContext) => new State(declared, ctx),
+    apply: (state: State, facts: readonly Fact[]) => state.apply(facts),
+    snapshot: (state: State) => state.snapshot(),
+    restore(_: string, snapshot: Snapshot, ctx: ActorContext) {
+      const state = new State(declared, ctx);
+      restoreInto(state.table, snapshot);
+      return state;
     },
+    terminate: (state: State) => state.close(),
+    handlers,
+  });
+  return Object.freeze({
+    ...actor,
+    [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => place(declared, name, jobs),
   }) as QueueDeclaration;
-}
-
-type Handler = (state: State, message: never, ctx: { readonly signal: AbortSignal }) => Promise<unknown>;
-
-function confirmed(handle: Handler): Handler {
-  return async (state, message, ctx) => state.life.confirmed(() => handle(state, message, ctx));
 }
 
 /** The node has loaded the module. @throws ClusterError `bad_options` */

@@ -1,4 +1,5 @@
-import { ClusterError, pause, backoffDelay, type Clock, type Entropy, type ErrorCode } from '@muster/base';
+import { ClusterError, pause, type Clock, type Entropy, type ErrorCode } from '@muster/base';
+import { callWithRetry, isRetryable } from '@muster/own-actor';
 import { QueueError } from '../errors.ts';
 import { actorKey, type Handlers, type Refusal } from '../protocol.ts';
 
@@ -24,20 +25,10 @@ export interface Bounds {
   readonly id?: string | undefined;
 }
 
-/** Failures after which the queue may answer, on this node or another. */
-const passing: ReadonlySet<ErrorCode> = new Set([
-  'executor_lost',
-  'unavailable',
-  'down',
-  'maintenance',
-  'overloaded',
-  'unreachable',
-  'lease_lost',
-  'fenced',
-  'deadline',
-  'timeout',
-  'killed',
-]);
+/** Further failures after which the queue may answer, on this node or another. */
+const interrupted: ReadonlySet<ErrorCode> = new Set(['fenced', 'deadline', 'timeout', 'killed']);
+const isTemporary = (error: unknown): boolean =>
+  (error instanceof ClusterError && interrupted.has(error.code)) || isRetryable(error);
 /** A message without an answer is then sent again, perhaps to another node. */
 const silentMs = 15_000;
 /** A queue that cannot answer yet says so within about this time. With less left, the caller would get a timeout in place of the reason. */
@@ -65,21 +56,13 @@ export class Link {
     { signal, id, until = this.host.clock.now() + this.timeout }: Bounds = {},
   ): Promise<Exclude<ReturnType<Handlers[Name]>, Refusal>> {
     const { clock, entropy } = this.host;
-    let reason: unknown;
-    for (let attempt = 0; ; attempt += 1) {
+    const call = (): Promise<unknown> => {
       const timeout = Math.ceil(Math.max(1, Math.min(silentMs, until - clock.now())));
-      let answer: unknown;
-      try {
-        answer = await this.#actor.call(handler, message, { timeout, ...(signal && { signal }) });
-      } catch (error) {
-        const delay = backoffDelay(backoff, attempt, entropy);
-        const isPassing = error instanceof ClusterError && passing.has(error.code);
-        // The last attempt has little time, and its end says less than the error before it.
-        if (!isPassing || error.code !== 'deadline' || reason === undefined) reason = error;
-        if (!isPassing || clock.now() + delay >= until) throw this.#told(reason, id);
-        await pause(delay, { clock, signal, holdsProcess: true });
-        continue;
-      }
+      return this.#actor.call(handler, message, { timeout, ...(signal && { signal }) });
+    };
+    const policy = { clock, entropy, signal, backoff, isTemporary, deadline: until };
+    for (;;) {
+      const answer = await callWithRetry(call, policy).catch((error: unknown) => Promise.reject(this.#told(error, id)));
       if (!isRefusal(answer)) return answer as Exclude<ReturnType<Handlers[Name]>, Refusal>;
       if (answer.refused !== 'unavailable' || clock.now() + lastAskMs >= until) throw refused(answer, id);
       await pause(backoff.first, { clock, signal, holdsProcess: true });

@@ -64,7 +64,7 @@ class Rig {
       signal,
       after: (ms, run) =>
         systemClock.after(ms, () => void (async () => signal.aborted || (await run()))().catch(() => this.stop())),
-      record: (facts) => (this.hooks.record?.(), void unsaved.push(...facts)),
+      record: (facts): void => (this.hooks.record?.(), kind.apply(state, facts), void unsaved.push(...facts)),
       saved: async () => {
         await this.hooks.before?.();
         signal.throwIfAborted();

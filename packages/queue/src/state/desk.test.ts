@@ -334,15 +334,6 @@ describe('The lease of a runner', () => {
   });
 });
 
-describe('A life that another one has replaced', () => {
-  it('gives no answer for which it has written nothing, and asks the log only then', async () => {
-    const { desk } = new Bench();
-    const replaced = (): Promise<void> => Promise.reject(new Error('replaced'));
-    await expect(desk.confirmed(() => desk.ask({ op: 'get', id: 'new' }), replaced)).rejects.toThrow('replaced');
-    await expect(desk.confirmed(() => desk.ask({ op: 'pause', isPaused: true }), replaced)).resolves.toBeUndefined();
-  });
-});
-
 describe('Cancelling', () => {
   it('finishes a waiting or delayed job at once', async () => {
     const bench = new Bench();

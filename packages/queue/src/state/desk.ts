@@ -63,7 +63,6 @@ export class Desk {
   readonly #changed: Set<string> = new Set();
   #planned: { readonly at: number; readonly timer: Timer } | undefined;
   #tickedAt = -Infinity;
-  #writes = 0;
 
   /** The table has all that the log has. */
   constructor(table: Table, settings: Settings, port: DeskPort) {
@@ -75,17 +74,6 @@ export class Desk {
     // Lining up a million jobs takes a while, in which no runner could be heard.
     this.#runners = new Runners(this.#core, port.now());
     this.#settle(now);
-  }
-
-  /**
-   * Handles a message, and answers only if no later life had begun when it came. A write shows that, and without one `saved` asks the log. A
-   * replaced life would deny accepted jobs, confirm ends that nobody has recorded, and keep runners idle.
-   */
-  async confirmed<T>(handle: () => T | Promise<T>, saved: () => Promise<void>): Promise<T> {
-    const writes = this.#writes;
-    const answer = await handle();
-    if (this.#writes === writes) await saved();
-    return answer;
   }
 
   add(message: AddMessage): AddAnswer {
@@ -273,10 +261,7 @@ export class Desk {
     );
     const { facts } = core;
     core.facts = [];
-    if (facts.length > 0) {
-      this.#writes += 1;
-      this.#port.record(facts);
-    }
+    if (facts.length > 0) this.#port.record(facts);
     for (const { asking, until, resolve } of polls) {
       if (asking.jobs.length === 0 && until > now.monotonic && runners.killsOf(asking).length === 0) continue;
       this.#polls.delete(asking.runner);

@@ -1,5 +1,6 @@
 // The queue as a durable actor: lives that may overlap, and the log that they share.
 import { ClusterError } from '@muster/base';
+import { LogCheck } from '@muster/own-actor';
 import { seededEntropy } from '@muster/rexi/testing';
 import { workHandler, type AddMessage, type Handlers, type WorkMessage } from '../../src/protocol.ts';
 import { Desk } from '../../src/state/desk.ts';
@@ -84,6 +85,7 @@ class QueueLife {
   readonly #lives: Lives;
   readonly #settings: Settings;
   readonly #table: Table;
+  readonly #log = new LogCheck(() => this.#saved());
   #desk: Desk | undefined;
   /** Messages that have come while it reads the log. */
   readonly #early: (() => void)[] = [];
@@ -146,6 +148,7 @@ class QueueLife {
 
   #record(facts: readonly Fact[]): void {
     const lives = this.#lives;
+    this.#log.wrote();
     this.#write(() => facts.forEach((fact) => (lives.facts.push(fact), lives.ledger.saved(fact))));
   }
 
@@ -203,13 +206,11 @@ class QueueLife {
       if (handler === 'add') return desk.add(this.#added(message));
       return handler === 'value' ? this.#value(message) : desk[handler](message);
     };
-    desk
-      .confirmed(handle, () => this.#saved())
-      .then(
-        (answer) =>
-          world.bug === 'answers do not wait for the log' ? send(answer) : this.#whenSaved(() => send(answer)),
-        (error: unknown) => world.check(false, `The handler ${handler} has thrown ${(error as Error).stack}`),
-      );
+    this.#log.strict(handle).then(
+      (answer) =>
+        world.bug === 'answers do not wait for the log' ? send(answer) : this.#whenSaved(() => send(answer)),
+      (error: unknown) => world.check(false, `The handler ${handler} has thrown ${(error as Error).stack}`),
+    );
   }
 
   #value({ id, of }: Parameters<Handlers['value']>[0]): unknown {

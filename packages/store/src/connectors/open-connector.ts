@@ -19,14 +19,8 @@ const kinds = new Map<string, OpenConnector>([
   ['lmdb', async (config, seams) => (await import('./lmdb.ts')).lmdbConnector(optionsOf(config, seams))],
   ['redis', async (config, seams) => (await import('./redis.ts')).redisConnector(optionsOf(config, seams))],
   ['nats', async (config, seams) => (await import('./nats.ts')).natsConnector(optionsOf(config, seams))],
-  [
-    'postgres',
-    async (config, seams) => (await import('./postgres.ts')).postgresConnector(optionsOf(config, seams)),
-  ],
-  [
-    'server',
-    async (config, seams) => (await import('./server.ts')).serverConnector(optionsOf(config, seams)),
-  ],
+  ['postgres', async (config, seams) => (await import('./postgres.ts')).postgresConnector(optionsOf(config, seams))],
+  ['server', async (config, seams) => (await import('./server.ts')).serverConnector(optionsOf(config, seams))],
   ['s3', async (config, seams) => (await import('./s3.ts')).s3Connector(optionsOf(config, seams))],
   ['multi', async (config, seams) => (await import('./multi.ts')).multiConnector(optionsOf(config, seams))],
 ]);

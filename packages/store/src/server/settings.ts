@@ -70,4 +70,3 @@ export function ownSeams(
 export function turnsOf(): Clock | undefined {
   return availableParallelism() > 1 ? systemClock : undefined;
 }
-

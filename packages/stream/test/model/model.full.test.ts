@@ -48,11 +48,11 @@ it.skipIf(lacks('redis-server'))(
 );
 
 describe('Random programs keep the promises of the guide while consumers, producers, brokers and the store fail,', () => {
-for (const { kind, needs, programs, together } of kinds.filter((each) => isChosen(each.kind))) {
-const { timeout, run } = searchOf(`stream --on ${kind}`, programs);
-it.concurrent(`on ${kind}`, { timeout }, async ({ skip, expect }) => {
-skip(needs !== undefined && lacks(needs));
-expect(await run((seed) => failureOf(seed, kind), together)).toEqual([]);
-});
-}
+  for (const { kind, needs, programs, together } of kinds.filter((each) => isChosen(each.kind))) {
+    const { timeout, run } = searchOf(`stream --on ${kind}`, programs);
+    it.concurrent(`on ${kind}`, { timeout }, async ({ skip, expect }) => {
+      skip(needs !== undefined && lacks(needs));
+      expect(await run((seed) => failureOf(seed, kind), together)).toEqual([]);
+    });
+  }
 });

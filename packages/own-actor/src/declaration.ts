@@ -1,0 +1,64 @@
+import { ClusterError } from '@muster/base';
+import { LogCheck } from './log-check.ts';
+
+interface LifeContext {
+  saved?(): Promise<void>;
+}
+
+type Handler<State> = (state: State, args: never, ctx: never) => unknown;
+
+/** The options of a durable actor. Those that are not named here reach the node as they are. */
+interface OwnActorOptions<State, Context, Name extends string> {
+  readonly init: (key: string, ctx: Context) => State;
+  readonly restore: (key: string, snapshot: never, ctx: Context) => State;
+  readonly apply: (state: State, event: never) => void;
+  readonly handlers: Readonly<Record<Name, Handler<State>>>;
+  /** Calls that need less than `LogCheck.strict`. */
+  readonly logChecks?: { readonly [Each in NoInfer<Name>]?: 'recent' | 'none' };
+  readonly [option: string]: unknown;
+}
+
+/** Declares a durable actor whose handlers check its log. It cannot call `actor`, because the worker imports the queue, which imports this. */
+export function ownActor<State extends object, Context extends LifeContext, Name extends string>(
+  given: OwnActorOptions<State, Context, Name>,
+): object {
+  const { init, restore, apply, handlers, logChecks, ...rest } = given;
+  const checks = new WeakMap<State, LogCheck>();
+  const checkOf = (state: State): LogCheck => checks.get(state) as LogCheck;
+  // The life asks, because the question of a message would get no answer after that message's end.
+  const begin = (state: State, ctx: Context): State => (checks.set(state, new LogCheck(() => askLog(ctx))), state);
+  const checked = (name: Name): Handler<State> => {
+    const [handle, level] = [handlers[name], logChecks?.[name] ?? ('strict' as const)];
+    if (level === 'none') return handle;
+    if (handle.constructor.name !== 'AsyncGeneratorFunction')
+      return (state, args, ctx) => checkOf(state)[level as 'strict' | 'recent'](() => handle(state, args, ctx));
+    return async function* (state, args, ctx) {
+      return yield* checkOf(state).polled(handle(state, args, ctx) as AsyncIterable<unknown>);
+    };
+  };
+  const options = {
+    // Its process does not count among the executors of its node, which the jobs need.
+    [Symbol.for('muster.actor.own')]: true,
+    durable: true,
+    // Each caller takes a place for as long as it waits or watches.
+    mailbox: { size: 100_000 },
+    ...rest,
+    init: (key: string, ctx: Context) => begin(init(key, ctx), ctx),
+    restore: (key: string, snapshot: never, ctx: Context) => begin(restore(key, snapshot, ctx), ctx),
+    apply(state: State, event: never): void {
+      apply(state, event);
+      checkOf(state).wrote();
+    },
+    handlers: Object.fromEntries((Object.keys(handlers) as Name[]).map((name) => [name, checked(name)])),
+  };
+  return Object.freeze({ [Symbol.for('muster.actor')]: true, options });
+}
+
+/** A node of b9d60ac may load this code, and cannot ask. There, only a write shows that the log is taken. */
+async function askLog(ctx: LifeContext): Promise<void> {
+  try {
+    await ctx.saved?.();
+  } catch (error) {
+    if (!(error instanceof ClusterError && error.code === 'version_mismatch')) throw error;
+  }
+}

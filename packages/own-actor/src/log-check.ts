@@ -1,0 +1,57 @@
+import { systemClock } from '@muster/base';
+
+/** Milliseconds between two questions to the log while a stream is open. */
+const pollMs = 1_000;
+
+/**
+ * Finds out whether one life of an actor still has its log. A life that was replaced would deny what its successor has acknowledged, and
+ * keep its callers waiting for ever.
+ */
+export class LogCheck {
+  readonly #saved: () => Promise<void>;
+  #writes = 0;
+  #last: { readonly at: number; readonly done: Promise<void> } | undefined;
+
+  /** `saved` asks the log. If another life has it, that rejects, and the node ends this life. */
+  constructor(saved: () => Promise<void>) {
+    this.#saved = saved;
+  }
+
+  wrote(): void {
+    this.#writes += 1;
+  }
+
+  /** Answers only if no later life had begun when the message came. A write shows that, since the node holds answers back for it. */
+  async strict<T>(handle: () => T | Promise<T>): Promise<T> {
+    const writes = this.#writes;
+    const answer = await handle();
+    if (this.#writes === writes) await this.#saved();
+    return answer;
+  }
+
+  /** Answers only if this life had its log half a second ago. All such messages share one question. */
+  async recent<T>(handle: () => T | Promise<T>): Promise<T> {
+    const [answer] = await Promise.all([handle(), this.#sharedQuestion()]);
+    return answer;
+  }
+
+  /** Keeps asking while the stream is open, which would otherwise never hear of what the next life records. */
+  async *polled(rows: AsyncIterable<unknown>): AsyncGenerator {
+    let isOpen = true;
+    const plan = (): unknown => isOpen && (timer = systemClock.after(pollMs, ask));
+    const ask = (): void => void this.#sharedQuestion().then(plan, () => undefined);
+    let timer = systemClock.after(pollMs, ask);
+    try {
+      return yield* rows;
+    } finally {
+      isOpen = false;
+      timer.cancel();
+    }
+  }
+
+  #sharedQuestion(): Promise<void> {
+    const now = systemClock.now();
+    if (this.#last === undefined || now - this.#last.at >= pollMs / 2) this.#last = { at: now, done: this.#saved() };
+    return this.#last.done;
+  }
+}
