@@ -65,7 +65,7 @@ export function group<Table extends Flags>(title: string, flags: Table): Table {
 export function readFlags<Table extends Flags>(
   argv: readonly string[],
   flags: Table,
-  { takesWords = false } = {},
+  { takesWords = false }: { readonly takesWords?: boolean } = {},
 ): Given<Table> {
   const all = Object.entries<Flag<unknown>>({ ...flags, help: toggle('') });
   const types = all.map(([name, { value }]) => [name, { type: value ? 'string' : 'boolean', multiple: true }] as const);
