@@ -1,36 +1,37 @@
-import { messageOf } from '@muster/base';
-import type { ActorFacts, Timer } from '@muster/rexi';
+import type { ActorFacts } from '@muster/rexi';
 import { Alarm } from './alarm.ts';
-import { ClusterError, ValueCodec } from '@muster/rexi';
-import type { ExecutorEvents, Failure } from '../../contract/executor.ts';
+import { ClusterError } from '@muster/rexi';
+import type { Failure } from '../../contract/executor.ts';
 import type { JobView } from '../../contract/views.ts';
-import type { SupervisorEnd } from '../../supervisor/spec.ts';
+import type { ChildSpec, SupervisorEnd, SupervisorRules } from '../../supervisor/spec.ts';
 import { errorOf, Supervisor } from '../../supervisor/supervisor.ts';
 import type { ActorEnd } from '../../job/actor.ts';
 import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
-import { intensityOf, specOf } from './child-spec.ts';
 import { Crash } from './crash.ts';
-import { FormerState } from './former-state.ts';
-import { HeldEvents } from '../journal/held-events.ts';
 import { Instance, maxOwedMs } from './instance.ts';
-import type { JournalLoss } from '../journal/journal.ts';
-import type { Journal } from '../journal/journal.ts';
-import { SnapshotWriter } from '../snapshots/keeping.ts';
-import type { Life, Lives } from '../journal/lives.ts';
-import { lossError } from './loss-error.ts';
+import type { Lives } from '../journal/lives.ts';
 import type { Message, MessageListener } from './message.ts';
-import { messageLife } from './message-life.ts';
 import type { ActorDown, ActorExit } from '../../contract/orders.ts';
-import { nameOf, remindOf, unreachable } from '../../contract/orders.ts';
-import { mayBeEndless, Overstay } from './overstay.ts';
+import { nameOf, unreachable } from '../../contract/orders.ts';
+import { Overstay } from './overstay.ts';
+import { Persistence } from './persistence.ts';
 import { maxPackingMs } from './process-time.ts';
 import type { ActorRules } from '../../contract/actor-rules.ts';
 import { hasSnapshots } from '../../contract/actor-rules.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
+
+// An actor from its first message to its end:
+//
+//   enter       gives a message to `ActorCore`, which has the mailbox and decides what happens next
+//   #perform    carries out what the core has decided
+//   #start      lets a supervisor start an `Instance`: one run of the actor, in one executor
+//   #run        gives a message its turn, through `Persistence`, which has the snapshot or the log
+//   #crashed    tells the `Watchers`, while the supervisor starts the next run
+//   #ended      follows the last run, once its state is stored
 
 export interface LiveActorOptions extends ActorsOptions {
   readonly kind: string;
@@ -51,8 +52,7 @@ export class LiveActor {
   readonly #exitListeners: (() => void)[] = [];
   /** Requests that wait for the end of the current run. */
   readonly #watchers: Watchers = new Watchers();
-  readonly #snapshots: SnapshotWriter;
-  readonly #former: FormerState;
+  readonly #persistence: Persistence;
   readonly #overstay: Overstay;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
@@ -67,28 +67,26 @@ export class LiveActor {
   #instance: Instance | undefined;
   /** Withdraws the offer of its executor. */
   #withdraw: (() => void) | undefined;
-  /** The log of the current run, for a durable actor. */
-  #journal: Journal | undefined;
-  #life: Life | undefined;
-  readonly #remindJob: string;
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
   /** The error after which its supervisor has given up. */
   #fatal: Crash | undefined;
-  /** Why the current run has lost its log. */
-  #loss: JournalLoss | undefined;
   readonly #alarm: Alarm;
 
   constructor(options: LiveActorOptions) {
     this.#options = options;
     this.#alarm = new Alarm(options.clock, () => this.#perform(this.#core.tick(this.#now)));
-    this.#remindJob = remindOf(options.kind);
     this.#since = options.clock.now();
     this.#rules = options.rules;
     this.#core = new ActorCore(options.rules);
-    this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
-    this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
+    this.#persistence = new Persistence({
+      ...options,
+      name: this.name,
+      messages: this.#messages,
+      end: (why) => this.#perform(this.#core.end(why, this.#now)),
+      crash: (cause) => this.#instance && this.#crash(this.#instance, cause),
+    });
     const dismiss = (job: JobView): void => this.#dismiss(job);
     const admit = (): void => this.#admit();
     this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
@@ -124,7 +122,7 @@ export class LiveActor {
 
   /** Whether its state is newer than the snapshot from which another node would start it. */
   get owesSnapshot(): boolean {
-    return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#snapshots.isBehind);
+    return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#persistence.snapshots.isBehind);
   }
 
   enter(job: JobView, listener: MessageListener, joins: boolean = false): void {
@@ -135,17 +133,11 @@ export class LiveActor {
     this.#perform(this.#core.arrive(message, joins && this.#instance?.hasAlike(job.entry) !== false));
   }
 
-  /** The index has named it. The answer is `due` if a reminder is. If it is starting or ending, the index names it again. */
-  async wake(): Promise<ActorDown> {
-    const [life, { phase, running, waiting }] = [this.#life, this.#core];
-    if (life?.schedule === undefined || life.journal.isErased || (phase !== 'ready' && phase !== 'busy'))
-      return { reason: 'none' };
-    const { schedule } = life;
-    if (schedule.due === 'reminder') return { reason: 'due' };
-    if (running + waiting > 0) schedule.use();
-    if (schedule.due === 'expiry') this.#erase(life);
-    await schedule.settle();
-    return { reason: 'none' };
+  /** The index has named it. If it is starting or ending, the index names it again. */
+  wake(): Promise<ActorDown> {
+    const { phase, running, waiting } = this.#core;
+    if (phase !== 'ready' && phase !== 'busy') return Promise.resolve({ reason: 'none' });
+    return this.#persistence.wake(running + waiting > 0);
   }
 
   /** Whether it is not running at all. */
@@ -223,12 +215,9 @@ export class LiveActor {
         this.#perform(this.#core.join(message));
   }
 
-  /** The messages that have started; default: with any log, or none. */
-  #running(journal?: Journal): JobView[] {
-    const all = [...this.#messages.values()];
-    return all.flatMap(({ job, held, hasStarted }) =>
-      (journal ? held?.journal === journal : hasStarted) ? [job] : [],
-    );
+  /** The messages that have started. */
+  #running(): JobView[] {
+    return [...this.#messages.values()].flatMap(({ job, hasStarted }) => (hasStarted ? [job] : []));
   }
 
   get #now(): number {
@@ -294,7 +283,7 @@ export class LiveActor {
       case 'check':
         return this.#instance?.check();
       case 'forget':
-        return this.#snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#forget();
+        return this.#persistence.snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#forget();
     }
   }
 
@@ -307,7 +296,7 @@ export class LiveActor {
   /** It has ended, and its state is only here. A message or a link that comes meanwhile starts it from that. */
   async #storeAgain(): Promise<void> {
     this.#isStoring = true;
-    await this.#snapshots.retry(snapshotRetryMs);
+    await this.#persistence.snapshots.retry(snapshotRetryMs);
     this.#isStoring = false;
     this.#tellEnd('none');
     this.#notifyExit();
@@ -332,7 +321,7 @@ export class LiveActor {
     this.#isLeaving = false;
     // The next run may start at another node, so the last snapshot must be stored first.
     void supervisor.ended.then(async (end) => {
-      await Promise.all([this.#snapshots.flush(), this.#journal?.close()]);
+      await this.#persistence.close();
       this.#ended(end);
     });
   }
@@ -343,130 +332,34 @@ export class LiveActor {
   }
 
   #instanceOptions(): InstanceOptions {
-    const { kind, executors, nextTask, clock } = this.#options;
+    const { kind, executors, nextTask, clock, note } = this.#options;
     const rules = (this.#rules = this.#nextRules);
     this.#core.useRules(rules);
     const task = nextTask();
-    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#beginPlain());
-    const operate: InstanceOptions['operate'] = (operation, payload) => this.#operate(operation, payload);
-    const keep = (snapshot: Uint8Array): void => (this.#core.saved(), this.#snapshots.store(snapshot));
-    const said = (line: unknown): void => this.#options.note('actor-said', { actor: this.name, line });
-    const up = (instance: Instance): void => this.#up(instance);
-    const down = (cause: string | undefined): void => this.#down(task, cause);
-    const hung = (instance: Instance, cause: string): void => this.#crash(instance, cause);
     return {
       executors,
       rules,
       kind,
       task,
-      args,
       clock,
       name: this.name,
-      up,
-      down,
-      hung,
+      args: () => this.#persistence.open(rules),
+      up: (instance) => this.#up(instance),
+      down: (cause) => this.#down(task, cause),
+      hung: (instance, cause) => this.#crash(instance, cause),
       movable: (instance) => this.#move(instance),
       prepared: (instance, isSafe) => this.#prepared(instance, isSafe),
       checked: (instance, cause) => this.#checked(instance, cause),
-      storeSnapshot: keep,
-      operate,
-      said,
+      storeSnapshot: (snapshot) => (this.#core.saved(), this.#persistence.snapshots.store(snapshot)),
+      operate: (operation, payload) => this.#persistence.operate(operation, payload),
+      said: (line) => note('actor-said', { actor: this.name, line }),
     };
-  }
-
-  /** The kind may have been durable in the run before. @throws ClusterError `unavailable` */
-  #beginPlain(): Promise<Uint8Array> {
-    void this.#journal?.close().catch(() => undefined);
-    this.#journal = undefined;
-    return this.#snapshots.args(this.keeps, () => this.#former.expectNoLog());
-  }
-
-  /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
-  async #beginJournal(): Promise<Uint8Array> {
-    const { lives, kind, key } = this.#options;
-    await this.#journal?.close();
-    this.#loss = undefined;
-    try {
-      const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
-        this.#lostLog(life.journal, loss),
-      );
-      [this.#life, this.#journal] = [life, life.journal];
-      await life.journal.begin();
-    } catch (cause) {
-      const text = messageOf(cause);
-      throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
-    }
-    return codec.pack({ key, confirms: true, plans: true });
-  }
-
-  async #operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
-    const journal = this.#journal as Journal;
-    if (operation === 'replay' && this.#rules.isOwn === true) return journal.page();
-    if (operation === 'replay') return this.#former.replayed(await journal.page());
-    if (operation === 'saved') return journal.saved().then(() => payload);
-    if (operation === 'append') return journal.append(payload);
-    journal.record(payload, () => undefined);
-    if (journal.agenda.usedUntil === undefined) this.#life?.schedule?.use();
-    return payload;
-  }
-
-  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
-  #erase(life: Life, by?: JobView): void {
-    const { lives, clock, fail } = this.#options;
-    if (life.journal.isErased) return;
-    lives.erase(this.name, life);
-    const error = new ClusterError(
-      'executor_lost',
-      `The actor ${this.name} was deleted while this message was running.`,
-    );
-    life.journal.whenSaved(() => {
-      const endAfter = (ms: number, is: (job: JobView) => boolean): Timer =>
-        clock.after(ms, () => this.#running(life.journal).forEach((job) => is(job) && fail(job, error)));
-      endAfter(0, (job) => job !== by && !job.hasReturned && mayBeEndless(job));
-      endAfter(this.#rules.stopMs, () => true);
-    });
-    this.#perform(this.#core.end('deleted', this.#now));
-  }
-
-  /** The turn of the order `delete`. */
-  #delete(message: Message, life: Life): void {
-    const { answer, fail } = this.#options;
-    this.#erase(life);
-    life.journal.saved().then(
-      () => answer(message.job, { reason: 'deleted' }),
-      (cause: unknown) => {
-        const text = `The actor ${this.name} has lost its log, and may not be deleted. Try again.`;
-        fail(message.job, new ClusterError('unavailable', text, { detail: 'log', cause }));
-      },
-    );
-  }
-
-  /**
-   * The actor can record nothing more. If another run has taken over the log, this one ends, and its messages go there.
-   * Messages that have recorded events fail, because a repetition would record them twice.
-   */
-  #lostLog(journal: Journal, loss: JournalLoss): void {
-    const { cause, isTaken } = loss;
-    // Replies of a run that has crashed may still wait for its log.
-    const isCurrent = journal === this.#journal;
-    if (isCurrent) this.#loss = loss;
-    if (isCurrent) this.#options.note('actor-log-lost', { actor: this.name, cause });
-    for (const { job, held } of [...this.#messages.values()]) {
-      if (held?.journal === journal) this.#options.fail(job, lossError(this.name, loss, isTaken && !held.hasEffects));
-    }
-    if (!isCurrent) return;
-    const instance = this.#instance;
-    if (isTaken) this.#perform(this.#core.end('moved', this.#now));
-    else if (instance !== undefined) this.#crash(instance, cause);
   }
 
   #up(instance: Instance): void {
     this.#instance = instance;
     this.#watchers.begin();
-    // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
-    if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
-      this.#journal.change({ usedUntil: null });
-    this.#life?.schedule?.begin();
+    this.#persistence.up();
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#exit(ended);
     this.#hold();
@@ -500,40 +393,9 @@ export class LiveActor {
     // A message that started at the same moment may have crashed it.
     if (instance === undefined || instance.executor.ending)
       return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
-    const life = this.#life;
-    if (life !== undefined && message.job.entry.actor?.order === 'delete') return this.#delete(message, life);
-    const isReminder = message.job.entry.name === this.#remindJob;
-    const due = isReminder ? life?.schedule?.deliver() : undefined;
-    // Another service has delivered it. The answer waits, because the next message would start within this call.
-    if (isReminder && due === undefined)
-      return this.#options.clock.soon(() => this.#options.answer(message.job, { reason: 'none' }));
-    if (due !== undefined) message.reminder = due.reminder;
-    life?.journal.confirmBlank();
-    life?.schedule?.use();
-    message.hasStarted = true;
-    message.turn({
-      ...(due && { args: due.args }),
-      executor: instance.executor,
-      actor: instance.task,
-      failed: (failure) => this.#failed(instance, failure),
-      ...(this.#journal && { hold: this.#delayedEvents(message, instance, this.#journal) }),
-    });
-  }
-
-  #delayedEvents(message: Message, instance: Instance, journal: Journal): (events: ExecutorEvents) => ExecutorEvents {
     const failed = (failure: Failure): void => this.#failed(instance, failure);
-    const over = (): void => this.#perform(this.#core.left(message, this.#now));
-    const [whole, { job }] = [this.#life as Life, message];
-    const life = messageLife(message, whole, { erase: () => this.#erase(whole, job), fail: this.#options.fail });
-    return (events) =>
-      (message.held = new HeldEvents({
-        events,
-        journal,
-        life,
-        executor: instance.executor,
-        failed,
-        handlerEnded: over,
-      }));
+    const handlerEnded = (): void => this.#perform(this.#core.left(message, this.#now));
+    this.#persistence.deliver(message, { executor: instance.executor, actor: instance.task, failed }, handlerEnded);
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
@@ -562,8 +424,7 @@ export class LiveActor {
     this.#options.note('actor-crashed', { actor: this.name, cause });
     // A linked actor acts on this, so it waits for the log like any other output.
     const tell = this.#watchers.take(true);
-    if (this.#journal === undefined) tell({ reason: 'crashed', cause });
-    else this.#journal.whenSaved(() => tell({ reason: 'crashed', cause }));
+    this.#persistence.whenSaved(() => tell({ reason: 'crashed', cause }));
   }
 
   #ended(end: SupervisorEnd): void {
@@ -595,13 +456,46 @@ export class LiveActor {
   }
 
   #refuse(message: Message, refusal: Refusal): void {
-    const loss = this.#loss;
-    if (refusal.detail === 'moved' && loss !== undefined) return message.refuse(lossError(this.name, loss, true));
-    message.refuse(errorFor(this.name, this.#rules, refusal, this.#fatal));
+    const moved = refusal.detail === 'moved' ? this.#persistence.redirection() : undefined;
+    message.refuse(moved ?? errorFor(this.name, this.#rules, refusal, this.#fatal));
   }
 }
 
-const codec = new ValueCodec();
-
 /** The pause between attempts to store the last snapshot of an actor that has ended, in ms. */
 const snapshotRetryMs = 2_000;
+
+interface Spec extends Pick<ChildSpec, 'id' | 'start'> {
+  readonly rules: () => ActorRules;
+  readonly nextRules: () => ActorRules;
+}
+
+/** The actor as a child of its supervisor. Its rules are read when needed, because they can change with each run. */
+function specOf({ id, start, rules, nextRules }: Spec): ChildSpec {
+  return {
+    id,
+    start,
+    get restart() {
+      return rules().policy;
+    },
+    get significant() {
+      return rules().policy !== 'permanent';
+    },
+    get startMs() {
+      return nextRules().startMs;
+    },
+    get shutdown() {
+      return rules().stopMs;
+    },
+  };
+}
+
+function intensityOf(rules: () => ActorRules): NonNullable<SupervisorRules['intensity']> {
+  return {
+    get maxRestarts() {
+      return rules().maxRestarts;
+    },
+    get withinMs() {
+      return rules().withinMs;
+    },
+  };
+}

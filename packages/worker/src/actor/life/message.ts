@@ -1,7 +1,6 @@
 import type { ClusterError } from '@muster/rexi';
 import type { Executor, ExecutorEvents, Failure } from '../../contract/executor.ts';
 import type { JobView } from '../../contract/views.ts';
-import type { Reminder } from '../reminders/agenda.ts';
 import type { HeldEvents } from '../journal/held-events.ts';
 import type { Letter } from './mailbox.ts';
 
@@ -11,7 +10,7 @@ export interface Turn {
   /** The actor's task number. */
   readonly actor: number;
   /** The packed arguments of the handler. Absent: those of the message. */
-  readonly args?: Uint8Array;
+  readonly args?: Uint8Array | undefined;
   /** The packed address, if the executor needs the idempotency key in it. */
   readonly address?: Uint8Array;
   /** Called when the handler has failed. */
@@ -33,6 +32,4 @@ export interface Message extends Letter, MessageListener {
   hasStarted?: boolean;
   /** Its delayed events after its start, for a durable actor. */
   held?: HeldEvents;
-  /** The reminder that it delivers. */
-  reminder?: Reminder;
 }
