@@ -1,8 +1,8 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
-import { backoffDelay, messageOf, within } from '@muster/base';
+import { messageOf, within } from '@muster/base';
 import { ownFile } from '@muster/base/files';
 import { expectPassed, withPipeTexts } from '@muster/base/os';
-import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
+import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
 import { checkTls, ClusterError, shownJobs, workHandler } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
@@ -12,6 +12,8 @@ import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
+import type { Spawned } from '../supervisor/respawner.ts';
+import { Respawner } from '../supervisor/respawner.ts';
 import { secretBytes } from './check-options.ts';
 import type { NodeOptions } from './options.ts';
 
@@ -24,18 +26,12 @@ interface Around {
 }
 
 /** One process of the runner. */
-interface Life {
+interface RunnerProcess extends Spawned {
   readonly child: ChildProcess;
-  readonly since: number;
-  readonly exited: Promise<unknown>;
   /** It has finished, or exited. */
   readonly finished: Promise<unknown>;
-  /** Heartbeats since it has said something. */
-  silence: number;
-  watch?: Timer;
 }
 
-const restarts = { first: 100, max: 10_000 };
 /** A runner that has lived so long begins the backoff anew. */
 const soundMs = 60_000;
 /** The share of a drain in which queued jobs may finish. The rest is for moving logs. */
@@ -65,13 +61,11 @@ const doubleWords = {
 export class QueueRunner {
   readonly #options: NodeOptions;
   readonly #around: Around;
+  readonly #respawner: Respawner<RunnerProcess>;
   #address = '';
   #tls: RunnerSetup['tls'];
   #queues: readonly string[] = [];
   #jobs: readonly string[] = [];
-  #life: Life | undefined;
-  #restart: Timer | undefined;
-  #deaths = 0;
   /** Why no runner works, and since when. */
   #down: { readonly why: string; readonly since: number } | undefined;
   #troubles: readonly QueueTrouble[] = [];
@@ -83,6 +77,14 @@ export class QueueRunner {
   constructor(options: NodeOptions, around: Around) {
     this.#options = options;
     this.#around = around;
+    this.#respawner = new Respawner({
+      clock: around.clock,
+      backoff: { first: 100, max: 10_000 },
+      checkMs: around.constants.heartbeat,
+      spawn: () => (this.#queues.length === 0 ? undefined : this.#spawn()),
+      isHung: (silentMs) => this.#isHung(silentMs),
+      died: (why) => this.#died(why),
+    });
   }
 
   /** Seconds, for each queue. */
@@ -116,7 +118,7 @@ export class QueueRunner {
 
   async reloaded(table: Table): Promise<void> {
     try {
-      if (this.#life === undefined) await this.check(table);
+      if (this.#respawner.current === undefined) await this.check(table);
       this.#serve(table);
     } catch (error) {
       const why = messageOf(error);
@@ -129,49 +131,39 @@ export class QueueRunner {
   /** Lets the jobs finish within their share of a drain. The runner stays, to carry logs away. Undefined: there is none. */
   finish(drainMs: number): Promise<unknown> | undefined {
     const { clock, constants } = this.#around;
-    const life = this.#life;
+    const runner = this.#respawner.current;
     this.#isLeaving = true;
-    this.#restart?.cancel();
-    if (life === undefined) return undefined;
+    this.#respawner.stopRestarting();
+    if (runner === undefined) return undefined;
     const ms = drainShare * drainMs;
-    send(life.child, { do: 'finish', ms });
-    return within(life.finished, { ms: ms + constants.killGrace + reportMs, clock, holdsProcess: true });
+    send(runner.child, { do: 'finish', ms });
+    return within(runner.finished, { ms: ms + constants.killGrace + reportMs, clock, holdsProcess: true });
   }
 
   /** Kills the jobs, gives the runner a moment to report that, and ends it. Undefined: there is none. */
   close(): Promise<void> | undefined {
-    const [life, finished] = [this.#life, this.#closing ?? this.finish(0)];
-    if (life === undefined) return this.#closing;
-    return (this.#closing ??= this.#end(life, finished));
+    const [runner, finished] = [this.#respawner.current, this.#closing ?? this.finish(0)];
+    if (runner === undefined) return this.#closing;
+    return (this.#closing ??= this.#end(runner, finished));
   }
 
-  async #end({ child, exited }: Life, finished: Promise<unknown> | undefined): Promise<void> {
-    const { clock, constants } = this.#around;
+  async #end({ child }: RunnerProcess, finished: Promise<unknown> | undefined): Promise<void> {
     await finished;
     send(child, { do: 'exit' });
-    const late = clock.after(2 * constants.kill, () => void child.kill('SIGKILL'));
-    await exited;
-    late.cancel();
+    await this.#respawner.close(2 * this.#around.constants.kill);
   }
 
   #serve(table: Table): void {
     if (this.#options.seams?.executors !== undefined) return;
     this.#queues = queuesIn(table);
-    if (this.#queues.length === 0 && this.#life === undefined) return;
+    if (this.#queues.length === 0 && this.#respawner.current === undefined) return;
     this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
-    if (this.#life === undefined) this.#spawn();
-    else send(this.#life.child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
+    if (this.#respawner.current === undefined) this.#respawner.start();
+    else send(this.#respawner.current.child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
   }
 
-  #spawn(): void {
-    this.#restart?.cancel();
-    if (this.#isLeaving || this.#queues.length === 0) return;
-    try {
-      this.#life = this.#follow(forkRunner());
-    } catch (error) {
-      return this.#died(messageOf(error));
-    }
-    const { child } = this.#life;
+  #spawn(): RunnerProcess {
+    const child = forkRunner();
     const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
     const own = { node, address: this.#address, advertise, dataDir: resolve(dataDir), tls: this.#tls };
     const key = Buffer.from(secretBytes(secret)).toString('base64');
@@ -181,52 +173,41 @@ export class QueueRunner {
       (known) => send(child, { do: 'peers', peers: known === 'none' ? [] : known }),
       (error: unknown) => this.#around.log.write('error', 'the peers are not known', { why: String(error) }),
     );
+    return this.#follow(child);
   }
 
-  #follow(child: ChildProcess): Life {
+  #follow(child: ChildProcess): RunnerProcess {
     const { clock } = this.#around;
+    const since = clock.now();
     let output = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-maxErrorOutput)));
     const exited = new Promise<string>((ended) => {
       child.on('error', (error) => child.pid === undefined && ended(error.message));
       child.once('close', (code, signal) => ended(`it ended with ${signal ?? `code ${code}`}. ${output}`.trim()));
-    }).then((why) => {
-      life.watch?.cancel();
-      this.#life = undefined;
-      if (clock.now() - life.since > soundMs) this.#deaths = 0;
-      if (!this.#isLeaving) this.#died(why);
+    }).finally(() => {
+      if (clock.now() - since > soundMs) this.#respawner.resetBackoff();
     });
     const finished = new Promise<void>((done) => {
       child.on('message', (message: FromRunner) => {
-        life.silence = 0;
+        this.#respawner.heard();
         if (message.is === 'finished') done();
         // Under `node --watch`, Node sends messages of its own.
         else if (message.is === 'alive') this.#heard(message.troubles);
       });
     });
-    const life: Life = { child, since: clock.now(), exited, finished: Promise.race([finished, exited]), silence: 0 };
-    this.#watch(life);
-    return life;
+    return { child, ended: exited, finished: Promise.race([finished, exited]) };
   }
 
-  /** It counts its own looks, so that an agent that was stopped itself blames nobody. */
-  #watch(life: Life): void {
+  #isHung(silentMs: number): boolean {
     const { clock, constants } = this.#around;
-    life.watch = clock.after(constants.heartbeat, () => {
-      life.silence += 1;
-      const ms = life.silence * constants.heartbeat;
-      if (ms > quietMs) this.#down ??= { why: 'Its runner is silent.', since: clock.now() - ms };
-      if (ms > Math.max(constants.vouch, quietMs)) life.child.kill('SIGKILL');
-      else this.#watch(life);
-    });
+    if (silentMs > quietMs) this.#down ??= { why: 'Its runner is silent.', since: clock.now() - silentMs };
+    return silentMs > Math.max(constants.vouch, quietMs);
   }
 
   #died(why: string): void {
     const { clock, log } = this.#around;
     this.#down ??= { why, since: clock.now() };
     log.write('warn', 'the runner of the queues has ended, and starts again', { why });
-    this.#restart = clock.after(backoffDelay(restarts, this.#deaths), () => this.#spawn());
-    this.#deaths += 1;
   }
 
   #heard(troubles: readonly QueueTrouble[]): void {

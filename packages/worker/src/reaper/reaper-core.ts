@@ -46,7 +46,7 @@ export function newReaper(now: number): ReaperState {
 }
 
 /** When the last message arrived, and when this side last checked its clock. */
-export interface Watch {
+interface Watch {
   readonly heardAt: number;
   readonly checkedAt: number;
 }
@@ -56,11 +56,7 @@ export interface Watch {
  * was running: a late check is skipped, and waiting messages are read before the next one. `every` is the check
  * interval.
  */
-export function silence(
-  { heardAt, checkedAt }: Watch,
-  { max, every }: { max: number; every: number },
-  now: number,
-): number {
+function silence({ heardAt, checkedAt }: Watch, { max, every }: { max: number; every: number }, now: number): number {
   const late = now - checkedAt > 2 * every;
   return !late && now - heardAt > max ? now - heardAt : 0;
 }

@@ -1,13 +1,13 @@
-import { backoffDelay } from '@muster/base';
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '@muster/rexi';
+import type { Spawned } from '../supervisor/respawner.ts';
+import { Respawner } from '../supervisor/respawner.ts';
 import { reaperMarkerName } from './markers.ts';
 import type { ProcessTree } from './processes.ts';
 import { processes } from './processes.ts';
-import type { WatchedTree, Watch } from './reaper-core.ts';
-import { silence } from './reaper-core.ts';
+import type { WatchedTree } from './reaper-core.ts';
 import type { FromReaper, ToReaper } from './messages.ts';
 import { lines } from './messages.ts';
 
@@ -50,10 +50,6 @@ const beatsPerLease = 5;
 /** Time in ms for a new reaper to answer. If the lease is longer, that applies. */
 const startTimeoutMs = 10_000;
 
-/** Delay before restarting a reaper that died, in ms. It doubles from the first value to the last. */
-const minDelayMs = 50;
-const maxDelayMs = 5_000;
-
 const main = new URL('./main.js', import.meta.url).href;
 
 /** Starts a reaper, and a new one whenever it dies or does not answer for one lease. */
@@ -69,27 +65,33 @@ interface Watched extends WatchedTree {
 class ReaperClient implements Reaper {
   readonly #options: ReaperOptions;
   readonly #watched: Map<number, Watched> = new Map();
-  /** Undefined if the process could not be started. */
-  #child: ChildProcess | undefined;
-  #exited: Promise<void> = Promise.resolve();
+  readonly #respawner: Respawner<Spawned>;
+  #pipe: Socket | undefined;
   #closing: Promise<void> | undefined;
-  #failures = 0;
   #beat: Timer | undefined;
-  #watch: Watch;
+  #beatAt: number;
   /** Maximum silence of the current reaper in ms. */
   #maxSilenceMs: number = startTimeoutMs;
   #lapsedAt = -Infinity;
 
   constructor(options: ReaperOptions) {
+    const { clock, lease, warn } = options;
     this.#options = options;
-    const now = options.clock.now();
-    this.#watch = { heardAt: now, checkedAt: now };
-    this.#start();
-    this.#beatsPerLease();
+    this.#beatAt = clock.now();
+    this.#respawner = new Respawner({
+      clock,
+      backoff: { first: 50, max: 5_000 },
+      checkMs: lease / beatsPerLease,
+      spawn: () => this.#start(),
+      isHung: (silentMs) => this.#isHung(silentMs),
+      died: (why) => warn(`The reaper ${why}; starting another one.`),
+    });
+    this.#respawner.start();
+    this.#sendBeats();
   }
 
   get pid(): number | undefined {
-    return this.#child?.pid;
+    return this.#respawner.current?.child.pid;
   }
 
   watch(prey: ProcessTree, dir: string): Promise<void> {
@@ -111,40 +113,21 @@ class ReaperClient implements Reaper {
 
   #noteLapse(): void {
     const now = this.#options.clock.now();
-    if (now - this.#watch.checkedAt > this.#options.lease) this.#lapsedAt = now;
+    if (now - this.#beatAt > this.#options.lease) this.#lapsedAt = now;
   }
 
   close(): Promise<void> {
-    return (this.#closing ??= this.#close());
-  }
-
-  async #close(): Promise<void> {
-    const { clock, lease } = this.#options;
     this.#beat?.cancel();
     this.#pipe?.end();
-    const timer = clock.after(lease, () => this.#child?.kill('SIGKILL'));
-    await this.#exited;
-    timer.cancel();
+    return (this.#closing ??= this.#respawner.close(this.#options.lease));
   }
 
-  /** Without free file descriptors, there is no process, or no pipe to it. */
-  get #pipe(): Socket | undefined {
-    const stdio: Partial<Pick<ChildProcess, 'stdio'>>['stdio'] = this.#child?.stdio;
-    return (stdio?.[3] as Socket | null | undefined) ?? undefined;
-  }
-
-  #start(): void {
-    const { clock, lease } = this.#options;
-    this.#watch = { ...this.#watch, heardAt: clock.now() };
-    this.#maxSilenceMs = Math.max(lease, startTimeoutMs);
-    try {
-      this.#child = this.#spawn();
-    } catch (error) {
-      this.#child = undefined;
-      return this.#replace(`cannot be started: ${String(error)}`);
-    }
-    this.#exited = whenEnded(this.#child).then((why) => this.#replace(why));
-    const pipe = this.#pipe;
+  #start(): Spawned {
+    this.#maxSilenceMs = Math.max(this.#options.lease, startTimeoutMs);
+    const child = this.#spawn();
+    // Without free file descriptors, there is no process, or no pipe to it.
+    const { stdio }: Partial<ChildProcess> = child;
+    const pipe = (this.#pipe = (stdio?.[3] as Socket | null | undefined) ?? undefined);
     pipe?.setEncoding('utf8');
     pipe?.on('error', () => undefined);
     pipe?.on(
@@ -152,6 +135,7 @@ class ReaperClient implements Reaper {
       lines((line) => this.#handleMessage(JSON.parse(line) as FromReaper)) as (chunk: string | Buffer) => void,
     );
     this.#sendState();
+    return { child, ended: whenEnded(child) };
   }
 
   /**
@@ -178,49 +162,33 @@ class ReaperClient implements Reaper {
     this.#send({ type: 'beat' });
   }
 
-  #replace(why: string): void {
-    if (this.#closing !== undefined) return;
-    const wait = backoffDelay({ first: minDelayMs, max: maxDelayMs }, this.#failures);
-    this.#failures += 1;
-    this.#maxSilenceMs = Infinity;
-    this.#options.warn(`The reaper ${why}; starting another one.`);
-    this.#options.clock.after(wait, () => {
-      if (this.#closing === undefined) this.#start();
-    });
-  }
-
   #handleMessage(message: FromReaper): void {
-    this.#failures = 0;
+    this.#respawner.heard();
+    this.#respawner.resetBackoff();
     this.#maxSilenceMs = this.#options.lease;
-    this.#watch = { ...this.#watch, heardAt: this.#options.clock.now() };
     if (message.type === 'beat') return;
     const watched = this.#watched.get(message.pid);
     watched?.acknowledge?.();
     if (watched !== undefined) watched.acknowledge = undefined;
   }
 
-  #beatsPerLease(): void {
+  #sendBeats(): void {
     const { clock, lease } = this.#options;
-    const every = lease / beatsPerLease;
-    const now = clock.now();
-    const silent = silence(this.#watch, { max: this.#maxSilenceMs, every }, now);
     this.#noteLapse();
-    this.#watch = { ...this.#watch, checkedAt: now };
-    if (silent > 0) this.#giveUp(silent);
+    this.#beatAt = clock.now();
     this.#send({ type: 'beat' });
-    this.#beat = clock.after(every, () => this.#beatsPerLease());
+    this.#beat = clock.after(lease / beatsPerLease, () => this.#sendBeats());
   }
 
-  /** A reaper that hangs watches nothing, and new executors would wait for it. Its end starts the next one. */
-  #giveUp(silent: number): void {
-    this.#options.warn(`The reaper was silent for ${Math.round(silent)} ms, and is killed.`);
-    this.#watch = { ...this.#watch, heardAt: this.#options.clock.now() };
-    this.#child?.kill('SIGKILL');
+  /** A reaper that hangs watches nothing, and new executors would wait for it. */
+  #isHung(silentMs: number): boolean {
+    if (silentMs <= this.#maxSilenceMs) return false;
+    this.#options.warn(`The reaper was silent for ${Math.round(silentMs)} ms, and is killed.`);
+    return true;
   }
 
   #send(message: ToReaper): void {
-    const pipe = this.#pipe;
-    if (pipe?.writable === true) pipe.write(`${JSON.stringify(message)}\n`);
+    if (this.#pipe?.writable === true) this.#pipe.write(`${JSON.stringify(message)}\n`);
   }
 }
 
