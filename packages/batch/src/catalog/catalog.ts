@@ -16,6 +16,7 @@ import type {
   Question,
   ResultOf,
   UnitList,
+  CatalogStatus,
 } from './ops.ts';
 import { mayHaveExpired, publishedBefore } from './ended.ts';
 import { Partition } from './partition.ts';
@@ -37,7 +38,6 @@ import {
   passOver,
   takeDrawn,
 } from './steps.ts';
-import { statusOf } from './status.ts';
 import { isEnough, type Task } from './task.ts';
 import { join, marked, newerUnits, settled, spread } from './units.ts';
 
@@ -576,4 +576,11 @@ export class Catalog implements CatalogState {
       }
     }
   }
+}
+
+function statusOf(state: CatalogState, now: number): CatalogStatus {
+  const partitions = [...state.partitions].map(([name, partition]) => [name, partition.status(now)] as const);
+  const checkpoint = state.saved && { name: state.saved.name, age: Math.max(0, now - state.saved.at) };
+  const [puts, garbage] = [state.puts.size, state.garbage.size];
+  return { partitions: Object.fromEntries(partitions), puts, garbage, ...(checkpoint && { checkpoint }) };
 }

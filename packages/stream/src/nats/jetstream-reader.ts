@@ -7,7 +7,6 @@ import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
-import { deleted } from './deleted.ts';
 import { forgetRemoved, takeAbandoned } from './drafts.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
@@ -601,4 +600,13 @@ export class JetStreamReader implements Subscription {
     const isTemporary = (error: unknown): boolean => !(error instanceof ClusterError) || error.retryable;
     return retryWhileAway(call, this.#options.nats.clock, (error) => !this.#isClosed && isTemporary(error));
   }
+}
+
+/** Those of the messages that the server has deleted from a stream that is no log, since no group needs them any more. */
+async function deleted(places: Places, topic: string, all: readonly Held[]): Promise<readonly Held[]> {
+  const isLeft = await Promise.all(all.map(({ place }) => places.has(topic, place)));
+  const absent = all.filter((_, at) => !isLeft[at]);
+  // A move deletes the stream and gives its messages other places, while other groups still need them.
+  const stream = absent.length > 0 ? await places.info(topic) : undefined;
+  return stream && !isLog(stream) ? absent : [];
 }

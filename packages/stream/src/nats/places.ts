@@ -23,7 +23,6 @@ import { isRetryable } from '../pause.ts';
 import { checkedGroup, type Kept } from './checked-group.ts';
 import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
-import { MessageId } from './message-id.ts';
 import { startOf, type StartFacts } from './start.ts';
 
 /** JetStream says times in nanoseconds. */
@@ -671,4 +670,17 @@ export function nameOf(token: string, config: ConsumerConfig | StreamInfo['confi
   if (encoded !== undefined) return decodeName(encoded);
   const escaped = /=([0-7][\da-f]|[cd][\da-f]{3}|e[\da-f]{5})/g;
   return token.replaceAll(escaped, (_, hex: string) => Buffer.from(hex, 'hex').toString());
+}
+
+/** The one header that an event needs, by which the server recognises what it has stored. Written as it travels: the client's own take longer. */
+class MessageId {
+  readonly #id: string;
+
+  constructor(id: string) {
+    this.#id = id;
+  }
+
+  encode(): Uint8Array {
+    return Buffer.from(`NATS/1.0\r\nNats-Msg-Id: ${this.#id}\r\n\r\n`, 'latin1');
+  }
 }

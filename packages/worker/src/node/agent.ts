@@ -30,7 +30,6 @@ import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
 import type { Limits } from './jobs/limits.ts';
-import { hasAnswer, needsSession } from './message-kinds.ts';
 import { JobMetrics } from './metrics/job-metrics.ts';
 import { eventCounter, observeNode } from './metrics/observe-node.ts';
 import type { Objects } from './objects.ts';
@@ -39,6 +38,22 @@ import { recordEvent } from './record.ts';
 import type { RequestedNode, Shell } from './requests/requested-node.ts';
 import { answer } from './requests/requests.ts';
 import type { LinkId, Session, SessionEffect } from './sessions.ts';
+
+/** Messages that require a session. */
+const needsSession: ReadonlySet<string> = new Set([
+  'cast',
+  'cast-args',
+  'stream-start',
+  'stream-cancel',
+  'ack',
+  'kill',
+  'answer',
+  'overdue',
+  'recast',
+]);
+
+/** Messages whose answers can be larger than themselves. */
+const hasAnswer: ReadonlySet<string> = new Set(['cast', 'request', 'object-get']);
 
 export interface AgentOptions extends Pick<
   JobsOptions,
