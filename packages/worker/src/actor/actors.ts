@@ -18,6 +18,15 @@ import type { ActorDown } from '../contract/orders.ts';
 import { orderEntry, readExit } from '../contract/orders.ts';
 import type { ActorRules } from '../contract/actor-rules.ts';
 
+// The agent's side of actors. Their code runs in executor/actor/, and job/actor.ts defines them.
+//
+//   life/        has the mailbox, the runs and the links of one actor
+//   snapshots/   stores the state of actors that are not durable
+//   journal/     stores the events of durable actors; `ActorLogs.of` chooses the log
+//   reminders/   knows when a durable actor must wake or expire
+//   placement/   answers coordinators that look for a log, or move it
+//   archive/     reads and copies logs for operators
+
 /** Maximum number of actors per node, including starting and ending ones. */
 const maxActors = 10_000;
 

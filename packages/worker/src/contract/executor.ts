@@ -13,6 +13,13 @@ import type { Capability } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 import type { Report } from '../wire/report.ts';
 
+// A job between the agent and an executor:
+//
+//   JobEntry         says what the jobs module has declared
+//   Executors        provides an `Executor`
+//   Executor         runs a `Task`, aborts it, or is killed
+//   ExecutorEvents   reports back; dispatch.ts makes them of the messages in wire/
+
 export type { Isolation } from './isolation.ts';
 
 /** The actor kind and the message that a job stands for. */

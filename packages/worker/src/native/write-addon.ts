@@ -6,6 +6,12 @@ import { os } from '@muster/base/os';
 import { processes } from '../reaper/processes.ts';
 import { addons } from './addons.ts';
 
+// The worker's native code. scripts/native.mjs compiles each C source into a module of base64, so that no install script is needed.
+//
+//   addon.c, watchdog.c   become addons.ts: `writeAddon` writes the file in the agent, and `loadAddon` loads it in an executor
+//   job-objects.c         becomes job-objects.ts: `loadJobObjects` loads it on Windows
+//   init.c                becomes programs.ts: `writeInit` writes the program that reaps orphans
+
 /**
  * Writes the addon of executors for Linux and this processor (addon.c) into a folder, and returns its path. Undefined: there is none, or
  * the folder does not take it.

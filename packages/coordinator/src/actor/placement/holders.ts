@@ -8,6 +8,15 @@ import { inDoubt } from './missing-logs.ts';
 import type { RostersOptions } from './rosters.ts';
 import { Rosters } from './rosters.ts';
 
+// How a coordinator finds the node of an actor:
+//
+//   actor-place.ts    chooses a node for its key
+//   homes.ts          remembers where it was found
+//   Holders           searches for a log that only one node has, and moves it
+//   rosters.ts        knows which nodes hold such logs
+//   missing-logs.ts   decides whether a log that was not found may begin anew
+//   left-copies.ts    decides about the copies that an interrupted move has left
+
 export interface HoldersOptions extends RostersOptions {
   /** Rejects if the node does not answer. */
   readonly ask: AskAboutLog;

@@ -10,6 +10,13 @@ import { identityOf, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
 
+// What operators do with logs:
+//
+//   StoredActors   reads and writes whole logs in a store
+//   entriesOf      reads a log while its actor may run
+//   explain        makes its entries readable
+//   moveLogs       copies all logs to another store (move-logs.ts)
+
 type ReadPart = (after: number) => ReturnType<GivenLogs['part']>;
 
 /** How often a log is read again that was trimmed or removed meanwhile. */

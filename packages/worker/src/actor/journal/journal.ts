@@ -19,6 +19,14 @@ import {
 import type { TakeOptions } from './take-log.ts';
 import { eraseLog, takeLog } from './take-log.ts';
 
+// The log of a durable actor during one run:
+//
+//   ActorLogs.of     chooses the log `kind/key` in the store that node/tree.ts has configured
+//   Lives.open       makes a `Journal` of it
+//   Journal.begin    takes the log over from the run before
+//   Journal.page     reads it for the executor's replay
+//   Journal.record   appends events, while `HeldEvents` holds back the output of their message
+
 /** Why nothing more can be recorded. */
 export interface JournalLoss {
   readonly cause: string;

@@ -9,6 +9,14 @@ import type { GivenLogs, LogPart } from './given-logs.ts';
 import { Introductions } from './introductions.ts';
 import { Recent } from '../recent.ts';
 
+// The node's side of finding and moving logs. The coordinator's `Holders` gives the orders, and contract/actor-order.ts explains them.
+//
+//   LogOrders.perform   carries out one order
+//   GivenLogs           knows whether a log is here, is leaving or has left
+//   Carriers            lets one coordinator at a time move a log
+//   KeptRoster          lists the nodes that hold logs
+//   Introductions       holds messages back until their coordinator has brought the roster
+
 export interface LogOrdersOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;

@@ -5,6 +5,13 @@ import { readChange } from './agenda.ts';
 import type { DueIndex } from './due-index.ts';
 import type { Journal } from '../journal/journal.ts';
 
+// A reminder from top to bottom:
+//
+//   Schedule.remind    records it in the actor's log, whose `Agenda` lists all that are open
+//   DueIndex           tells coordinators which actors to wake, also those that do not run
+//   Schedule.deliver   gives a due reminder to the message that a coordinator has sent for it
+//   Schedule.useUp     removes it with the first events of its handler
+
 export interface ScheduleOptions {
   readonly journal: Journal;
   readonly index: DueIndex;

@@ -6,6 +6,11 @@ import { flush, makeDirectory, replaceFile, whenFree } from '@muster/base/files'
 import { ClusterError, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
 
+// A snapshot on its way from the executor to a store:
+//
+//   SnapshotWriter   writes those of one actor in order, and repeats a failed write (keeping.ts)
+//   Snapshots        is the store of a node: `memorySnapshots`, `fileSnapshots`, or `StoreSnapshots`, which nodes share
+
 /**
  * The latest snapshot of one actor. Only one run of the actor uses it at a time: it reads first, and then writes one
  * after the other.

@@ -14,6 +14,13 @@ import { RunningTask } from '../tasks/running-task.ts';
 import { SharedTime } from './shared-time.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
 
+// An actor inside its executor. It is one long task, and each of its messages is another one.
+//
+//   begin    makes the state, with `init`, from a snapshot, or through `Replay`
+//   admit    lets a message in
+//   record   passes events to `DurableState`, which applies them and sends them to the agent
+//   unwind   ends the actor, with a last snapshot if its kind has snapshots
+
 /** The start arguments of an actor. */
 interface ActorArgs {
   readonly key: string;

@@ -13,6 +13,13 @@ import type { FromExecutor, RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { emptyReport } from '../../wire/report.ts';
 
+// A job inside its executor:
+//
+//   begin      calls it, as a `FunctionTask`, `StreamTask` or `BatchTask`, with the `ctx` of task-context.ts
+//   abort      asks it to end early
+//   conclude   packs its value and sends it
+//   fail       sends its error, as failure.ts describes it
+
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
 const maxUnreportedLines = 256;
 
