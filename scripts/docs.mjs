@@ -131,9 +131,19 @@ ${usage()}
 ## muster
 
 \`\`\`
-${[musterUsage(), ...Object.entries(commands).map(([name, command]) => command.help(name))].join('\n\n')}
+${[musterUsage(), ...commandParagraphs()].join('\n\n')}
 \`\`\`
 `;
+}
+
+/** A group of flags that commands share stands only with the first of them. */
+function* commandParagraphs() {
+  const firsts = new Map();
+  for (const [name, command] of Object.entries(commands))
+    for (const text of command.help(name).split('\n\n')) {
+      yield firsts.has(text) ? `${text.split('\n')[0]} as for muster ${firsts.get(text)}` : text;
+      if (!firsts.has(text)) firsts.set(text, name);
+    }
 }
 
 function metrics() {

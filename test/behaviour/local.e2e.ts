@@ -150,9 +150,9 @@ describe('a cluster inside one command', () => {
   });
 
   it.each([
-    ['jobs', { jobs: '' }, /jobs is the module/],
-    ['nodes', { jobs: 'x', nodes: 0 }, /nodes is how many .* 1 to 64, not 0/],
-    ['an option that there is not', { jobs: 'x', node: 2 }, /no option "node" for Cluster\.local/],
+    ['jobs', { jobs: '' }, /jobs must be the module/],
+    ['nodes', { jobs: 'x', nodes: 0 }, /nodes must be .* 1 to 64; got 0/],
+    ['an option that there is not', { jobs: 'x', node: 2 }, /Unknown option "node" for Cluster\.local/],
   ])('is refused for the wrong %s before anything is started', async (_what, options, says) => {
     const refused = await failureOf(inLab(() => Cluster.local(options)));
     expect(refused).toMatchObject({ code: 'bad_options', message: expect.stringMatching(says) as string });

@@ -35,4 +35,4 @@ export { Slots } from './slots.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';
-export { messageOf, warn } from './warn.ts';
+export { messageOf, warn, warnOfUnknown } from './warn.ts';

@@ -45,7 +45,8 @@ export interface Subject {
   readonly of: string;
   /** A prefix for names, e.g. `merge.`. */
   readonly within?: string;
-  readonly context?: ErrorContext;
+  /** A function gets the name of the wrong option. */
+  readonly context?: ErrorContext | ((name: string) => ErrorContext);
 }
 
 /**
@@ -53,16 +54,19 @@ export interface Subject {
  * @throws ClusterError `bad_options` with the option's name and what it must be.
  */
 export function checkOptions(options: unknown, rules: Readonly<Record<string, Rule>>, subject: Subject): void {
-  const { of, within = '', context = {} } = subject;
-  if (!isObject(options))
-    throw new ClusterError('bad_options', `The options of ${of} must be an object; got ${shown(options)}.`, context);
+  const { of, within = '' } = subject;
+  if (!isObject(options)) throw bad(subject, '', `The options of ${of} must be an object; got ${shown(options)}.`);
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
-    if (rule === undefined) throw unknown(name, Object.keys(rules), subject);
+    if (rule === undefined) throw bad(subject, name, unknownText(name, Object.keys(rules), subject));
     if (value === undefined || rule.holds(withoutHoles(value))) continue;
     const got = rule.isSecret && value !== '' ? `a value of type ${typeof value}` : shown(value);
-    throw new ClusterError('bad_options', `${within}${name} must be ${rule.is}; got ${got}.`, context);
+    throw bad(subject, name, `${within}${name} must be ${rule.is}; got ${got}.`);
   }
+}
+
+function bad({ context = {} }: Subject, name: string, text: string): ClusterError {
+  return new ClusterError('bad_options', text, typeof context === 'function' ? context(name) : context);
 }
 
 /** `every` skips the holes of a list, so rules get undefined in their place. */
@@ -70,7 +74,7 @@ function withoutHoles(value: unknown): unknown {
   return Array.isArray(value) && value.includes(undefined) ? Array.from(value) : value;
 }
 
-function unknown(name: string, names: readonly string[], { of, within = '', context = {} }: Subject): ClusterError {
+export function unknownText(name: string, names: readonly string[], { of, within = '' }: Subject): string {
   const near = names
     .map((known) => ({ known, far: distance(name.toLowerCase(), known.toLowerCase()) }))
     .filter(({ known, far }) => far <= Math.max(1, Math.floor(known.length / 3)))
@@ -78,7 +82,7 @@ function unknown(name: string, names: readonly string[], { of, within = '', cont
   const known = names.map((each) => within + each).join(', ');
   const rest =
     near === undefined ? `known options: ${known}.` : `did you mean "${within}${near}"? Known options: ${known}.`;
-  return new ClusterError('bad_options', `Unknown option "${within}${name}" for ${of}; ${rest}`, context);
+  return `Unknown option "${within}${name}" for ${of}; ${rest}`;
 }
 
 /** Formats a value for a message, shortened if necessary. */

@@ -1,9 +1,32 @@
-import { isObject, shown } from './rules.ts';
+import { isObject, shown, unknownText } from './rules.ts';
 
 /** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`, who see `kind` as its name or code. */
 export function warn(text: string, kind: `Muster${string}` | { readonly code: string } = 'MusterWarning'): void {
   // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
   process.emitWarning(text, kind as string); // Node takes either, in two overloads.
+}
+
+/** The unknown options that this process has warned of. Their names may come from data, so there is a limit. */
+const warned = new Set<string>();
+const mostWarned = 100;
+
+/**
+ * Warns once of each unknown option, for a function that was released without a check. A new function refuses them with `checkOptions`.
+ * If `names` lacks an option of the type, the call does not compile.
+ */
+export function warnOfUnknown<Options extends object, const Name extends string>(
+  options: Options | undefined,
+  names: readonly Name[] & NoInfer<keyof Options extends Name ? unknown : never>,
+  of: string,
+): void {
+  for (const name in options) {
+    if ((names as readonly string[]).includes(name)) continue;
+    // An instance of a class has other properties by right, such as a job's context that is passed for its signal.
+    if (options.constructor?.name !== 'Object' || warned.size >= mostWarned) return;
+    if (options[name] === undefined || warned.has(`${of} ${name}`)) continue;
+    warned.add(`${of} ${name}`);
+    warn(`${unknownText(name, names, { of })} The option is ignored.`);
+  }
 }
 
 /** The message of anything that was thrown. */

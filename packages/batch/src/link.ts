@@ -6,6 +6,7 @@ import {
   systemClock,
   systemEntropy,
   wallClock,
+  warnOfUnknown,
   type Clock,
   type Timer,
 } from '@muster/base';
@@ -36,7 +37,9 @@ export interface CatalogHandle {
 }
 
 /** A catalog in this process, for tests and for pipelines that need neither several processes nor to survive. */
-export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock } = {}): CatalogHandle {
+export function memoryCatalog(options: { readonly clock?: Clock } = {}): CatalogHandle {
+  warnOfUnknown(options, ['clock'], 'memoryCatalog');
+  const { clock = systemClock } = options;
   const catalog = new Catalog();
   const start = wallClock() - clock.now();
   const now = (): number => Math.floor(start + clock.now());

@@ -5,6 +5,7 @@ import {
   ClusterError,
   isObject,
   shown,
+  warnOfUnknown,
   type Clock,
   type Rule,
   type Rules,
@@ -120,8 +121,10 @@ function mustBeOptions(of: string, options: unknown): void {
 }
 
 /** A copy of the bounds in an object that may have more, as the `ctx` of a job. @throws ClusterError `bad_options` */
-export function boundsIn(of: string, options: CallBounds): CallBounds {
+export function boundsIn(of: string, options: CallBounds, ...others: readonly string[]): CallBounds {
   mustBeOptions(of, options);
+  // A copy of a meta may stand in the place of options.
+  if (!('columns' in options)) warnOfUnknown(options, ['timeout', 'signal', ...others], of);
   const own = { timeout: options.timeout ?? undefined, signal: options.signal ?? undefined };
   if ((own.timeout ?? own.signal) !== undefined) checkOptions(own, bounds, { of });
   return own;

@@ -116,3 +116,7 @@ export interface ConnectorConfig {
   /** Options of this kind of connector. */
   readonly [option: string]: unknown;
 }
+
+/** The names of the options of calls, for `warnOfUnknown`. */
+export const ofCalls = ['signal', 'timeout', 'deadline'] as const;
+export const ofHolds = [...ofCalls, 'ms'] as const;

@@ -1,5 +1,5 @@
 import { isAbsolute, resolve } from 'node:path';
-import { anything, CallerContext, checkOptions, ClusterError, isObject, type Rules } from '@muster/base';
+import { anything, CallerContext, checkOptions, ClusterError, isObject, warnOfUnknown, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from './connector.ts';
 import { StoreError } from './errors.ts';
@@ -100,7 +100,9 @@ export async function openStore(options: OpenStoreOptions): Promise<RegisteredSt
  * Registers a store by its config. It is opened on first use.
  * @throws StoreError `taken`, unless it is registered with the same config; ClusterError `bad_options`.
  */
-export function registerStore(config: StoreConfig, { replace = false }: { readonly replace?: boolean } = {}): void {
+export function registerStore(config: StoreConfig, options: { readonly replace?: boolean } = {}): void {
+  warnOfUnknown(options, ['replace'], 'registerStore');
+  const { replace = false } = options;
   const known = byName.get(config.name);
   if (known && !replace && isSame(known.config, config)) return;
   register(config, replace);

@@ -1,9 +1,9 @@
 import type { StoreCodec } from './serial/store-codec.ts';
-import { ClusterError, systemClock, type Clock } from '@muster/base';
+import { ClusterError, systemClock, warnOfUnknown, type Clock } from '@muster/base';
 import { formatsWritten, type RefHook } from '@muster/rexi';
 import type { MaybePromise } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
-import type { ByteStore, CallOptions, Connector, PutOptions } from './connector.ts';
+import { ofCalls, type ByteStore, type CallOptions, type Connector, type PutOptions } from './connector.ts';
 import { lostNames, StoreError } from './errors.ts';
 import { giveAway } from './given-away.ts';
 import { UnresolvedRefs } from './lazy/unresolved.ts';
@@ -58,6 +58,13 @@ export interface GetOptions extends CallOptions {
   readonly default?: unknown;
 }
 
+const ofStores = [
+  ...(['name', 'connector', 'codec', 'clock', 'cacheBytes'] as const),
+  ...(['values', 'compress', 'named', 'measuredAs', 'formats'] as const),
+];
+const ofPuts = [...ofCalls, 'tags', 'announce'] as const;
+const ofGets = [...ofCalls, 'default'] as const;
+
 /**
  * Keeps values and returns references to them, over any connector. `openStore` opens one. Objects never change, so their bytes are cached; each
  * `get` decodes them again, unless `values` is `frozen`.
@@ -95,7 +102,9 @@ export class Store implements Resolver {
   #closed = false;
 
   /** @throws ClusterError `bad_options` */
-  constructor({ name, connector, codec = storeCodec, clock = systemClock, ...options }: StoreOptions) {
+  constructor(options: StoreOptions) {
+    warnOfUnknown(options, ofStores, 'a Store');
+    const { name, connector, codec = storeCodec, clock = systemClock } = options;
     const { cacheBytes, values = 'fresh', compress, named = false, formats = formatsWritten() } = options;
     if (values !== 'fresh' && values !== 'frozen')
       throw new ClusterError('bad_options', `values must be 'fresh' or 'frozen'; got ${JSON.stringify(values)}.`);
@@ -124,6 +133,7 @@ export class Store implements Resolver {
    * @throws ClusterError `not_serializable`, StoreError `full`
    */
   async put<T>(value: T, options: PutOptions = {}): Promise<ObjectRef<T>> {
+    warnOfUnknown(options, ofPuts, 'put');
     this.#mustBeOpen();
     const encoded = this.#encode(value, options);
     return this.putEncoded<T>(encoded instanceof Promise ? await encoded : encoded, options);
@@ -134,6 +144,7 @@ export class Store implements Resolver {
    * `full`
    */
   async putEncoded<T>(object: Uint8Array, options: PutOptions = {}): Promise<ObjectRef<T>> {
+    warnOfUnknown(options, ofPuts, 'putEncoded');
     this.#mustBeOpen();
     if (!this.connector.keepsReferences) giveAway(object);
     return this.#metered('put', object.length, async () => {
@@ -161,6 +172,7 @@ export class Store implements Resolver {
    * @throws StoreError `missing`, `evicted`, `lost`, `timeout`, `cancelled`, `corrupt`, `bad_key` or `closed`.
    */
   async get(key: string, options: GetOptions = {}): Promise<unknown> {
+    warnOfUnknown(options, ofGets, 'get');
     this.#mustBeOpen(key);
     const cached = this.#cache.get(checkKeyText(key));
     if (cached === undefined) this.#misses += 1;
@@ -180,6 +192,7 @@ export class Store implements Resolver {
    * like `get`
    */
   async bytes(key: string, options: CallOptions = {}): Promise<Uint8Array> {
+    warnOfUnknown(options, ofCalls, 'bytes');
     this.#mustBeOpen(key);
     return this.#cache.get(checkKeyText(key)) ?? this.#fetch(key, options);
   }
@@ -196,6 +209,7 @@ export class Store implements Resolver {
 
   /** Asks the connector, never the cache. */
   async exists(key: string, options: CallOptions = {}): Promise<boolean> {
+    warnOfUnknown(options, ofCalls, 'exists');
     this.#mustBeOpen(key);
     const inner = this.innerKey(key);
     return this.#metered('exists', 0, () => this.#within(key, options, (own) => this.connector.exists(inner, own)));
@@ -203,6 +217,7 @@ export class Store implements Resolver {
 
   /** Removes the object, from the cache at once. A missing key is not an error. */
   async drop(key: string, options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'drop');
     this.#mustBeOpen(key);
     const inner = this.innerKey(key);
     this.forget(key);
@@ -211,6 +226,7 @@ export class Store implements Resolver {
 
   /** Fetches an object into the cache for a later get. */
   prefetch(key: string, options: CallOptions = {}): void {
+    warnOfUnknown(options, ofCalls, 'prefetch');
     this.#mustBeOpen(key);
     if (this.#cache.get(checkKeyText(key)) !== undefined) return;
     this.#fetch(key, options).catch(() => {}); // The following get tries again and reports the error.

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a rejection that nobody handles is told to the process */
+import { warnOfUnknown } from '@muster/base';
 import type { Constants, Failpoint } from '@muster/rexi';
 import type { Script } from '@muster/worker/testing';
 import type { Violation } from './checker/violation.ts';
@@ -132,6 +133,14 @@ const auditMs = 90_000;
 
 /** Runs a whole cluster under virtual time, ends it, and checks its history. */
 export async function simulate(options: SimulateOptions): Promise<SimulationResult> {
+  warnOfUnknown(
+    options,
+    [
+      ...(['seed', 'nodes', 'scenario', 'jobs', 'faults', 'mode', 'ending', 'duration'] as const),
+      ...(['rival', 'mixed', 'lists', 'rests', 'dials', 'failpoints', 'constants'] as const),
+    ],
+    'simulate',
+  );
   const { seed, duration = 60_000, mode = 'safety' } = options;
   const world = newWorld(options);
   const faults = scheduleOf(options, world, duration);

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import { Queues } from '@muster/queue/client';
@@ -169,7 +169,9 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * @example
    * for (const plan of cluster.requests({ limit: 10 })) console.log(String(plan));
    */
-  requests({ limit = 1_000 }: { readonly limit?: number } = {}): RequestPlan[] {
+  requests(options: { readonly limit?: number } = {}): RequestPlan[] {
+    warnOfUnknown(options, ['limit'], 'requests');
+    const { limit = 1_000 } = options;
     return this.#coordinator.incarnation?.plans(limit) ?? [];
   }
 

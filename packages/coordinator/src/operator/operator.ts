@@ -1,4 +1,4 @@
-import { ClusterError, systemClock, systemEntropy } from '@muster/base';
+import { ClusterError, systemClock, systemEntropy, warnOfUnknown } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
 import { isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
@@ -249,10 +249,12 @@ export class Operator implements AsyncDisposable {
   async #ask<Name extends OperationName>(
     name: Name,
     value: OperationTakes[Name],
-    { only }: Selection = {},
+    selection: Selection = {},
     held = 0,
   ): Promise<Answers<OperationAnswers[Name]>> {
     const asked: string = name;
+    const { only } = selection;
+    warnOfUnknown(selection, ['only'], `the nodes that an operator asks (${name})`);
     if (!mayAsk(this.role, asked)) {
       throw new ClusterError('bad_options', `"${asked}" requires the role operator; this is an ${this.role}.`);
     }

@@ -1,5 +1,5 @@
 import { readPage } from '../pages.ts';
-import { systemEntropy, type Entropy } from '@muster/base';
+import { systemEntropy, warnOfUnknown, type Entropy } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { NewNode } from './new-node.ts';
 import { rootType } from './new-node.ts';
@@ -45,6 +45,7 @@ export class Document extends Reader {
 
   /** Changes that become visible together. Declared paths are enforced. */
   begin(scope: Scope = {}): Transaction {
+    warnOfUnknown(scope, ['reads', 'writes', 'attempts'], 'a transaction');
     for (const pattern of [...(scope.reads ?? []), ...(scope.writes ?? [])]) checkPattern(pattern);
     return new Transaction({ port: this.#port, newId: this.#newId, scope });
   }
@@ -81,7 +82,9 @@ export class Document extends Reader {
    * for await (const { revision, changes } of document.watch()) console.log(revision, changes);
    * @throws EngineError `gone` if `after` is too old
    */
-  async *watch({ after, signal = new AbortController().signal }: WatchOptions = {}): AsyncIterable<DocumentChange> {
+  async *watch(options: WatchOptions = {}): AsyncIterable<DocumentChange> {
+    warnOfUnknown(options, ['after', 'signal'], 'watch');
+    const { after, signal = new AbortController().signal } = options;
     for await (const { revision, changes } of this.#port.watch(after, signal))
       yield { revision, changes: changes.map((change) => ({ ...change, node: given(change.node) })) };
   }

@@ -1,3 +1,4 @@
+import { warnOfUnknown } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { wrongValue } from './new-node.ts';
 import { strictPath, withPaths } from './paths.ts';
@@ -51,6 +52,7 @@ export abstract class Reader {
   }
 
   async #list(is: 'children' | 'descendants', id: string, given: Filter): Promise<DocumentNode[]> {
+    warnOfUnknown(given, ['name', 'type', 'depth', 'count', 'after'], is);
     // JSON, in which a transaction notes its questions, has no Infinity.
     const filter = {
       ...given,
@@ -97,6 +99,7 @@ export abstract class Reader {
    * @throws EngineError `not_found` for a path without any value
    */
   async substitute(text: string, options: TextOptions = {}): Promise<string> {
+    warnOfUnknown(options, ['separator', 'quote'], 'substitute');
     const strict = withPaths(text, (path) => `%{${strictPath(path, true)}}`);
     return (await this.ask({ is: 'text', text: strict, options: { ...options } })) as string;
   }

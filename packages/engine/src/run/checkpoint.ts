@@ -1,3 +1,4 @@
+import { warnOfUnknown } from '@muster/base';
 import { rowsName } from '@muster/rexi';
 import type { JobContext, JobLimits } from '@muster/worker/jobs';
 import { job } from '@muster/worker/jobs';
@@ -68,8 +69,10 @@ export function checkpoint(
 ): CheckpointJob;
 export function checkpoint(
   work: (args: never, ctx: CheckpointContext) => unknown,
-  { lane, limits, check, version }: CheckpointSettings = {},
+  options: CheckpointSettings = {},
 ): CheckpointJob {
+  warnOfUnknown(options, ['lane', 'limits', 'check', 'version'], 'checkpoint');
+  const { lane, limits, check, version } = options;
   const source = work.toString();
   const file = callerFile(checkpoint);
   rememberSource(file, source);

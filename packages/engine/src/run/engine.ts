@@ -7,6 +7,7 @@ import {
   isObject,
   oneOf,
   wallClock,
+  warnOfUnknown,
   within,
   type Rules,
 } from '@muster/base';
@@ -176,6 +177,7 @@ export class Engine extends Run {
    * @throws EngineError `bad_options` if it is not completed, `busy`, `changed` while nodes have different code, `unknown_run`
    */
   async accept(name: string, options: WaitOptions = {}): Promise<void> {
+    warnOfUnknown(options, ['signal', 'onWait'], 'accept');
     await this.#amend(name, false, options);
   }
 
@@ -184,6 +186,7 @@ export class Engine extends Run {
    * @throws EngineError `bad_options` if it waits for one that is not completed, `busy`, `changed` while nodes have different code
    */
   async markDone(name: string, options: WaitOptions = {}): Promise<void> {
+    warnOfUnknown(options, ['signal', 'onWait'], 'markDone');
     await this.#amend(name, true, options);
   }
 

@@ -1,4 +1,4 @@
-import { ClusterError, isObject, pause, systemClock, wallClock, within, type Clock } from '@muster/base';
+import { ClusterError, isObject, pause, systemClock, wallClock, warnOfUnknown, within, type Clock } from '@muster/base';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
@@ -38,8 +38,10 @@ export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
  */
 export async function removeRuns(
   cluster: EngineCluster,
-  { olderThan, secrets, ...waits }: { readonly olderThan: number } & Pick<RunOptions, 'secrets'> & WaitOptions,
+  options: { readonly olderThan: number } & Pick<RunOptions, 'secrets'> & WaitOptions,
 ): Promise<string[]> {
+  warnOfUnknown(options, ['olderThan', 'secrets', 'signal', 'onWait'], 'removeRuns');
+  const { olderThan, secrets, ...waits } = options;
   if (typeof olderThan !== 'number' || !(olderThan >= 0))
     throw bad(`\`olderThan\` must be 0 or more milliseconds; got ${String(olderThan)}`);
   const old = (await listRuns(cluster)).filter(({ time }) => time <= wallClock() - olderThan);
@@ -77,7 +79,9 @@ export class Run {
   readonly #secrets: RunOptions['secrets'];
   readonly #cluster: WithActors;
 
-  constructor(cluster: WithActors, { run, clock = systemClock, secrets }: RunOptions) {
+  constructor(cluster: WithActors, options: RunOptions) {
+    warnOfUnknown(options, ['run', 'secrets', 'clock', 'command'], 'a run');
+    const { run, clock = systemClock, secrets } = options;
     if (!aName.holds(run)) throw bad(`the name of a run must be ${aName.is}`);
     if (secrets !== undefined && !isObject(secrets)) throw bad('`secrets` must be an object of texts');
     for (const [name, value] of Object.entries(secrets ?? {}))
@@ -147,6 +151,7 @@ export class Run {
 
   /** Lines of all checkpoints, from all nodes: all, or the first `count`. @throws EngineError `unknown_run` */
   async log(filter: LineFilter = {}): Promise<RunLine[]> {
+    warnOfUnknown(filter, ['after', 'count', 'checkpoint', 'level'], 'the log of a run');
     const lines = await this.client.log(filter);
     const isDoubtful = lines.length === 0 && (filter.after ?? 0) === 0 && !this.isDefined;
     if (isDoubtful && (await this.#isUnknown())) throw new EngineError('unknown_run', { detail: this.run });
@@ -174,7 +179,9 @@ export class Run {
    * Removes the run: its document, its log, and through each resource's `discard` its snapshots. Nothing is undone, and a run of the
    * same name begins anew. The signal also ends a `discard`. @throws EngineError `unknown_run`, `busy`, `failed`, `cancelled`
    */
-  async remove({ signal, onWait }: WaitOptions = {}): Promise<void> {
+  async remove(options: WaitOptions = {}): Promise<void> {
+    warnOfUnknown(options, ['signal', 'onWait'], 'remove');
+    const { signal, onWait } = options;
     const cluster = this.#cluster as EngineCluster;
     const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;
     const { run, clock, secrets, registered } = this;

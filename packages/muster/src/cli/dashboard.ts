@@ -15,10 +15,7 @@ const flags = {
     always: toggle('asks the nodes every 10 s while nobody looks, so that the last hour has no gaps'),
   }),
   ...group('Access to the page', {
-    'operator-key': option(
-      'FILE',
-      'with the key of an operator, the page can also kill, drain, reload and set log levels',
-    ),
+    'operator-key': option('FILE', 'with this key, the page can also kill, drain, reload and set log levels'),
     login: option('FILE', 'who may log in, a line each; required beyond loopback'),
     role: option('ROLE', 'for login: observer or operator', choice(['observer', 'operator']), 'observer'),
     'proxy-checks-logins': toggle('the proxy lets only operators through: no warning that --login is missing'),

@@ -19,10 +19,7 @@ const flags = {
   ...group('For resend', {
     group: option('NAME', 'only the dead letters of this group'),
     limit: option('N', 'sends at most so many', whole(1, 2 ** 31 - 1)),
-    stores: option(
-      'FILE',
-      'a module that calls registerStore() for the stores of large values, such as your jobs module',
-    ),
+    stores: option('FILE', 'a module that calls registerStore() for large values, such as your jobs module'),
   }),
   ...jsonFlag,
 };

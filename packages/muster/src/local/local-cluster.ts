@@ -1,6 +1,17 @@
 /* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
-import { ClusterError, isInteger, isObject, shown } from '@muster/base';
+import {
+  anInteger,
+  anything,
+  aSwitch,
+  aText,
+  checkOptions,
+  ClusterError,
+  isObject,
+  shown,
+  warnOfUnknown,
+} from '@muster/base';
 import { expectNode } from '@muster/base/files';
+import type { Rule, Rules } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen, LogKeepers } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
@@ -70,26 +81,35 @@ export interface LocalOptions {
   readonly constants?: Partial<Constants>;
 }
 
-const names: ReadonlySet<string> = new Set<keyof LocalOptions>([
-  'jobs',
-  'nodes',
-  'shards',
-  'timeout',
-  'lanes',
-  'executors',
-  'spares',
-  'inline',
-  'env',
-  'execArgv',
-  'objectBudget',
-  'dataDir',
-  'logs',
-  'snapshots',
-  'output',
-  'constants',
-]);
-const stores = ['logs', 'snapshots'] as const;
 const mostNodes = 64;
+const someTexts: Rule = {
+  holds: (list) => Array.isArray(list) && list.every((each) => typeof each === 'string'),
+  is: 'a list of strings',
+};
+const aStore: Rule = {
+  holds: (store) => isObject(store) && 'kind' in store,
+  is: "the kind of a store with its options, like { kind: 'redis', url }",
+};
+const rules: Rules<LocalOptions> = {
+  jobs: {
+    holds: (jobs) => jobs instanceof URL || aText.holds(jobs),
+    is: "the module that exports the jobs, like new URL('jobs.js', import.meta.url)",
+  },
+  dataDir: {
+    holds: (path) => (path instanceof URL ? path.protocol === 'file:' : aText.holds(path)),
+    is: 'the path or file URL of a directory',
+  },
+  nodes: anInteger(1, mostNodes),
+  output: aSwitch,
+  env: someTexts,
+  execArgv: someTexts,
+  logs: aStore,
+  snapshots: aStore,
+  // The nodes and `connect` check these, in their own words.
+  ...{ shards: anything, timeout: anything, lanes: anything, constants: anything },
+  ...{ executors: anything, spares: anything, inline: anything, objectBudget: anything },
+};
+const stores = ['logs', 'snapshots'] as const;
 
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
 const startTime = 35_000;
@@ -284,40 +304,14 @@ function argsOf({
   ];
 }
 
-/** What a node says of the rest is said in its own words. */
 function checked(options: LocalOptions): LocalOptions {
-  for (const name of Object.keys(options)) {
-    if (!names.has(name))
-      throw bad(`There is no option "${name}" for Cluster.local; there are ${[...names].join(', ')}.`);
-  }
-  const { jobs, nodes = 2, output, dataDir } = options;
-  if (!(jobs instanceof URL) && (typeof jobs !== 'string' || jobs === ''))
-    throw bad("jobs is the module that exports the jobs, like new URL('jobs.js', import.meta.url).");
-  if (!isInteger(nodes, 1, mostNodes))
-    throw bad(`nodes is how many worker nodes there are to be, 1 to ${mostNodes}, not ${String(nodes)}.`);
-  const isPath = dataDir instanceof URL ? dataDir.protocol === 'file:' : typeof dataDir === 'string' && dataDir !== '';
-  if (dataDir !== undefined && !isPath)
-    throw bad(`dataDir must be the path or file URL of a directory; got ${shown(dataDir)}.`);
+  checkOptions({ ...options, jobs: options.jobs ?? null }, rules, { of: 'Cluster.local' });
   tableOf(options.constants);
-  if (output !== undefined && typeof output !== 'boolean')
-    throw bad(`output must be true or false; got ${String(output)}.`);
-  for (const name of ['env', 'execArgv'] as const) {
-    const list: unknown = options[name];
-    if (list !== undefined && !(Array.isArray(list) && Array.from(list).every((each) => typeof each === 'string')))
-      throw bad(`${name} must be a list of strings; got ${shown(list)}.`);
-  }
-  for (const [name, lane] of Object.entries(options.lanes ?? {}))
-    if (!isObject(lane)) throw bad(`The lane "${name}" must be like { concurrency: 4 }; got ${shown(lane)}.`);
-  for (const name of stores) {
-    const store: unknown = options[name];
-    if (store !== undefined && !(isObject(store) && 'kind' in store))
-      throw bad(
-        `${name} must be the kind of a store with its options, like { kind: 'redis', url }; got ${shown(store)}.`,
-      );
+  for (const [name, lane] of Object.entries(options.lanes ?? {})) {
+    if (!isObject(lane))
+      throw new ClusterError('bad_options', `The lane "${name}" must be like { concurrency: 4 }; got ${shown(lane)}.`);
+    // `argsOf` does not pass the limits of a lane on.
+    warnOfUnknown(lane as Omit<LaneOptions, 'limits'>, ['concurrency', 'queue'], 'a lane of Cluster.local');
   }
   return options;
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
 }

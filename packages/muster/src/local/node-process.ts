@@ -1,4 +1,4 @@
-import { isDoneWithin, messageOf, systemClock, within } from '@muster/base';
+import { isDoneWithin, messageOf, systemClock, warnOfUnknown, within } from '@muster/base';
 import { ownFile, warnOnce } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -87,7 +87,9 @@ export class NodeProcess {
   #told: (() => void)[] = [];
   #show: ((text: string) => void) | undefined;
 
-  constructor({ id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [], drainMs }: NodeProcessOptions) {
+  constructor(options: NodeProcessOptions) {
+    warnOfUnknown(options, ['id', 'dataDir', 'temporary', 'secretFile', 'jobs', 'args', 'drainMs'], 'NodeProcess');
+    const { id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [], drainMs } = options;
     this.id = id;
     this.dataDir = dataDir;
     this.#savingMs = args.includes('--snapshots') ? (drainMs ?? constants().drain) : 0;

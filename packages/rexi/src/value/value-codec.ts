@@ -1,5 +1,5 @@
 // The main module would load a native part at once.
-import { ClusterError, ProtocolError } from '@muster/base';
+import { ClusterError, ProtocolError, warnOfUnknown } from '@muster/base';
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
 import { addBallast } from './fast/ballast.ts';
@@ -63,6 +63,7 @@ export class ValueCodec {
   });
 
   constructor(options: ValueCodecOptions = {}) {
+    warnOfUnknown(options, ['limits', 'refs', 'escapes'], 'ValueCodec');
     this.limits = { ...valueLimits, ...options.limits };
     this.#escapes = options.escapes ?? true;
     this.#small = new SmallValues(this.limits);

@@ -34,11 +34,7 @@ const flags = {
   ...group('Memory', {
     budget: option('SIZE', 'most bytes: a number, or one with KiB, MiB, GiB, kB, MB or GB (default 1GiB)', byteSize),
     largest: option('SIZE', 'most bytes of one object (default: the budget, at most 1GiB)', byteSize),
-    'when-full': option(
-      'POLICY',
-      'refuse new objects (default), evict those without owner, or spill to disk',
-      choice(policies),
-    ),
+    'when-full': option('POLICY', 'refuse new objects (default), evict unowned ones, or spill', choice(policies)),
     spill: option(
       'WHERE',
       'directory for spilled objects, used by nothing else (mode 0700), or a .json file (mode 0600) that describes a connector: {"kind": "redis", "url": "redis://…"}',

@@ -1,9 +1,9 @@
-import { ClusterError, isLoopback } from '@muster/base';
+import { ClusterError, isLoopback, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, Registry } from '@muster/metrics';
 import type { PageAddress } from '@muster/metrics/server';
 import { authorityOf } from '@muster/rexi';
 import { serveObjects, type ObjectServer } from '../server/object-server.ts';
-import { ownSeams, secretOf, type ServerSettings } from '../server/settings.ts';
+import { ofServers, ownSeams, secretOf, type ServerSettings } from '../server/settings.ts';
 import { openSpill } from './spill-directory.ts';
 
 /**
@@ -12,6 +12,7 @@ import { openSpill } from './spill-directory.ts';
  * @throws ClusterError `bad_options`, with the detail `EADDRINUSE` if a server with this name exists
  */
 export async function objectServer(settings: ServerSettings): Promise<ObjectServer> {
+  warnOfUnknown(settings, ofServers, 'objectServer');
   const { secret, spill: disk, listen, plaintext = false, metrics, ...options } = settings;
   if (listen !== undefined) refusePlaintext(listen, plaintext);
   const spill = disk && (await openSpill(disk));

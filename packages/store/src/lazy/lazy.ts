@@ -1,3 +1,4 @@
+import { warnOfUnknown } from '@muster/base';
 import { inspect } from 'node:util';
 import type { CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -40,7 +41,9 @@ class Unresolved {}
  *
  * Before it was resolved, an access throws StoreError `not_resolved`, unless it can block.
  */
-export function lazy<T>(ref: ObjectRef<T>, { shape = 'object', block }: LazyOptions = {}): T {
+export function lazy<T>(ref: ObjectRef<T>, options: LazyOptions = {}): T {
+  warnOfUnknown(options, ['shape', 'block'], 'lazy');
+  const { shape = 'object', block } = options;
   const state: State = { ref, block, value: undefined, bound: new Map() };
   const proxy = new Proxy(placeholder(shape, state), handler(state));
   states.set(proxy, state);

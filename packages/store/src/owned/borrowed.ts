@@ -1,4 +1,5 @@
-import type { CallOptions } from '../connector.ts';
+import { warnOfUnknown } from '@muster/base';
+import { ofCalls, type CallOptions } from '../connector.ts';
 import { formatTicket, Holding } from './holding.ts';
 
 /** A borrowed object. The borrow ends when it is given back, or some time after the borrower's process has died. */
@@ -7,6 +8,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
 
   /** Replaces the value. @throws StoreError `not_owner` unless it was borrowed mutably */
   async update(value: T, options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'update');
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
       await server.update(inner, token, await store.pack(value), options);
@@ -19,6 +21,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
    * borrow expires. It is no longer borrowed here.
    */
   async handOn(options: CallOptions = {}): Promise<string> {
+    warnOfUnknown(options, ofCalls, 'handOn');
     const { token, ms } = this;
     await this.at(({ server }, inner) => server.renew(inner, token, { ...options, ms }));
     this.letGo('it was handed on');
@@ -27,6 +30,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
 
   /** Ends the borrow. May be called twice. */
   async giveBack(options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'giveBack');
     if (this.hasEnded()) return;
     const { token } = this;
     await this.at(({ server }, inner) => server.giveBack(inner, token, options));

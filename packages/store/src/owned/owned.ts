@@ -1,5 +1,5 @@
-import { ClusterError, isInteger } from '@muster/base';
-import type { CallOptions } from '../connector.ts';
+import { ClusterError, isInteger, warnOfUnknown } from '@muster/base';
+import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { Borrowed } from './borrowed.ts';
 import { formatTicket, Holding, usualMove, usualOwner } from './holding.ts';
@@ -39,6 +39,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Replaces the value. Earlier readers keep the old one. @throws StoreError `borrowed` while it is lent */
   async update(value: T, options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'update');
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
       await server.update(inner, token, await store.pack(value), options);
@@ -48,6 +49,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Creates a separate object with the same value and its own owner. */
   async clone(options: OwnOptions = {}): Promise<Owned<T>> {
+    warnOfUnknown(options, ofHolds, 'clone');
     void this.token;
     const ms = held(options.ms);
     return this.at(async (ground, inner) => {
@@ -62,7 +64,9 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
    * within `ms` (default 60 s). When this promise resolves, the object is no longer owned here. If the ticket is never
    * used, the object is removed. @throws StoreError `borrowed` while it is lent
    */
-  async move({ ms = usualMove, ...options }: BorrowOptions = {}): Promise<string> {
+  async move(options: BorrowOptions = {}): Promise<string> {
+    warnOfUnknown(options, ofHolds, 'move');
+    const { ms = usualMove } = options;
     const { token } = this;
     const terms = { ...options, ms: checkedMs(ms), back: this.ms };
     return this.at(async ({ server }, inner) => {
@@ -75,6 +79,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** The object stays without an owner. @throws StoreError `borrowed` while it is lent */
   async release(options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'release');
     const { token } = this;
     await this.at(({ server }, inner) => server.release(inner, token, options));
     this.letGo('it was released');
@@ -82,6 +87,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Removes the object. May be called twice. @throws StoreError `borrowed` while it is lent */
   async drop(options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'drop');
     if (this.hasEnded()) return;
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
@@ -112,7 +118,9 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
     }
   }
 
-  async #lend({ ms = usualBorrow, ...options }: BorrowOptions, mutable: boolean): Promise<Borrowed<T>> {
+  async #lend(options: BorrowOptions, mutable: boolean): Promise<Borrowed<T>> {
+    warnOfUnknown(options, ofHolds, 'borrow');
+    const { ms = usualBorrow } = options;
     const { token } = this;
     const terms = { ...options, ms: checkedMs(ms), mutable };
     return this.at(async (ground, inner) => {

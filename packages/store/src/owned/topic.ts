@@ -1,6 +1,6 @@
-import { ClusterError, isInteger, onAbort } from '@muster/base';
+import { ClusterError, isInteger, onAbort, warnOfUnknown } from '@muster/base';
 import { endedBy } from '@muster/rexi';
-import type { CallOptions } from '../connector.ts';
+import { ofCalls, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { keyOf, type KeyLike } from '../object-ref.ts';
 import type { Ground } from './holding.ts';
@@ -95,6 +95,7 @@ export class Topic<T> implements AsyncDisposable {
    * @throws StoreError `closed`, `full`; unsent values are sent with the next ones
    */
   async send(value: T, options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'send');
     if (this.#closing || this.#isOver || this.#doubtful?.isLast)
       throw new StoreError('closed', { key: this.key, detail: 'the topic was closed' });
     const unsent = this.#copy(value);
@@ -105,11 +106,13 @@ export class Topic<T> implements AsyncDisposable {
 
   /** Sends an incomplete batch now. */
   flush(options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'flush');
     return this.#inOrder(() => this.#send(options, false));
   }
 
   /** Sends the remaining values and the end. Values stay for `ms`. May be called twice. */
   close(options: CallOptions = {}): Promise<void> {
+    warnOfUnknown(options, ofCalls, 'close');
     this.#closing ??= this.#inOrder(async () => {
       try {
         await this.#send(options, true);

@@ -44,6 +44,11 @@ export interface ServerSettings {
   readonly metrics?: PageAddress | undefined;
 }
 
+export const ofServers = [
+  ...(['server', 'secret', 'listen', 'advertise', 'tls', 'plaintext'] as const),
+  ...(['budget', 'whenFull', 'spill', 'largest', 'metrics'] as const),
+];
+
 const leastSecret = 16;
 
 /** The secret as bytes. @throws ClusterError `bad_options` */

@@ -1,3 +1,4 @@
+import { warnOfUnknown } from '@muster/base';
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { os } from '@muster/base/os';
@@ -5,7 +6,7 @@ import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { addressOfName } from './names.ts';
 import { hear, unlessNobody } from './linked-ports.ts';
-import { ownSeams, secretOf, type ServerSettings } from './settings.ts';
+import { ofServers, ownSeams, secretOf, type ServerSettings } from './settings.ts';
 
 /** An object server that answers, in whichever process it is. */
 export interface StartedServer {
@@ -54,6 +55,7 @@ const patience = 10_000;
  * @throws ClusterError `bad_options`, `unauthorized` where it has another secret, `unreachable` where it does not answer.
  */
 export async function startObjectServer(settings: ServerSettings): Promise<StartedServer> {
+  warnOfUnknown(settings, ofServers, 'startObjectServer');
   const found = await findObjectServer(settings);
   if (found) return found;
   // One that lost the race finds the winner, or one that was just ending and is gone by then; it would be odd if that happened twice.

@@ -1,3 +1,4 @@
+import { warnOfUnknown } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { until } from '../chaos/process/wait.ts';
 import { Random } from '../simulation/random.ts';
@@ -59,7 +60,9 @@ export class Differ implements AsyncDisposable {
   #stage: Stage | undefined;
   #runs = 0;
 
-  constructor({ memory = false, patience = 10_000, around = (cluster) => cluster }: DifferOptions = {}) {
+  constructor(options: DifferOptions = {}) {
+    warnOfUnknown(options, ['memory', 'patience', 'around'], 'Differ');
+    const { memory = false, patience = 10_000, around = (cluster) => cluster } = options;
     this.#memory = memory;
     this.#patience = patience;
     this.#around = around;

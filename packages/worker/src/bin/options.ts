@@ -40,11 +40,7 @@ const flags = {
   }),
   ...group('Network', {
     listen: option('ADDRESS', 'where to listen (default ws://127.0.0.1:0, a free port; wss:// with TLS)'),
-    advertise: option(
-      'A,B',
-      'other host:port under which the node can be dialled, for proxies and port mappings',
-      commaList,
-    ),
+    advertise: option('A,B', 'other host:port that reach the node, through proxies or port mappings', commaList),
     dial: repeated(
       'HOST:PORT',
       'connects to a service that cannot reach this node, where it accepts nodes (accept of connect). A name with several addresses stands for as many services',
@@ -79,11 +75,7 @@ const flags = {
       'keeps the state of durable actors in a directory (LMDB), or in a log store that a .json file (mode 0600) describes: {"kind": "nats", "servers": ["nats://…"]}. Nodes may share the latter (default: logs in the data directory)',
       storePath,
     ),
-    objects: option(
-      'SIZE',
-      'maximum size of all stored objects: bytes, or a number with KiB, MiB, GiB, kB, MB or GB (default 1GiB)',
-      byteSize,
-    ),
+    objects: option('SIZE', 'most bytes of stored objects; units: KiB, MiB, GiB, kB, MB, GB (default 1GiB)', byteSize),
   }),
   ...group('Limits', {
     lane: repeated(
@@ -105,14 +97,8 @@ const flags = {
     ),
     spares: option('N', 'idle executors that are kept ready (default 2)', whole(0)),
     inline: toggle("runs inline jobs in the node's own process, where nothing can end them (default: in executors)"),
-    'no-polling': toggle(
-      'always sleeps between messages (default: polls for up to 0.3 ms while short jobs follow one another)',
-    ),
-    env: option(
-      'NAME,…|none',
-      "variables of the node's environment that jobs see (default: all but those with Muster's secrets)",
-      variables,
-    ),
+    'no-polling': toggle('always sleeps between messages (default: polls for up to 0.3 ms between short jobs)'),
+    env: option('NAME,…|none', "environment variables that jobs see (default: all but Muster's secrets)", variables),
     'env-file': repeated('FILE', "adds the variables of a file to the node's environment, as Node does", String),
     'node-options': repeated(
       'OPTS',
@@ -132,15 +118,9 @@ const flags = {
       'answers GET /metrics on loopback; HOST:PORT for other machines, which then see the names of jobs. It may be the port of --health-port',
       portAddress,
     ),
-    'show-job-data': toggle(
-      'failures show the arguments and last log lines of their jobs to observers (default: only errors)',
-    ),
+    'show-job-data': toggle('observers see the arguments and last log lines of failed jobs (default: only errors)'),
     json: toggle("prints JSON lines: the node's history on standard output, and the log on standard error"),
-    'json-fd': option(
-      'N',
-      'writes both to this open file descriptor instead, apart from what jobs and tracers print',
-      descriptor,
-    ),
+    'json-fd': option('N', 'writes both to this open file descriptor instead, apart from what jobs print', descriptor),
     'log-level': option('LEVEL', 'silent, error, warn, info or debug', choice(logLevels), 'info'),
   }),
   describe: toggle("prints the node's processes and parts, and exits"),

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { anInteger, anything, aSwitch, checkOptions, ClusterError, oneOf, type Rule, type Rules } from '@muster/base';
 import type { Isolation } from './isolation.ts';
 import type { JobLimits } from './limits.ts';
 import type { RestartPolicy } from '../supervisor/spec.ts';
@@ -100,40 +100,32 @@ export interface ActorRules {
 /** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
 const ownMark = Symbol.for('muster.actor.own');
 
-const oneOf =
-  (...values: readonly unknown[]) =>
-  (value: unknown): boolean =>
-    values.includes(value);
-const whole =
-  (min: number) =>
-  (value: unknown): boolean =>
-    Number.isInteger(value) && (value as number) >= min && (value as number) < 2 ** 31;
+const whole = (min: number, is: string): Rule => ({ ...anInteger(min, 2 ** 31 - 1), is });
+const optional = ({ holds, is }: Rule): Rule => ({ holds: (value) => value === undefined || holds(value), is });
+const someTime = whole(1, 'milliseconds, 1 or more');
+const aMark = optional({ holds: (value) => value === true, is: 'true' });
 
-const checks: Readonly<Record<keyof ActorRules, { readonly holds: (value: unknown) => boolean; readonly is: string }>> =
-  {
-    isolation: { holds: oneOf('shared', 'exclusive'), is: '"shared" or "exclusive"' },
-    size: { holds: whole(1), is: 'a whole number of messages, 1 or more' },
-    overflow: { holds: oneOf('reject', 'drop-oldest', 'wait'), is: '"reject", "drop-oldest" or "wait"' },
-    policy: { holds: oneOf('permanent', 'transient', 'temporary'), is: '"permanent", "transient" or "temporary"' },
-    maxRestarts: { holds: whole(0), is: 'a whole number, 0 or more' },
-    withinMs: { holds: whole(1), is: 'milliseconds, 1 or more' },
-    waiting: { holds: oneOf('keep', 'fail'), is: '"keep" or "fail"' },
-    throws: { holds: oneOf('crash', 'reply'), is: '"crash" or "reply"' },
-    idleMs: { holds: whole(0), is: 'milliseconds, 1 or more, or "never"' },
-    startMs: { holds: whole(1), is: 'milliseconds, 1 or more' },
-    stopMs: { holds: whole(1), is: 'milliseconds, 1 or more' },
-    snapshotMs: { holds: whole(0), is: 'milliseconds, 1 or more' },
-    wallMs: { holds: whole(0), is: 'a number of milliseconds' },
-    traps: { holds: oneOf(true, false), is: 'true or false' },
-    durable: { holds: oneOf(true, false), is: 'true or false' },
-    finishMs: { holds: (value) => value === undefined || whole(1)(value), is: 'milliseconds, 1 or more' },
-    expireMs: {
-      holds: (value) => value === undefined || (Number.isSafeInteger(value) && (value as number) >= 1),
-      is: 'milliseconds, 1 or more',
-    },
-    reminds: { holds: oneOf(true, undefined), is: 'true' },
-    isOwn: { holds: oneOf(true, undefined), is: 'true' },
-  };
+const checks: Rules<ActorRules> = {
+  isolation: oneOf('shared', 'exclusive'),
+  size: whole(1, 'a whole number of messages, 1 or more'),
+  overflow: oneOf('reject', 'drop-oldest', 'wait'),
+  policy: oneOf('permanent', 'transient', 'temporary'),
+  maxRestarts: whole(0, 'a whole number, 0 or more'),
+  withinMs: someTime,
+  waiting: oneOf('keep', 'fail'),
+  throws: oneOf('crash', 'reply'),
+  idleMs: whole(0, 'milliseconds, 1 or more, or "never"'),
+  startMs: someTime,
+  stopMs: someTime,
+  snapshotMs: whole(0, someTime.is),
+  wallMs: whole(0, 'a number of milliseconds'),
+  traps: aSwitch,
+  durable: aSwitch,
+  finishMs: optional(someTime),
+  expireMs: optional({ ...anInteger(1, Number.MAX_SAFE_INTEGER), is: someTime.is }),
+  reminds: aMark,
+  isOwn: aMark,
+};
 
 /** The paths of options that differ from the rule's name. */
 const optionPaths: Readonly<Partial<Record<keyof ActorRules, string>>> = {
@@ -146,36 +138,33 @@ const optionPaths: Readonly<Partial<Record<keyof ActorRules, string>>> = {
   wallMs: 'limits.wall',
 };
 
-const known: Readonly<Record<'' | 'mailbox' | 'restart', readonly string[]>> = {
+/** `checks` has the rules for their values, which also hold for what an executor sends. */
+const known = {
   '': [
-    'durable',
-    'isolation',
-    'limits',
-    'mailbox',
-    'restart',
-    'throws',
-    'idleMs',
-    'startMs',
-    'stopMs',
-    'finishMs',
-    'snapshotMs',
-    'expireMs',
-  ] satisfies (keyof ActorManner)[],
-  mailbox: ['size', 'overflow'],
-  restart: ['policy', 'maxRestarts', 'withinMs', 'waiting'],
+    ...['durable', 'isolation', 'limits', 'mailbox', 'restart', 'throws'],
+    ...['idleMs', 'startMs', 'stopMs', 'finishMs', 'snapshotMs', 'expireMs'],
+    ...[
+      'init',
+      'handlers',
+      'args',
+      'concurrent',
+      'terminate',
+      'trapExit',
+      'onReminder',
+      'apply',
+      'snapshot',
+      'restore',
+    ],
+  ],
+  'mailbox.': ['size', 'overflow'],
+  'restart.': ['policy', 'maxRestarts', 'withinMs', 'waiting'],
 };
 
 /** Finds unknown options, e.g. typos. @throws ClusterError `bad_options` */
 function checkNames(kind: string, options: object, within: keyof typeof known): void {
-  const unknownOption = Object.keys(options).find((name) => !known[within].includes(name));
-  if (unknownOption === undefined) return;
-  const prefix = within === '' ? '' : `${within}.`;
-  const names = known[within].map((name) => prefix + name).join(', ');
-  throw new ClusterError(
-    'bad_options',
-    `Unknown option "${prefix}${unknownOption}" for the actor "${kind}"; known options: ${names}${within === '' ? ', init, handlers, args, concurrent, terminate, trapExit, onReminder, apply, snapshot, restore' : ''}.`,
-    { detail: unknownOption },
-  );
+  if (Object.keys(options).length === 0) return; // Each order to a log has such options.
+  const rules = Object.fromEntries(known[within].map((name) => [name, anything]));
+  checkOptions({ ...options }, rules, { of: `the actor "${kind}"`, within, context: (detail) => ({ detail }) });
 }
 
 /** Optional abilities of a kind. */
@@ -196,8 +185,8 @@ export function rulesOf(
 ): ActorRules {
   const { mailbox = {}, restart = {}, idleMs = 600_000, snapshotMs = 60_000 } = manner;
   checkNames(kind, manner, '');
-  checkNames(kind, mailbox, 'mailbox');
-  checkNames(kind, restart, 'restart');
+  checkNames(kind, mailbox, 'mailbox.');
+  checkNames(kind, restart, 'restart.');
   const rules: ActorRules = {
     isolation: manner.isolation ?? 'exclusive',
     size: mailbox.size ?? 1_000,

@@ -81,7 +81,7 @@ describe('loading a jobs module', () => {
     [{ init: bare, handlers: { add: bare }, args: { add: 'text' } }, /the args of "add" must be a Standard Schema/],
     [
       { init: bare, handlers: { add: bare }, mailBox: {} },
-      /Unknown option "mailBox" .*; known options: durable, isolation/,
+      /Unknown option "mailBox" .*; did you mean "mailbox"\? Known options: durable, isolation/,
     ],
     [{ init: bare, handlers: { add: bare }, mailbox: { size: 0 } }, /mailbox.size must be a whole number .*; got 0/],
     [{ init: bare, handlers: { add: bare }, restart: { retries: 1 } }, /Unknown option "restart.retries"/],

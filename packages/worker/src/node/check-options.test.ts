@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { checkOptions, listenWarning, withAbsoluteFiles } from './check-options.ts';
 import type { NodeOptions } from './options.ts';
 
@@ -93,4 +93,11 @@ describe('a node that listens on all addresses', () => {
     expect(listenWarning({ ...open, advertise: ['node-a:7101'] })).toBeUndefined();
     expect(listenWarning(options)).toBeUndefined();
   });
+});
+
+it('A node accepts a mistyped option with a warning, also in its pool', () => {
+  using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const right = { id: 'a', listen: 'ws://127.0.0.1:0', secret: 'x'.repeat(16), jobs: 'jobs.mjs', dataDir: 'a' };
+  checkOptions({ ...right, limit: { wall: 100 }, pool: { spare: 1 } } as never);
+  expect(warned.mock.calls.join()).toMatch(/"limit" for startNode; did you mean "limits".*"spare" for pool/);
 });

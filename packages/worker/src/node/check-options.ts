@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/base';
+import { messageOf, warnOfUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { ClusterError, looksLikeRoleKey } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
@@ -17,10 +17,12 @@ function bad(option: keyof NodeOptions, message: string, cause?: unknown): Clust
 }
 
 /**
- * Checks the options without side effects.
+ * Checks the options without touching a file.
  * @throws ClusterError `bad_options` with the option's name as `detail`.
  */
-export function checkOptions({ id, listen, advertise = [], dial = [], plaintext, tls, ...options }: NodeOptions): void {
+export function checkOptions(options: NodeOptions): void {
+  const { id, listen, advertise = [], dial = [], plaintext, tls } = options;
+  warnOfTypos(options);
   expectString('listen', listen);
   if (options.seams?.executors === undefined) expectString('jobs', options.jobs);
   for (const option of ['dataDir', 'snapshots'] as const)
@@ -80,6 +82,23 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
       `${listen} can be reached from other machines and is not encrypted; use wss:// with certificates, listen on 127.0.0.1, or add --plaintext if the network is trusted.`,
     );
   }
+}
+
+const names = [
+  ...(['id', 'jobs', 'secret', 'listen', 'advertise', 'dial', 'peers', 'tls', 'runnerTls', 'plaintext'] as const),
+  ...(['dataDir', 'snapshots', 'logs', 'objectBudget', 'lanes', 'limits', 'inline', 'polling', 'pool'] as const),
+  ...(['labels', 'health', 'metrics', 'showJobData', 'constants', 'note', 'log', 'savesAtClose', 'seams'] as const),
+];
+const ofPool = ['limits', 'spares', 'execArgv', 'env', 'directory', 'niceness', 'loadTimeout', 'warn'] as const;
+
+function warnOfTypos(options: NodeOptions): void {
+  warnOfUnknown(options, names, 'startNode');
+  warnOfUnknown(options.pool, ofPool, 'pool of startNode');
+  warnOfUnknown(options.pool?.limits, ['executors', 'shared', 'suspended'], 'pool.limits of startNode');
+  warnOfUnknown(options.tls, ['ca', 'cert', 'key', 'pins'], 'tls of startNode');
+  for (const page of ['health', 'metrics'] as const) warnOfUnknown(options[page], ['port', 'host'], page);
+  for (const lane of Object.values(options.lanes ?? {}))
+    warnOfUnknown(lane, ['concurrency', 'queue', 'limits'], 'a lane');
 }
 
 function expectString(option: keyof NodeOptions, value: unknown): void {

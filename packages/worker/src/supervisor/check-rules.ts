@@ -1,13 +1,18 @@
-import { ClusterError } from '@muster/rexi';
-import type { AutoShutdown, ChildSpec, RestartPolicy, Shutdown, Strategy, SupervisorRules } from './spec.ts';
+import { checkOptions, ClusterError, oneOf, warnOfUnknown } from '@muster/base';
+import type { AutoShutdown, ChildSpec, RestartPolicy, Shutdown, SupervisorRules } from './spec.ts';
 
 const restarts: readonly unknown[] = ['permanent', 'transient', 'temporary'] satisfies RestartPolicy[];
 const shutdowns: readonly unknown[] = ['infinity', 'kill'] satisfies Shutdown[];
-const strategies: readonly unknown[] = ['one-for-one', 'one-for-all', 'rest-for-one', 'dynamic'] satisfies Strategy[];
-const autoShutdowns: readonly unknown[] = ['never', 'any-significant', 'all-significant'] satisfies AutoShutdown[];
+const names = ['strategy', 'children', 'intensity', 'backoff', 'autoShutdown', 'killMs', 'on', 'seams'] as const;
+const valueRules = {
+  strategy: oneOf('one-for-one', 'one-for-all', 'rest-for-one', 'dynamic'),
+  autoShutdown: oneOf('never', 'any-significant', 'all-significant'),
+  killMs: { holds: (value: unknown) => isAtLeast(0, value), is: 'a number of milliseconds' },
+};
 
 /** @throws ClusterError `bad_options` with the child's ID as `detail`. */
 export function checkSpec(spec: ChildSpec, autoShutdown: AutoShutdown): void {
+  warnOfUnknown(spec, ['id', 'start', 'restart', 'shutdown', 'startMs', 'significant', 'kind'], 'a child');
   const { id, start, restart = 'permanent', shutdown = 0, startMs = 1, significant = false } = spec;
   const check = (holds: boolean, what: string): void => assertRule(holds, id, `Child "${id}": ${what}`);
   check(typeof id === 'string' && id !== '', 'id must be a non-empty string.');
@@ -28,15 +33,13 @@ export function checkSpec(spec: ChildSpec, autoShutdown: AutoShutdown): void {
 
 /** @throws ClusterError `bad_options` with the option or the child's ID as `detail`. */
 export function checkRules(rules: SupervisorRules): void {
+  warnOfUnknown(rules, names, 'a supervisor');
   const { strategy = 'one-for-one', children = [], autoShutdown = 'never', killMs = 0 } = rules;
-  assertRule(strategies.includes(strategy), 'strategy', `strategy must be one of ${strategies.join(', ')}.`);
-  assertRule(
-    autoShutdowns.includes(autoShutdown),
-    'autoShutdown',
-    `autoShutdown must be one of ${autoShutdowns.join(', ')}.`,
-  );
+  checkOptions({ strategy, autoShutdown, killMs }, valueRules, {
+    of: 'a supervisor',
+    context: (detail) => ({ detail }),
+  });
   checkTimes(rules);
-  assertRule(isAtLeast(0, killMs), 'killMs', 'killMs must be a number of milliseconds.');
   assertRule(
     strategy !== 'dynamic' || children.length === 0,
     'children',

@@ -28,11 +28,7 @@ export const dev = command({
   terms: { Arguments: { FILE: 'the module that exports the jobs (.ts needs tsx or Node 22.18)' } },
   flags: {
     ...group('Nodes', {
-      count: option(
-        'N',
-        'how many, 1 to 16 (default 2; with --inspect 1; more if --data has logs of more)',
-        whole(1, 16),
-      ),
+      count: option('N', '1 to 16 (default 2; with --inspect 1; more if --data has logs of more)', whole(1, 16)),
       port: option('N', 'port of the first node; the others have the next ones', whole(1, 65_000), 7_101),
       secret: option('FILE', 'file (mode 0600) with the cluster secret (default .muster/secret, which is created)'),
       data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default: it is removed)'),

@@ -48,10 +48,7 @@ const flags = {
     define: option('NAME', 'the export that defines the run, if there are several'),
     args: option('JSON', `what the definition gets, such as '{"version":42}'. It is stored and printed`),
     secrets: once('A,B', 'environment variables that checkpoints get as ctx.secrets; only their names are stored'),
-    directory: option(
-      'DIR',
-      'where relative paths of the module and its checkpoints begin (default: here; not on --nodes)',
-    ),
+    directory: option('DIR', 'where relative paths of module and checkpoints begin (default: here; not on --nodes)'),
   }),
   ...group('Checkpoints', {
     from: once('CHECKPOINT', 'starts here; what was completed from here on is undone'),

@@ -1,4 +1,4 @@
-import { ClusterError, shown } from '@muster/base';
+import { ClusterError, shown, warnOfUnknown } from '@muster/base';
 import type { Tally } from './frequent.ts';
 import { piecesOfTally } from './frequent.ts';
 import { plainCopy } from './keep.ts';
@@ -67,7 +67,9 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
   readonly #groups: Map<KeyId, { readonly key: GroupKey; readonly states: unknown[] }> = new Map();
 
   /** `level`: the number of key elements to use. */
-  constructor({ by = () => [] as unknown as Key, of }: Grouping<Row, Key, Results>, level: number = Infinity) {
+  constructor(grouping: Grouping<Row, Key, Results>, level: number = Infinity) {
+    warnOfUnknown(grouping, ['by', 'of'], 'a grouping');
+    const { by = () => [] as unknown as Key, of } = grouping;
     this.#by = level === Infinity ? by : (row) => by(row).slice(0, level);
     this.#measures = Object.entries(of);
     this.#names = Object.fromEntries(this.#measures);

@@ -1,4 +1,4 @@
-import { ClusterError, isInteger, shown } from '@muster/base';
+import { ClusterError, isInteger, shown, warnOfUnknown } from '@muster/base';
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
@@ -361,6 +361,7 @@ function directionOf(options: { readonly direction?: unknown }): 'asc' | 'desc' 
 }
 
 function comparesNumbers(options: object, measure: string): boolean {
+  warnOfUnknown(options, measure === 'top' ? ['compare', 'direction'] : ['compare'], measure);
   const compare: unknown = typeof options === 'object' ? (options as Comparing | null)?.compare : options;
   if (compare === undefined) return false;
   if (compare === 'number' && typeof options === 'object') return true;

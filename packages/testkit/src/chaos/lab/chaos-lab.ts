@@ -1,3 +1,4 @@
+import { warnOfUnknown } from '@muster/base';
 import { type ConnectOptions } from '@muster/coordinator';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -111,6 +112,11 @@ export class ChaosLab {
   }
 
   static async open(options: ChaosLabOptions): Promise<ChaosLab> {
+    warnOfUnknown(
+      options,
+      ['nodes', 'jobs', 'constants', 'shards', 'seed', 'disk', 'namespaces', 'wallClock', 'args', 'env', 'coordinator'],
+      'chaosLab',
+    );
     const { nodes: asked, jobs } = options;
     if (typeof jobs !== 'string' && !(jobs instanceof URL))
       throw new ChaosError('"jobs" must be the path or URL of the module that exports the jobs.');
