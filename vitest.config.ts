@@ -50,6 +50,8 @@ export const unitTests = (options: ProjectConfig) => ({
       '--max-semi-space-size=64',
       '--single-threaded-gc',
       '--no-incremental-marking',
+      // Tests provoke hundreds of them. They are still emitted.
+      '--no-warnings',
     ],
     ...options,
   },

@@ -35,7 +35,7 @@ describe('On a local cluster of two nodes,', () => {
   it('a durable actor has its state after its process has crashed', async () => {
     const account = cluster.actor('account', 'ada');
     expect(await account.call('deposit', 100)).toBe(100);
-    await expect(account.call('crash')).rejects.toMatchObject({ code: 'actor_crashed' });
+    await expect(account.call('crash')).rejects.toMatchObject({ code: 'executor_lost' });
     expect(await account.call('deposit', 20)).toBe(120);
   });
 

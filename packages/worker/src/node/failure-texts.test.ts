@@ -53,13 +53,13 @@ it('An error without a stack, and one that is no error, has no place', () => {
   ]);
 });
 
-it('An error that was made to be slow is searched within milliseconds', () => {
+it('An error that was made to be slow is searched within milliseconds of processor time', () => {
   const error = packed(...Array.from({ length: 1_000 }, () => '(/:1'.repeat(120)));
-  // The quickest of several, since a busy machine may interrupt any of them.
+  // The quickest of several, since the garbage collector may run in any of them.
   const times = Array.from({ length: 10 }, () => {
-    const since = performance.now();
+    const since = process.cpuUsage();
     expect(thrownAt(error)).toBeUndefined();
-    return performance.now() - since;
+    return process.cpuUsage(since).user / 1_000;
   });
   expect(Math.min(...times)).toBeLessThan(50);
 });
