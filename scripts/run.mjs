@@ -72,8 +72,9 @@ function stateOf(folder) {
   return { wanted: hashOf([asked, lock]), installed: hashOf([read('node_modules/.package-lock.json'), versions]) };
 }
 
-/** What npm installs. The demo depends on the tools that bundle it, and does without the others, which are four fifths of all. */
-const [everything, forDemo] = [['--include=dev'], ['--omit=dev', '--workspace=apps/demo']];
+const everything = ['--include=dev'];
+/** The demo depends on the tools that bundle it. The last flag leaves out the clients of servers, which are optional peers. */
+const forDemo = ['--omit=dev', '--workspace=apps/demo', '--legacy-peer-deps'];
 
 /** Installs once for each state, and again if that changes meanwhile. A complete installation serves for a part too. */
 async function install({ folder = root, what = 'dependencies', part = everything }) {
