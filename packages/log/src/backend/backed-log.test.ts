@@ -1,5 +1,5 @@
 import { BackendError } from '@muster/backends';
-import { virtualClock } from '@muster/rexi/testing';
+import { virtualClock } from '@muster/base/testing';
 import { expect, it } from 'vitest';
 import type { LogStore } from '../log.ts';
 import { MemoryBackend } from '../stores/memory.ts';
