@@ -8,7 +8,7 @@ describe('options', () => {
       replicas: 2,
       shards: 16,
       lease: 5_000,
-      jobs: 16,
+      jobs: 8,
       kill: true,
       keep: false,
     });

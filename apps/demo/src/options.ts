@@ -12,7 +12,7 @@ and kills services: the jobs that one has called end, and those that it has queu
   --replicas N       replicas of each shard (default 2)
   --shards N         shards, 1 to 256 (default 16)
   --lease MS         how long a node keeps the jobs of a silent service, at least 2000 (default 5000)
-  --jobs N           endless jobs in part 6, 2 to 256 (default 16)
+  --jobs N           endless jobs in part 6, 2 to 256 (default 8)
 
   --data FILE        your own rows instead of the cities: JSON, CSV or TSV, also with gzip
   --key FIELD        the field that names a row of FILE; every row must have it
@@ -57,7 +57,7 @@ export function readOptions(argv: readonly string[]): Options {
     replicas: whole('replicas', values.replicas, { least: 1, most: nodes, usual: Math.min(2, nodes) }),
     shards: whole('shards', values.shards, { least: 1, most: 256, usual: 16 }),
     lease: whole('lease', values.lease, { least: 2_000, most: 60_000, usual: 5_000 }),
-    jobs: whole('jobs', values.jobs, { least: 2, most: 256, usual: 16 }),
+    jobs: whole('jobs', values.jobs, { least: 2, most: 256, usual: 8 }),
     data: values.data,
     key: values.key,
     decimal: markOf(values.decimal),

@@ -9,15 +9,16 @@ beforeEach(async () => void (dir = await mkdtemp(join(tmpdir(), 'muster-shards-'
 afterEach(() => rm(dir, { recursive: true }));
 
 it('a shard has the rows of all its batches', async () => {
-  await keepBatch(dir, { shard: 3, number: 0, rows: [{ id: 1 }, { id: 2 }] });
-  await keepBatch(dir, { shard: 3, number: 1, rows: [{ id: 3 }] });
+  await keepBatch(dir, { shard: 3, number: 0, rows: ['{"id":1}', '{"id":2}'] });
+  await keepBatch(dir, { shard: 3, number: 1, rows: ['{"id":3}'] });
   expect(await readShard(dir, 3)).toEqual([{ id: 1 }, { id: 2 }, { id: 3 }]);
 });
 
 it('a batch that comes twice is there once, and leaves nothing beside it', async () => {
-  const batch = { shard: 0, number: 0, rows: [{ id: 1, text: 'two\nlines' }] };
+  const row = { id: 1, text: 'two\nlines' };
+  const batch = { shard: 0, number: 0, rows: [JSON.stringify(row)] };
   await Promise.all([keepBatch(dir, batch), keepBatch(dir, batch), keepBatch(dir, batch)]);
-  expect(await readShard(dir, 0)).toEqual(batch.rows);
+  expect(await readShard(dir, 0)).toEqual([row]);
   expect(await readdir(join(dir, 'shards', '0'))).toEqual(['0.ndjson']);
 });
 

@@ -17,7 +17,7 @@ export async function keepBatch(dataDir: string, { shard, number, rows }: Batch)
   const dir = shardDir(dataDir, shard);
   await mkdir(dir, { recursive: true });
   const unfinished = join(dir, `${number}.${randomUUID()}.tmp`);
-  const [path, text] = [join(dir, `${number}.ndjson`), rows.map((row) => `${JSON.stringify(row)}\n`).join('')];
+  const [path, text] = [join(dir, `${number}.ndjson`), rows.map((row) => `${row}\n`).join('')];
   await writeFile(unfinished, text);
   try {
     await rename(unfinished, path);

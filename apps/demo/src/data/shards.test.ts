@@ -23,13 +23,14 @@ describe('shards', () => {
 
 describe('batches', () => {
   const rows = Array.from({ length: 9_000 }, (_, id) => ({ id }));
+  const idOf = (row: string): number => (JSON.parse(row) as { id: number }).id;
 
   it('hold every row once, in the shard of its key', () => {
     const batches = cutBatches(rows, 'id', 4);
-    const ids = batches.flatMap((batch) => batch.rows.map(({ id }) => id as number));
+    const ids = batches.flatMap((batch) => batch.rows.map(idOf));
     expect(ids.sort((a, b) => a - b)).toEqual(rows.map(({ id }) => id));
     for (const { shard, rows: some } of batches)
-      expect(some.every(({ id }) => shardOf(String(id), 4) === shard)).toBe(true);
+      expect(some.every((row) => shardOf(String(idOf(row)), 4) === shard)).toBe(true);
   });
 
   it('are numbered within their shard', () => {

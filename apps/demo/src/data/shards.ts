@@ -7,7 +7,8 @@ export interface Batch {
   readonly shard: number;
   /** Counts the batches of a shard: a batch that comes twice is the same batch. */
   readonly number: number;
-  readonly rows: readonly Row[];
+  /** Each row as JSON, which is how the nodes keep it. */
+  readonly rows: readonly string[];
 }
 
 const mostRows = 2_000;
@@ -37,18 +38,18 @@ export function cutBatches(rows: readonly Row[], key: string, shards: number): B
   return piles.flatMap((pile, shard) => cut(pile).map((part, number) => ({ shard, number, rows: part })));
 }
 
-function cut(pile: readonly Row[]): Row[][] {
-  let part: Row[] = [];
+function cut(pile: readonly Row[]): string[][] {
+  let part: string[] = [];
   let characters = 0;
   const parts = [part];
   for (const row of pile) {
-    const size = JSON.stringify(row).length;
-    if (part.length > 0 && (part.length >= mostRows || characters + size > mostCharacters)) {
+    const line = JSON.stringify(row);
+    if (part.length > 0 && (part.length >= mostRows || characters + line.length > mostCharacters)) {
       parts.push((part = []));
       characters = 0;
     }
-    part.push(row);
-    characters += size;
+    part.push(line);
+    characters += line.length;
   }
   return parts;
 }

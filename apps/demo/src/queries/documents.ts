@@ -14,6 +14,9 @@ export async function documents({ cluster, data, nodes }: Scene): Promise<void> 
   say(`${many(names.length, 'document')} of very different sizes, in one stream from ${node} …`);
   const began = performance.now();
   const parts = await cluster.jobs.bundle.scatter().toArray();
+  const sampling = cluster.jobs.samples.stream({ parts }, { node }).toArray();
+  // Its failure is reported after the documents.
+  sampling.catch(() => undefined);
   const sizes: number[] = [];
   for await (const { name, text } of cluster.jobs.documents.stream({ parts, field, names }, { node })) {
     if (name !== names[sizes.length] || text !== (expected.get(name) ?? ''))
@@ -27,7 +30,7 @@ export async function documents({ cluster, data, nodes }: Scene): Promise<void> 
   say(
     `All are as they should be, from ${bytes(Math.min(...sizes))} to ${bytes(Math.max(...sizes))}, after ${time(ms)}.`,
   );
-  const samples = await cluster.jobs.samples.stream({ parts }, { node }).toArray();
+  const samples = await sampling;
   checkRows(data, samples);
   const [shapes, came] = [oneOfEachShape(data.rows).length, oneOfEachShape(samples).length];
   if (came !== shapes) throw new Error(`Rows with ${came} sets of fields came of ${shapes}.`);

@@ -134,6 +134,9 @@ export class Stage {
         advertise.join(','),
         '--set',
         `lease=${lease}`,
+        // The nodes share the processors of one machine.
+        '--spares',
+        '0',
         '--log-level',
         'warn',
       ],
