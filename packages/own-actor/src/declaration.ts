@@ -27,11 +27,14 @@ export function ownActor<State extends object, Context extends LifeContext, Name
   const checkOf = (state: State): LogCheck => checks.get(state) as LogCheck;
   // The life asks, because the question of a message would get no answer after that message's end.
   const begin = (state: State, ctx: Context): State => (checks.set(state, new LogCheck(() => askLog(ctx))), state);
+  // Without `finishMs`, a cancelled message that waited for a slow log would be killed, and the actor with it.
+  const signalOf = (ctx?: { signal: AbortSignal }) => ('finishMs' in given ? undefined : ctx?.signal);
   const checked = (name: Name): Handler<State> => {
-    const [handle, level] = [handlers[name], logChecks?.[name] ?? ('strict' as const)];
+    const [handle, level] = [handlers[name], logChecks?.[name] ?? 'strict'];
     if (level === 'none') return handle;
+    if (level === 'recent') return (state, args, ctx) => checkOf(state).recent(() => handle(state, args, ctx));
     if (handle.constructor.name !== 'AsyncGeneratorFunction')
-      return (state, args, ctx) => checkOf(state)[level as 'strict' | 'recent'](() => handle(state, args, ctx));
+      return (state, args, ctx) => checkOf(state).strict(() => handle(state, args, ctx), signalOf(ctx));
     return async function* (state, args, ctx) {
       return yield* checkOf(state).polled(handle(state, args, ctx) as AsyncIterable<unknown>);
     };

@@ -1,4 +1,4 @@
-import { systemClock } from '@muster/base';
+import { systemClock, untilAborted } from '@muster/base';
 
 /** Milliseconds between two questions to the log while a stream is open. */
 const pollMs = 1_000;
@@ -22,10 +22,10 @@ export class LogCheck {
   }
 
   /** Answers only if no later life had begun when the message came. A write shows that, since the node holds answers back for it. */
-  async strict<T>(handle: () => T | Promise<T>): Promise<T> {
+  async strict<T>(handle: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
     const writes = this.#writes;
     const answer = await handle();
-    if (this.#writes === writes) await this.#saved();
+    if (this.#writes === writes) await (signal ? untilAborted(this.#saved(), signal) : this.#saved());
     return answer;
   }
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { callWithRetry, isRetryable, ownActor } from './index.ts';
 
 interface Options extends Record<'init' | 'restore' | 'apply', (...args: unknown[]) => object> {
-  readonly handlers: { run(state: object, work: () => unknown): Promise<unknown> };
+  readonly handlers: { run(state: object, work: () => unknown, ctx?: object): Promise<unknown> };
 }
 
 const { options } = ownActor({
@@ -22,6 +22,13 @@ it('A replaced life gives no answer for which it has written nothing, and asks t
     await expect(options.handlers.run(state, () => options.apply(state))).resolves.toBeUndefined();
     await expect(options.handlers.run(state, () => 'stale')).rejects.toBe(lost);
   }
+});
+
+it('A message whose caller has left ends without an answer, however slow the log is', async () => {
+  const [state, left] = [options.init('key', { saved: () => new Promise(() => undefined) }), new AbortController()];
+  const answer = options.handlers.run(state, () => 'unchecked', { signal: left.signal });
+  left.abort(new Error('cancelled'));
+  await expect(answer).rejects.toThrow('cancelled');
 });
 
 it('An actor answers on a node that is too old to ask the log', async () => {

@@ -98,7 +98,7 @@ export function queue(options: QueueOptions = {}): QueueDeclaration {
   return Object.freeze({
     ...actor,
     [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => place(declared, name, jobs),
-  }) as QueueDeclaration;
+  });
 }
 
 /** The node has loaded the module. @throws ClusterError `bad_options` */
