@@ -22,7 +22,7 @@ import type { ActorRules } from '../contract/actor-rules.ts';
 //
 //   life/        has the mailbox, the runs and the links of one actor
 //   snapshots/   stores the state of actors that are not durable
-//   journal/     stores the events of durable actors; `ActorLogs.of` chooses the log
+//   journal/     stores the events of durable actors, in the log store that node/tree.ts chooses
 //   reminders/   knows when a durable actor must wake or expire
 //   placement/   answers coordinators that look for a log, or move it
 //   archive/     reads and copies logs for operators

@@ -27,6 +27,7 @@ import { checkLimits, limitKinds } from '../contract/limits.ts';
 import type { LaneOptions } from '../node/lanes/lanes.ts';
 import type { NodeOptions } from '../node/options.ts';
 
+/** A new flag needs a row here, and a line in `nodeOptions`. command.ts reads the files that flags name, such as a `.json` of `--logs`. */
 const flags = {
   ...group('The node', {
     id: option('NAME', "the node's name, unique in the cluster"),

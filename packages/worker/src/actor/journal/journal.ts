@@ -21,7 +21,7 @@ import { eraseLog, takeLog } from './take-log.ts';
 
 // The log of a durable actor during one run:
 //
-//   ActorLogs.of     chooses the log `kind/key` in the store that node/tree.ts has configured
+//   ActorLogs.of     opens the log `kind/key` in the store that node/tree.ts has chosen
 //   Lives.open       makes a `Journal` of it
 //   Journal.begin    takes the log over from the run before
 //   Journal.page     reads it for the executor's replay

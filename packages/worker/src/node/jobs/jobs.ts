@@ -128,6 +128,7 @@ export class Jobs implements JobsContext {
       clock,
       executors,
       snapshots: options.snapshots ?? memorySnapshots(),
+      // Real nodes get theirs from tree.ts.
       logs: options.logs ?? new ActorLogs('', memoryLogs()),
       wallClock: options.wallClock ?? wallClock,
       sessions: () => port.sessions(),

@@ -13,7 +13,7 @@ import { killExecutor, Stopping } from './stopping.ts';
 //
 //   reply, fail   it has ended by itself, or with its executor
 //   end           it is killed: `cancel`, `kill`, `drain`, `endSession`, timeouts and limits all lead here
-//   Stopping      aborts it, and kills its executor if it does not end in time
+//   Stopping      aborts it, and kills its executor if it does not end in time. `end` does so itself if it is alone and has no grace
 //   #detach       lets a message to an actor go on without its caller instead
 //   finish        takes it out of the table, and frees what it held; every way ends here
 
@@ -147,7 +147,7 @@ export class Termination {
     }
   }
 
-  /** The coordinator no longer wants the job. It ends silently. */
+  /** The coordinator will not start this stream, so it ends silently. A caller's abort arrives as `kill`. */
   cancel(session: Session, counter: number): void {
     const { admission, port, table } = this.#jobs;
     const job = table.get(session, counter);
