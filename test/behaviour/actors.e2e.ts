@@ -1,3 +1,4 @@
+import { isAlive } from '@muster/testkit/chaos';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +8,6 @@ import { ValueCodec } from '@muster/rexi';
 import { startNode } from '@muster/worker';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 

@@ -1,9 +1,10 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { beating, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
@@ -14,9 +15,7 @@ afterAll(() => lab.close());
 
 /** Runs the command to its end. */
 async function run(...args: string[]): Promise<Child> {
-  const child = new Child(
-    spawn(process.execPath, [command, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }),
-  );
+  const child = spawnNode([command, ...args], { env: lab.env });
   await within(`muster-worker ${args.join(' ')} has ended`, 30_000, child.ended);
   return child;
 }
@@ -26,7 +25,7 @@ const refusedStarts = fileURLToPath(new URL('../fixtures/cluster/refused-starts.
 /** What the command says to each of these lines, and its exit code. They share a process, whose start costs more than all of them. */
 async function refusals(lines: readonly (readonly string[])[]): Promise<{ errors: string; code: number }[]> {
   const words = [refusedStarts, command, JSON.stringify(lines)];
-  const child = new Child(spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+  const child = spawnNode(words, { env: lab.env });
   await within('all have been refused', 110_000, child.ended).finally(() => child.signal('SIGKILL'));
   const parts = child.errors.split('\0');
   return lines.map((_, at) => ({ errors: parts[2 * at] ?? '', code: Number(parts[2 * at + 1]) }));
@@ -68,7 +67,7 @@ describe('muster-worker whose output nobody reads any more', () => {
 
 it('muster-worker says to people where it is, and where its health is told', async () => {
   const args = [command, ...base(), '--health-port', '0'];
-  const node = new Child(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+  const node = spawnNode(args, { env: lab.env });
   await until('it is ready', () => node.output.includes('\n') || node.ending !== undefined);
   const ready =
     /^x is ready at ws:\/\/\S+, its health at (http:\S+), for up to \d+ executors, \d+ starting at a time, with \d+ jobs/;
@@ -153,7 +152,7 @@ describe('muster-worker that cannot serve any more', () => {
     // It notices the loss when it replaces its spare.
     const words = [command, ...base(), '--jobs', jobs, '--spares', '1'];
     const all = ['--import', `data:text/javascript,${encodeURIComponent(hurried)}`, ...words];
-    const worker = new Child(spawn(process.execPath, all, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+    const worker = spawnNode(all, { env: lab.env });
     await until('it is ready', () => worker.output.includes(' is ready '));
     writeFileSync(lost, '');
     const { code } = await until('it has ended', () => {
@@ -249,7 +248,7 @@ describe('muster-worker with a wrong option', () => {
        console.log(error.code);`,
       0o644,
     );
-    const child = new Child(spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+    const child = spawnNode([script], { env: lab.env });
     expect(await within('it has ended', 25_000, child.ended)).toMatchObject({ code: 0 });
     expect(child.output.trim()).toBe('unavailable');
   });
@@ -303,7 +302,7 @@ describe('muster-worker', () => {
       const jobs = join(lab.dir, 'counted.mjs');
       writeFileSync(jobs, source);
       const all = [command, ...base(), '--jobs', jobs, ...args];
-      const worker = new Child(spawn(process.execPath, all, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+      const worker = spawnNode(all, { env: lab.env });
       const line = await until('it is ready', () => /^.* is ready .*(?=\n)/m.exec(worker.output)?.[0]);
       worker.signal('SIGTERM');
       await worker.ended;

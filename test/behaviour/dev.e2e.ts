@@ -1,3 +1,4 @@
+import { Child, processesWith } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -16,10 +17,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { Debugger } from '../harness/debugger.ts';
 import { Lab } from '../harness/lab.ts';
-import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
@@ -68,9 +68,7 @@ class Project {
 
   /** Runs another command in the folder: its exit code, output and errors. */
   async run(...words: string[]): Promise<[unknown, string, string]> {
-    const child = new Child(
-      spawn(process.execPath, [muster, ...words], { cwd: this.#dir, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }),
-    );
+    const child = spawnNode([muster, ...words], { cwd: this.#dir, env: lab.env });
     started.push(child);
     const { code } = await child.gone(`muster ${words[0]}`, 60_000);
     return [code, child.output, child.errors];

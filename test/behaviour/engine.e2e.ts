@@ -1,3 +1,4 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +7,6 @@ import type { Cluster } from '@muster/coordinator';
 import { Engine } from '@muster/engine';
 import { documentSuite } from '../../packages/engine/test/document-suite.ts';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 

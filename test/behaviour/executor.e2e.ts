@@ -1,10 +1,11 @@
+import { isAlive } from '@muster/testkit/chaos';
 import { readFileSync, rmSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { groupOf, parentOfGroups, parentOfMemoryGroups } from '../../packages/worker/dist/reaper/group-parents.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
-import { codec, DataDir, eventually, isAlive, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
+import { codec, DataDir, eventually, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
 import { skipsFor } from '../harness/skips.ts';
 
 /**

@@ -1,7 +1,7 @@
+import { childrenOf, processOf } from '@muster/testkit/chaos';
 import { afterAll, expect, it } from 'vitest';
 import { tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf, processOf } from '../harness/machine.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 const lab = new Lab();

@@ -1,14 +1,13 @@
+import { suiteFolder } from '@muster/rigs/cleanup';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import * as nodeModule from 'node:module';
-import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { root } from '../harness/pages.ts';
 
-const lab = mkdtempSync(join(tmpdir(), 'muster-imprint-'));
-afterAll(() => rmSync(lab, { recursive: true }));
+const lab = suiteFolder('muster-imprint-');
 
 const urlOf = (path: string): string => JSON.stringify(pathToFileURL(path).href);
 const built = (name: string): string => urlOf(join(root, `packages/worker/dist/imprint/${name}.js`));

@@ -1,12 +1,11 @@
+import { Child, processesWith } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Cluster, ClusterError } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { jobsFile } from '../harness/worker.ts';

@@ -1,6 +1,6 @@
-import { spawn } from 'node:child_process';
+import type { Child } from '@muster/testkit/chaos';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { until, within } from '../harness/wait.ts';
 import { command, jobsFile } from '../harness/worker.ts';
@@ -45,12 +45,7 @@ describe('the log of a node', () => {
   it('is for people without --json, and as much as is asked for', async () => {
     const start = (id: string, ...args: string[]): Child => {
       const own = ['--id', id, '--jobs', jobsFile, '--secret', lab.secretFile, '--data-dir', join(lab.dir, id)];
-      return new Child(
-        spawn(process.execPath, [command, ...own, '--spares', '0', ...args], {
-          stdio: ['ignore', 'pipe', 'pipe'],
-          env: lab.env,
-        }),
-      );
+      return spawnNode([command, ...own, '--spares', '0', ...args], { env: lab.env });
     };
     const end = async (node: Child): Promise<string> => {
       await until('it is ready', () => node.output.includes('is ready'));

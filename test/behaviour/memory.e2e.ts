@@ -1,8 +1,8 @@
+import { residentOf } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { quiet, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { residentOf } from '../harness/machine.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 const mebi = 1 << 20;

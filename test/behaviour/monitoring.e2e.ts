@@ -1,3 +1,4 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -10,7 +11,6 @@ import { objectServer } from '@muster/store/server';
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import { afterAll, describe, expect, it } from 'vitest';
 import { freePort, lacks } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { pages, readPage } from '../harness/pages.ts';
 import { root } from '../harness/root.ts';

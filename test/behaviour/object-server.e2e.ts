@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { childrenOf } from '@muster/testkit/chaos';
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
@@ -9,7 +10,6 @@ import { abstractSocket } from '@muster/rexi/testing';
 import { connectorSuite } from '@muster/store/testing';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
-import { childrenOf } from '../harness/machine.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
 const secret = 'a secret of object servers in tests';

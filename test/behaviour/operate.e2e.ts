@@ -1,3 +1,4 @@
+import { Child, now } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +8,6 @@ import { nameServer } from '../../packages/coordinator/test/name-server.ts';
 import type { Terminal } from '../../packages/muster/dist/cli/command.js';
 import { main } from '../../packages/muster/dist/cli/main.js';
 import { holdPort } from '@muster/rigs/held-port';
-import { Child, now } from '../harness/child.ts';
 import type { Said } from '../harness/command.ts';
 import { muster } from '../harness/command.ts';
 import { beating, untilDead, lastBeat } from '../harness/evidence.ts';

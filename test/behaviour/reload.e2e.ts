@@ -1,12 +1,11 @@
 import { ClusterError } from '@muster/rexi';
-import { spawn } from 'node:child_process';
+import { type Child, childrenOf, isAlive } from '@muster/testkit/chaos';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf, isAlive } from '../harness/machine.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
@@ -21,9 +20,7 @@ function deploy(version: number, more = ''): void {
 }
 
 async function run(...args: string[]): Promise<Child> {
-  const child = new Child(
-    spawn(process.execPath, [command, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }),
-  );
+  const child = spawnNode([command, ...args], { env: lab.env });
   await within(`${args[0]} has ended`, 60_000, child.ended);
   return child;
 }

@@ -1,11 +1,9 @@
 import { rounds } from '@muster/rexi/testing';
+import { testFolder } from '@muster/rigs/cleanup';
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 
 const program = fileURLToPath(new URL('../fixtures/cluster/keeps-rows.mjs', import.meta.url));
 
@@ -13,8 +11,7 @@ const program = fileURLToPath(new URL('../fixtures/cluster/keeps-rows.mjs', impo
 it.each(['inline', 'no inline'])(
   'Rows and values of all sizes stay whole over links that are cut, in a build that overwrites memory when it is returned (%s jobs)',
   async (kind) => {
-    const dir = await mkdtemp(join(tmpdir(), 'muster-memory-'));
-    onTestFinished(() => rm(dir, { recursive: true, force: true }));
+    const dir = testFolder('muster-memory-');
     // Executors inherit the option.
     const env = { ...process.env, NODE_OPTIONS: '--conditions=@muster/failpoints' };
     const { stdout } = await promisify(execFile)(process.execPath, [program, dir, kind, String(rounds(6))], {

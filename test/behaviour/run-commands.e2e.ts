@@ -1,3 +1,4 @@
+import { isAlive } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +8,6 @@ import { Engine } from '@muster/engine';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { lacks } from '@muster/rigs/servers';
 import { runs } from '../../packages/muster/src/cli/runs/runs.ts';
 import { until } from '../harness/wait.ts';

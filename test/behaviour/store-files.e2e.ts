@@ -1,3 +1,4 @@
+import { Child, processesWith } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,9 +7,7 @@ import { serverConnector } from '@muster/store/server';
 import { Cluster } from 'muster';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { lacks, startRedis, type TestServer } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { processesWith } from '../harness/machine.ts';
 import { until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0 });

@@ -8,8 +8,8 @@ import { StreamConsumer, StreamProducer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { expect, it, onTestFinished } from 'vitest';
-import { main } from '../../packages/muster/dist/cli/main.js';
 import { lacks, startBroker } from '@muster/rigs/servers';
+import { muster } from '../harness/command.ts';
 import { root } from '../harness/pages.ts';
 
 const built = (path: string): string => JSON.stringify(pathToFileURL(join(root, 'packages', path)).href);
@@ -25,15 +25,8 @@ function asProcess(...args: string[]): Promise<Said> {
 }
 
 async function topics(...args: string[]): Promise<Said> {
-  let [output, errors] = ['', ''];
-  const terminal = {
-    out: (text: string) => void (output += text),
-    err: (text: string) => void (errors += text),
-    isScreen: false,
-    pause: async () => {},
-    end: new AbortController().signal,
-  };
-  return [await main(['topics', ...args], terminal, String), output, errors];
+  const { ending, output, errors } = await muster('topics', ...args);
+  return [ending?.code, output, errors];
 }
 
 it.for(['redis-server', 'nats-server'] as const)(

@@ -1,8 +1,8 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { holdPort } from '@muster/rigs/held-port';
-import { Child } from '../harness/child.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';

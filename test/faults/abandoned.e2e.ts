@@ -1,11 +1,11 @@
+import { testFolder } from '@muster/rigs/cleanup';
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
-import { afterAll, afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
@@ -28,8 +28,7 @@ it('The next run of a service waits for the last snapshots of one that is still 
 
 it('The mark of a killed node is not waited for, although another process has its PID, as in a restarted container', async () => {
   const snapshots = { kind: 'file', directory: join(lab.dir, 'restarted') };
-  const left = mkdtempSync(join(tmpdir(), 'muster-local-'));
-  onTestFinished(() => rmSync(left, { recursive: true }));
+  const left = testFolder('muster-local-');
   writeFileSync(join(left, 'snapshots.json'), JSON.stringify(snapshots));
   writeFileSync(join(left, `ending-${process.pid}-1`), '');
   const jobs = new URL('../fixtures/jobs/abandoned.mjs', import.meta.url);

@@ -1,24 +1,15 @@
-import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { lacks, startNats } from '@muster/rigs/servers';
+import { actors } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { root } from '../harness/root.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/durable.mjs', import.meta.url));
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
-
-/** The exit code of `muster actors`, and what it has printed. */
-function actors(...words: readonly string[]): Promise<string> {
-  const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', ...words];
-  return new Promise((resolve) => {
-    execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
-  });
-}
 
 const reach = (...nodes: Worker[]) => [
   '--nodes',

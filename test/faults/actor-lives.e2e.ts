@@ -1,3 +1,4 @@
+import { collect } from '@muster/rigs/collect';
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -5,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import { lacks, startNats, startRedis } from '@muster/rigs/servers';
+import { actors } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
@@ -13,20 +15,11 @@ const jobs = fileURLToPath(new URL('../fixtures/jobs/reminded.mjs', import.meta.
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
-/** The exit code of `muster actors`, and what it has printed. */
-function actors(...words: readonly string[]): Promise<string> {
-  const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', ...words];
-  return new Promise((resolve) => {
-    execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
-  });
-}
-
 async function start(id: string, logs?: string) {
   const node = await lab.node(id, { jobs, args: logs === undefined ? [] : ['--logs', logs] });
   const cluster = await lab.cluster([node.address]);
   const keys = async (kind: string): Promise<string[]> => {
-    const all: string[] = [];
-    for await (const key of cluster.actorKeys(kind)) all.push(key);
+    const all = await collect(cluster.actorKeys(kind));
     return all.sort();
   };
   return { node, cluster, keys, reach: ['--nodes', node.address, '--secret', lab.secretFile] };

@@ -1,12 +1,11 @@
-import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
 import { Engine } from '@muster/engine';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { actors as runActors } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { root } from '../harness/root.ts';
 import { failureOf } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -17,10 +16,7 @@ afterAll(() => lab.close());
 /** The exit code of `muster actors`, and what it has printed. */
 function actors(words: readonly string[], node?: Worker): Promise<string> {
   const reach = node === undefined ? [] : ['--nodes', node.address, '--secret', lab.secretFile];
-  const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', ...words, ...reach];
-  return new Promise((resolve) => {
-    execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
-  });
+  return runActors(...words, ...reach);
 }
 
 async function kill(node: Worker): Promise<void> {

@@ -1,8 +1,8 @@
 import type { Cluster } from '@muster/coordinator';
+import { isAlive } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { beating, callBadJobs, quiet, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 

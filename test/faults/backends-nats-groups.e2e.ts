@@ -1,7 +1,8 @@
+import { closing } from '@muster/rigs/cleanup';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConsumerConfig } from '@nats-io/jetstream';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';
@@ -10,8 +11,7 @@ import { jetStream } from '../../packages/stream/src/nats/index.ts';
 
 async function open(url: string) {
   const said: string[] = [];
-  const events = await jetStream({ servers: [url], report: (text) => void said.push(text) });
-  onTestFinished(() => events.close());
+  const events = await closing(jetStream({ servers: [url], report: (text) => void said.push(text) }));
   return { events, said };
 }
 

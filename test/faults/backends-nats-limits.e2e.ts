@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { describe, expect, it } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
 import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
@@ -7,12 +8,6 @@ import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { lacks } from '@muster/rigs/servers';
 import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
-
-async function closing<T extends { close(): Promise<unknown> }>(opening: Promise<T>): Promise<T> {
-  const opened = await opening;
-  onTestFinished(async () => void (await opened.close()));
-  return opened;
-}
 
 describe.skipIf(lacks('nats-server'))('On a NATS with limits, connector, log and events', { timeout: 60_000 }, () => {
   it('keep to the limits of requests', async () => {

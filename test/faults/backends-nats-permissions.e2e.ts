@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
 import { documentedUser, manage, natsServer, withUsers } from '@muster/rigs/nats-servers';
@@ -12,11 +13,8 @@ async function topicsWith(...rows: readonly string[]) {
   const server = await natsServer(withUsers(documentedUser('u', ['jetStream', ...rows])));
   const said: string[] = [];
   onTestFinished(() => expect(said.join()).not.toContain('permission'));
-  const as = async (login: NatsOptions) => {
-    const topics = await jetStreamTopics({ servers: [server.url], ...login, report: (text) => void said.push(text) });
-    onTestFinished(() => topics.close());
-    return topics;
-  };
+  const as = (login: NatsOptions) =>
+    closing(jetStreamTopics({ servers: [server.url], ...login, report: (text) => void said.push(text) }));
   return { server, operator: await as({}), user: await as({ user: 'u', password: 'p' }) };
 }
 

@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
@@ -134,8 +135,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
   it('keep the ends of topics on a replica that crashes after another producer has ended', async () => {
     const members = await prepared(3);
     const [bystander, victim] = members as [NatsServer, NatsServer];
-    const events = await jetStream({ servers: [bystander.url], replicas: 3, timeout: 40_000 });
-    onTestFinished(() => events.close());
+    const events = await closing(jetStream({ servers: [bystander.url], replicas: 3, timeout: 40_000 }));
     for (const topic of ['first', 'second']) {
       const producer = new StreamProducer({ publisher: events });
       await producer.send(topic, 1);
@@ -154,8 +154,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
   it('give each position of a log with three replicas to one of the writers that race for it', async () => {
     const servers = (await prepared(3)).map(({ url }) => url);
     const open = async () => {
-      const store = await natsLogs({ servers, replicas: 3, timeout: 20_000 });
-      onTestFinished(() => store.close());
+      const store = await closing(natsLogs({ servers, replicas: 3, timeout: 20_000 }));
       return store.open('race');
     };
     const [reader, ...writers] = await Promise.all([open(), open(), open(), open()]);
@@ -262,8 +261,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
 
   it('tell a consumer that its group was removed, and do not make that again', async () => {
     const server = await natsServer();
-    const events = await jetStream({ servers: [server.url] });
-    onTestFinished(() => events.close());
+    const events = await closing(jetStream({ servers: [server.url] }));
     const reading = (await events.subscribe('t', { group: 'g' })).read(1);
     await manage([server], ({ consumers }) => consumers.delete('muster-events-t', 'g'));
     await expect(reading).rejects.toThrow('the group "g" of the topic "t" was removed');

@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { natsServer } from '@muster/rigs/nats-servers';
@@ -27,8 +28,7 @@ it.skipIf(lacks('nats-server'))(
   'An event system refuses a stream for its producers that would keep nothing',
   async () => {
     const options = { servers: [(await natsServer()).url] };
-    const operator = await connect(options);
-    onTestFinished(() => operator.close());
+    const operator = await closing(connect(options));
     const config = { name: 'muster-producers', subjects: ['muster.producers.>'], retention: 'interest' };
     await operator.request('$JS.API.STREAM.CREATE.muster-producers', JSON.stringify(config), { timeout: 10_000 });
     await expect(jetStream(options)).rejects.toThrow('the retention "interest"');

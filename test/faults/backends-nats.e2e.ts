@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo } from 'node:net';
@@ -30,12 +31,6 @@ import { natsSubjects } from '../harness/nats-subjects.ts';
 
 const producer = 'one';
 const features = { natsConnector, natsLogs, jetStream, natsCore };
-
-async function closing<T extends { close(): Promise<unknown> }>(opening: Promise<T>): Promise<T> {
-  const opened = await opening;
-  onTestFinished(async () => void (await opened.close()));
-  return opened;
-}
 
 /** Each feature fails to open with a message that names the cause, and shows the secret nowhere. */
 async function expectNoneOpens(options: NatsOptions, cause: RegExp, secret = 'hunter2'): Promise<void> {

@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { execFileSync } from 'node:child_process';
 import { chownSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,8 +28,7 @@ describe.skipIf(lacksPostgres())('On PostgreSQL, a connector and a log', () => {
     await set(primary, 'synchronous_standby_names', '*');
     const address = await addressOf(primary);
     const suite = await working(postgresSubjects({ url: urlAt(address.port), timeout: 2_000 }));
-    const store = await postgresLogs({ url: urlAt(address.port), timeout: 1_000, report: () => {} });
-    onTestFinished(() => store.close());
+    const store = await closing(postgresLogs({ url: urlAt(address.port), timeout: 1_000, report: () => {} }));
     await sql(replica, 'select pg_wal_replay_pause()');
     await store.open('late').append([Buffer.from('x')]);
     address.leadTo(replica);

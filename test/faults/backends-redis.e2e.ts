@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,8 +44,7 @@ describe.skipIf(lacks('redis-server'))('On Redis, a connector, a log and an even
   });
 
   it.for(['proto-max-bulk-len', 'client-query-buffer-limit'])('name %s for a value above it', async (limit) => {
-    const connector = await redisConnector({ url: (await lab.server(`${limit} 1mb`)).url, report: () => {} });
-    onTestFinished(() => connector.close());
+    const connector = await closing(redisConnector({ url: (await lab.server(`${limit} 1mb`)).url, report: () => {} }));
     await expect(connector.put(Buffer.alloc(1_100_000))).rejects.toThrow(limit);
   });
 });

@@ -1,9 +1,9 @@
+import { childrenOf } from '@muster/testkit/chaos';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { BatchClient, BatchMeta, nodeUnits } from '@muster/batch';
 import { expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf } from '../harness/machine.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 

@@ -1,9 +1,9 @@
+import { residentOf } from '@muster/testkit/chaos';
+import type { Proxy } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Coordinator, RequestState } from '../harness/coordinator.ts';
 import { quiet, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { residentOf } from '../harness/machine.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -71,7 +71,7 @@ it('Jobs that say more than a stopped coordinator reads cost their agent no memo
   await until('the newest progress is there', async () =>
     (await states(coordinator)).every(({ progress }) => progress?.done === true),
   );
-  for (const { ended, error } of await states(coordinator)) expect([ended, error]).toEqual([undefined, undefined]);
+  for (const { ended, error } of await states(coordinator)) expect([ended, error]).toEqual([false, undefined]);
   for (const name of ['log, exclusive', 'log, shared']) {
     expect((await coordinator.state(name)).line).toMatch(/^\d+ lines dropped$/);
   }

@@ -47,7 +47,7 @@ describe('A coordinator that is killed', () => {
     const beat = lab.beat();
     const coordinator = lab.coordinator(point);
     const incarnation = await coordinator.connect({ ...lab.options(addresses, { constants }) });
-    // What is told to a coordinator that is dead is never answered.
+    // What is told to a coordinator that is dead fails.
     void live(coordinator, beat).catch(() => undefined);
     expect((await coordinator.gone('the coordinator', 120_000)).signal).toBe('SIGKILL');
     await until('it has named the failpoint', () => coordinator.errors.includes(`failpoint ${point.split(':')[0]}\n`));

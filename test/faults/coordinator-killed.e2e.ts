@@ -34,7 +34,7 @@ describe('A coordinator', () => {
 
   it('that calls process.exit right after a cast is fenced, and leaves nothing', async () => {
     const { coordinator, ...scene } = await serviceWithBadJobs(lab, [node]);
-    void coordinator.tell('exitAfterCast', 'spin', { beat: scene.beat });
+    void coordinator.tell('exitAfterCast', 'spin', { beat: scene.beat }).catch(() => undefined);
     expect((await coordinator.ended).code).toBe(7);
     expect(await endedBy(scene)).toEqual(['fence']);
     await untilDead(scene);

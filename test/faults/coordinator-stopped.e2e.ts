@@ -35,7 +35,7 @@ describe.concurrent('A coordinator that is stopped', () => {
     await until('rows go on', async () => (await coordinator.state('tick')).rows > before.rows + 100);
     const after = await coordinator.state('tick');
     expect(after.error).toBeUndefined();
-    expect((await coordinator.state('hold')).ended).toBeUndefined();
+    expect((await coordinator.state('hold')).ended).toBe(false);
     expect(runners(workers, incarnation)).toEqual(alive);
     await coordinator.tell('close');
   });

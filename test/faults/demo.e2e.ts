@@ -1,11 +1,10 @@
-import { spawn } from 'node:child_process';
+import { type Child, isAlive } from '@muster/testkit/chaos';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { leavesNothing, nodesOf, runDemo, saysWhatItKilled, saysWhatItQueued } from '../harness/demo.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab();
@@ -102,9 +101,7 @@ describe('The demo', () => {
     const lines = Array.from(demo.output.matchAll(/^ *node (\S*bin\/muster\.js \S.*)$/gm), ([, line]) => line ?? '');
     expect(lines.map((line) => line.split(' ')[1])).toEqual(['nodes', 'watch', 'drain']);
     const muster = async (line: string): Promise<[string, string, number | null]> => {
-      const child = new Child(
-        spawn(process.execPath, line.split(' '), { cwd: lab.dir, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }),
-      );
+      const child = spawnNode(line.split(' '), { cwd: lab.dir, env: lab.env });
       started.push(child);
       if (line.includes(' watch '))
         await until('it draws', () => child.output.includes('No jobs.') && child.signal('SIGINT'));

@@ -1,3 +1,4 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +7,6 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { lacksFullDisk, withLargestFile } from '../../packages/store/test/full-disk.ts';
 import { lacks } from '@muster/rigs/servers';
 import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
-import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { failureOf, until } from '../harness/wait.ts';

@@ -1,6 +1,6 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Child } from '../harness/child.ts';
 import { within } from '../harness/wait.ts';
 
 const dist = new URL('../../packages/worker/dist/', import.meta.url).href;

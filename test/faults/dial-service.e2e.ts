@@ -1,11 +1,12 @@
+import { closing } from '@muster/rigs/cleanup';
+import { type Child, now } from '@muster/testkit/chaos';
 import { equal } from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ConnectOptions, operate } from '@muster/coordinator';
 import { formatRoleKey } from '@muster/rexi';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Child, now } from '../harness/child.ts';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { spawnNode } from '../harness/child.ts';
 import { edge, place, type Place } from '../harness/edge.ts';
 import { beating, tell } from '../harness/evidence.ts';
 import type { Lab } from '../harness/lab.ts';
@@ -89,9 +90,7 @@ describe('Nodes that serve one service after another', () => {
   afterAll(() => lab.close());
 
   async function serve(options: Partial<ConnectOptions> = {}): Promise<Cluster> {
-    const cluster = await lab.cluster([], { accept, minNodes: 2, ...options });
-    onTestFinished(() => cluster.close());
-    return cluster;
+    return closing(lab.cluster([], { accept, minNodes: 2, ...options }));
   }
 
   it('are dialled again on demand after their sessions have rested', async () => {
@@ -120,7 +119,7 @@ describe('Nodes that serve one service after another', () => {
     const nodes = async (): Promise<Child> => {
       const command = join(root, 'packages/muster/dist/bin/muster.js');
       const args = [command, 'nodes', '--through', accept.listen, '--nodes', near.address, '--role-key', keyFile];
-      const child = new Child(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+      const child = spawnNode(args, { env: lab.env });
       await within('muster nodes has ended', 30_000, child.ended);
       return child;
     };

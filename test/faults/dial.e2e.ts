@@ -1,17 +1,17 @@
+import { now } from '@muster/testkit/chaos';
+import type { Proxy } from '@muster/testkit/chaos';
 import { equal } from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Cluster } from '@muster/coordinator';
 import type { TlsOptions } from '@muster/rexi';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Child, now } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { edge, place } from '../harness/edge.ts';
 import type { Scene } from '../harness/evidence.ts';
 import { beginBadJobs, endedBy, quiet, scatterBy, tell, untilDead } from '../harness/evidence.ts';
 import { killBoth } from '../harness/kill-both.ts';
 import { guardiansIn, type Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { root } from '../harness/root.ts';
 import { until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
@@ -92,7 +92,7 @@ describe('A node that dials a service', () => {
     const dir = join(lab.dir, 'certs');
     const command = join(root, 'packages/muster/dist/bin/muster.js');
     const args = [command, 'certs', dir, '--node', 'a=edge.invalid', '--coordinator', 'coordinator'];
-    const made = new Child(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
+    const made = spawnNode(args, { env: lab.env });
     expect((await within('there are certificates', 30_000, made.ended)).code).toBe(0);
     const files = (id: string): TlsOptions => ({
       ca: join(dir, 'ca.pem'),

@@ -1,3 +1,4 @@
+import type { Proxy } from '@muster/testkit/chaos';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -5,7 +6,6 @@ import type { Cluster } from '@muster/coordinator';
 import { expect, it, onTestFinished } from 'vitest';
 import { lacks, startRedis } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/durable.mjs', import.meta.url));

@@ -1,3 +1,4 @@
+import { isAlive } from '@muster/testkit/chaos';
 import { deepEqual } from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
@@ -5,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { DataDir, eventually, isAlive, jobsFile, marked, sweep } from '../harness/executor-rig.ts';
+import { DataDir, eventually, jobsFile, marked, sweep } from '../harness/executor-rig.ts';
 
 interface Line {
   readonly running?: string;

@@ -1,10 +1,10 @@
 import { operate, type Cluster } from '@muster/coordinator';
+import { isAlive } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
 import { beating, endedBy, quiet, untilDead } from '../harness/evidence.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 const lab = new Lab({ timeouts: 'real' });
@@ -133,7 +133,7 @@ describe('A guardian that is stopped', () => {
     for (let i = 0; i < 8; i += 1) await coordinator.begin(`mark ${i}`, 'call', 'mark', { beat: marks });
     const overs = async (): Promise<number> => {
       const states = await Promise.all(Array.from({ length: 8 }, (_, i) => coordinator.state(`mark ${i}`)));
-      return states.filter(({ ended }) => ended === true).length;
+      return states.filter(({ ended }) => ended).length;
     };
     await throughout('some casts wait', 700, async () => (await overs()) < 8);
     await until('the guardian has been replaced and all is cast', async () => (await overs()) === 8);

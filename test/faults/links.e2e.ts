@@ -1,10 +1,9 @@
 import { operate } from '@muster/coordinator';
+import type { Proxy } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { lastBeat, quiet, untilDead } from '../harness/evidence.ts';
+import { lastBeat, lastWire, quiet, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
-import type { Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
@@ -17,11 +16,6 @@ beforeAll(async () => {
 });
 afterAll(() => lab.close());
 
-/** The connection of the coordinator that came last. */
-function wire(): Wire {
-  return proxy.of('coordinator').at(-1) as Wire;
-}
-
 describe('A kill that passes its cast', () => {
   afterEach(() => quiet(lab));
 
@@ -29,7 +23,7 @@ describe('A kill that passes its cast', () => {
     const coordinator = lab.coordinator();
     const incarnation = await coordinator.connect({ ...lab.options([proxy.address]) });
     const beat = lab.beat();
-    const held = wire();
+    const held = lastWire(proxy);
     await until('the guardian has its link', () => proxy.of('guardian').length === 1);
     held.hold('up');
     await coordinator.begin('late', 'call', 'mark', { beat });

@@ -1,7 +1,6 @@
+import { testFolder } from '@muster/rigs/cleanup';
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { lacks, startRedis } from '@muster/rigs/servers';
@@ -25,8 +24,7 @@ function user(config: object, ...steps: string[]): User {
 }
 
 function directory(): { readonly shared: object; readonly alone: object } {
-  const root = mkdtempSync(join(tmpdir(), 'logs-'));
-  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const root = testFolder('logs-');
   const shared = { kind: 'lmdb', directory: join(root, 'logs') };
   return { shared, alone: { ...shared, alone: true } };
 }

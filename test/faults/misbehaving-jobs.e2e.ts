@@ -1,7 +1,7 @@
 import type { CallOptions, Cluster } from '@muster/coordinator';
+import { now } from '@muster/testkit/chaos';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { now } from '../harness/child.ts';
 import { beating, lastBeat, quiet, runners } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until } from '../harness/wait.ts';

@@ -1,9 +1,9 @@
 import type { Cluster } from '@muster/coordinator';
+import { isAlive } from '@muster/testkit/chaos';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { callBadJobs, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { scratchOf } from '../harness/leftovers.ts';
-import { isAlive } from '../harness/machine.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 

@@ -1,3 +1,4 @@
+import { childrenOf, isAlive, isStopped } from '@muster/testkit/chaos';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -5,7 +6,6 @@ import { callBadJobs } from '../harness/evidence.ts';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
 import { scratchOf } from '../harness/leftovers.ts';
-import { childrenOf, isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });

@@ -1,12 +1,11 @@
+import { Child, isAlive } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { closeSync, constants, openSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { lacks, freePort } from '@muster/rigs/servers';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Child } from '../harness/child.ts';
 import { muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { moduleWith } from '../harness/queues.ts';
 import { failureOf, until } from '../harness/wait.ts';

@@ -1,11 +1,11 @@
 import type { Cluster } from '@muster/coordinator';
+import { childrenOf, isAlive } from '@muster/testkit/chaos';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf, isAlive } from '../harness/machine.ts';
 import { moduleWith } from '../harness/queues.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';

@@ -1,5 +1,6 @@
 import type { Queue, QueueOptions } from '@muster/queue';
 import { rounds } from '@muster/rexi/testing';
+import { childrenOf, isAlive } from '@muster/testkit/chaos';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +10,6 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTes
 import { command } from '@muster/rigs/redis-servers';
 import { freePort, lacks, startBroker } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf, isAlive } from '../harness/machine.ts';
 import { moduleWith, peerArgs } from '../harness/queues.ts';
 import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';

@@ -1,9 +1,8 @@
 import type { Cluster } from '@muster/coordinator';
+import type { Direction, Proxy } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { quiet, tell } from '../harness/evidence.ts';
+import { lastWire, quiet, sessionsOf, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
-import type { Direction, Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ timeouts: 'real' });
@@ -19,11 +18,6 @@ afterEach(async () => {
   await quiet(lab);
 });
 afterAll(() => lab.close());
-
-/** The connection of the coordinator that came last. */
-function wire(): Wire {
-  return proxy.of('coordinator').at(-1) as Wire;
-}
 
 /** Reads a stream of so many rows to its end, each in its place, and calls `at` with each number. */
 async function readAll(cluster: Cluster, n: number, at: (i: number) => void, size = 100): Promise<void> {
@@ -44,13 +38,6 @@ function* numbers(most: number): Generator<number, never> {
   }
 }
 
-/** The sessions that this coordinator's node has opened, and how often one of them went on over another link. */
-function sessionsOf(cluster: Cluster): { opened: number; resumed: number } {
-  const own = (event: string): number =>
-    node.lines(event).filter((line) => line['incarnation'] === cluster.incarnation).length;
-  return { opened: own('session-opened'), resumed: own('session-resumed') };
-}
-
 describe('A link that is reset in mid-frame', () => {
   const cuts: readonly (readonly [Direction, number])[] = [
     ['down', 1],
@@ -64,8 +51,8 @@ describe('A link that is reset in mid-frame', () => {
 
   it.each(cuts)('%s after %i bytes is replaced: the stream is whole, and the session the same', async (way, bytes) => {
     const cluster = await lab.cluster([proxy.address]);
-    await readAll(cluster, 60_000, (i) => i === 1_000 && wire().cutAfter(way, bytes));
-    expect(sessionsOf(cluster)).toEqual({ opened: 1, resumed: 1 });
+    await readAll(cluster, 60_000, (i) => i === 1_000 && lastWire(proxy).cutAfter(way, bytes));
+    expect(sessionsOf(node, cluster)).toEqual({ opened: 1, resumed: 1 });
     await cluster.close();
   });
 
@@ -81,13 +68,13 @@ describe('A link that is reset in mid-frame', () => {
         cuts % 3 === 0 ? 1_500 + (random.next().value % 2_000) : 2_000 + random.next().value,
       );
     };
-    wire().cutAfter('down', random.next().value);
+    lastWire(proxy).cutAfter('down', random.next().value);
     const reads = Array.from({ length: 3 }, () => readAll(cluster, 60_000, () => undefined));
     let sum = 0;
     for (let a = 0; a < 500; a += 1) sum += Number(await cluster.call('add', { a, b: 1 }));
     await Promise.all(reads);
     expect(sum).toBe((499 * 500) / 2 + 500);
-    const { opened, resumed } = sessionsOf(cluster);
+    const { opened, resumed } = sessionsOf(node, cluster);
     tell('resets at random bytes', { cuts, resumed });
     expect(opened).toBe(1);
     expect(resumed).toBeGreaterThan(10);
@@ -97,7 +84,7 @@ describe('A link that is reset in mid-frame', () => {
   it('together with the link of the guardian ends nothing', async () => {
     const cluster = await lab.cluster([proxy.address]);
     await readAll(cluster, 60_000, (i) => i % 20_000 === 500 && proxy.cut());
-    expect(sessionsOf(cluster).opened).toBe(1);
+    expect(sessionsOf(node, cluster).opened).toBe(1);
     await cluster.close();
   });
 });

@@ -1,11 +1,9 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Proxy } from '@muster/testkit/chaos';
 import { equal } from 'node:assert/strict';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { quiet, runners } from '../harness/evidence.ts';
+import { lastWire, quiet, runners, sessionsOf } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, until } from '../harness/wait.ts';
-import type { Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
@@ -17,18 +15,6 @@ beforeAll(async () => {
   node = await lab.node('a', { proxy });
 });
 afterAll(() => lab.close());
-
-/** The connection of the coordinator that came last. */
-function wire(): Wire {
-  return proxy.of('coordinator').at(-1) as Wire;
-}
-
-/** The sessions that this coordinator's node has opened, and how often one of them went on over another link. */
-function sessionsOf(cluster: Cluster): { opened: number; resumed: number } {
-  const own = (event: string): number =>
-    node.lines(event).filter((line) => line['incarnation'] === cluster.incarnation).length;
-  return { opened: own('session-opened'), resumed: own('session-resumed') };
-}
 
 // These mostly wait. Their nodes are up before any of them begins, so that no start delays a heartbeat.
 describe.concurrent('A link that', () => {
@@ -54,7 +40,7 @@ describe.concurrent('A link that', () => {
     for await (const { i } of cluster.stream<{ i: number }>('count', { n: 60_000, size: 100 })) {
       equal(i, next);
       next += 1;
-      if (i === 1_000) (own.of('coordinator').at(-1) as Wire).blackHole(way);
+      if (i === 1_000) lastWire(own).blackHole(way);
     }
     expect(next).toBe(60_000);
     expect(states).toEqual(['suspect', 'up']);
@@ -96,14 +82,14 @@ describe('What falls into the gap', () => {
     await until('it spins', () => runners([node], cluster.incarnation).length > 0);
     let away = true;
     proxy.greet = (each) => void (away && each.cut());
-    wire().cut();
+    lastWire(proxy).cut();
     await until('its node is suspect', () => cluster.nodes()[0]?.state === 'suspect');
     abort.abort('not wanted');
     expect((await spun).code).toBe('cancelled');
     away = false;
     await until('the job is dead', () => runners([node], cluster.incarnation).length === 0);
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
-    expect(sessionsOf(cluster).opened).toBe(1);
+    expect(sessionsOf(node, cluster).opened).toBe(1);
     await cluster.close();
   });
 });

@@ -1,3 +1,4 @@
+import type { Proxy } from '@muster/testkit/chaos';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -5,7 +6,6 @@ import type { Cluster } from '@muster/coordinator';
 import { Engine } from '@muster/engine';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/engine.mjs', import.meta.url));

@@ -1,12 +1,11 @@
-import { spawn } from 'node:child_process';
+import { type Child, processesWith } from '@muster/testkit/chaos';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { freePort } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
@@ -57,9 +56,7 @@ const endings: Readonly<Record<string, Ending>> = {
 };
 
 function start(...words: readonly string[]): Child {
-  const child = new Child(
-    spawn(process.execPath, words, { cwd: lab.dir, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }),
-  );
+  const child = spawnNode(words, { cwd: lab.dir, env: lab.env });
   onTestFinished(() => void child.signal('SIGTERM'));
   return child;
 }

@@ -1,10 +1,10 @@
+import { childrenOf } from '@muster/testkit/chaos';
 import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });

@@ -1,7 +1,7 @@
+import { suiteFolder } from '@muster/rigs/cleanup';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -9,13 +9,12 @@ import { openStore } from '@muster/store';
 import { StreamConsumer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
-import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { command } from '@muster/rigs/redis-servers';
 import { lacks, poll, startNats, startRedis } from '@muster/rigs/servers';
 
-const root = mkdtempSync(join(tmpdir(), 'muster-streams-'));
+const root = suiteFolder('muster-streams-');
 const camera = fileURLToPath(new URL('../fixtures/objects/camera.mjs', import.meta.url));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 afterEach(() => void vi.useRealTimers());
 
 const brokers = {

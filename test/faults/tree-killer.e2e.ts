@@ -1,10 +1,11 @@
+import { isAlive } from '@muster/testkit/chaos';
 import type { ChildProcess } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
 import { systemClock } from '@muster/rexi';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ProcessTree } from '../../packages/worker/dist/reaper/processes.js';
 import { processes, statOf } from '../../packages/worker/dist/reaper/processes.js';
-import { eventually, isAlive, marked, sweep } from '../harness/executor-rig.ts';
+import { eventually, marked, sweep } from '../harness/executor-rig.ts';
 
 /** A clock of which the process dies after its first turn: what it was to do later it never does. */
 const mortal = {

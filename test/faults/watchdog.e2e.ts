@@ -1,10 +1,10 @@
+import { isAlive, isStopped } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
-import { isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 

@@ -1,6 +1,9 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Terminal } from '../../packages/muster/dist/cli/command.js';
 import { main } from '../../packages/muster/dist/cli/main.js';
+import { root } from './root.ts';
 import { within } from './wait.ts';
 
 /** What a command has printed, and how it has ended. */
@@ -28,4 +31,12 @@ export async function muster(...words: readonly string[]): Promise<Said> {
 export async function codeAndText(...words: readonly string[]): Promise<string> {
   const { ending, output, errors } = await muster(...words);
   return `${ending?.code} ${output}${errors}`;
+}
+
+/** The exit code of `muster actors` as a process, and what it has printed. */
+export function actors(...words: readonly string[]): Promise<string> {
+  const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', ...words];
+  return new Promise((resolve) => {
+    execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
+  });
 }

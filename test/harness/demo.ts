@@ -1,7 +1,7 @@
-import { spawn } from 'node:child_process';
+import type { Child } from '@muster/testkit/chaos';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { Child } from './child.ts';
+import { spawnNode } from './child.ts';
 import { type Lab, withoutSpares } from './lab.ts';
 import { leftovers } from './leftovers.ts';
 import { root } from './root.ts';
@@ -10,13 +10,7 @@ import { until } from './wait.ts';
 /** Starts a program of the demo, in the lab's directory. */
 export function runDemo(lab: Lab, program: string, ...args: string[]): Child {
   const all = [join(root, 'apps/demo/dist', program), ...args];
-  return new Child(
-    spawn(process.execPath, all, {
-      cwd: lab.dir,
-      env: { ...lab.env, NODE_OPTIONS: withoutSpares },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    }),
-  );
+  return spawnNode(all, { cwd: lab.dir, env: { ...lab.env, NODE_OPTIONS: withoutSpares } });
 }
 
 /** Of each of three kills: how many jobs ran at each node, how many were left, and what ended them. */

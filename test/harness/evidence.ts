@@ -1,10 +1,10 @@
 import type { Cluster } from '@muster/coordinator';
+import { changedAt, filesBelow, isAlive, now } from '@muster/testkit/chaos';
+import type { Proxy, Wire } from '@muster/testkit/chaos';
 import { expect } from 'vitest';
-import { now } from './child.ts';
 import type { Coordinator } from './coordinator.ts';
 import { strays } from './leftovers.ts';
 import type { Lab } from './lab.ts';
-import { changedAt, filesBelow, isAlive } from './machine.ts';
 import { failureOf, until } from './wait.ts';
 import type { Line, Worker } from './worker.ts';
 
@@ -153,4 +153,16 @@ export async function quiet(lab: Lab, ms = 30_000): Promise<void> {
 export function tell(what: string, figures: object): void {
   const text = Object.entries(figures).map(([name, value]) => `${name} ${String(value)}`);
   console.log(`    ${what}: ${text.join(', ')}`);
+}
+
+/** The connection of the coordinator that came last. */
+export function lastWire(proxy: Proxy): Wire {
+  return proxy.of('coordinator').at(-1) as Wire;
+}
+
+/** The sessions that this coordinator's node has opened, and how often one of them went on over another link. */
+export function sessionsOf(node: Worker, cluster: Cluster): { opened: number; resumed: number } {
+  const own = (event: string): number =>
+    node.lines(event).filter((line) => line['incarnation'] === cluster.incarnation).length;
+  return { opened: own('session-opened'), resumed: own('session-resumed') };
 }

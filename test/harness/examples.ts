@@ -1,8 +1,8 @@
-import { spawn } from 'node:child_process';
+import type { Child } from '@muster/testkit/chaos';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { Child } from './child.ts';
+import { spawnNode } from './child.ts';
 import { compileIn } from './compiler.ts';
 import { installMuster } from './installed.ts';
 import { type Lab, withoutSpares } from './lab.ts';
@@ -17,7 +17,7 @@ export function examplesIn(lab: Lab) {
   /** Starts Node in a project. It is killed when its test ends. */
   function node(project: string, words: readonly string[], more: NodeJS.ProcessEnv = {}): Child {
     const [cwd, env] = [join(copies, project), { ...lab.env, NODE_OPTIONS: withoutSpares, ...more }];
-    const program = new Child(spawn(process.execPath, words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] }));
+    const program = spawnNode(words, { cwd, env });
     onTestFinished(() => void program.signal('SIGKILL'));
     return program;
   }

@@ -1,5 +1,6 @@
+import { isAlive, processesWith } from '@muster/testkit/chaos';
 import { deepEqual } from 'node:assert/strict';
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -18,7 +19,6 @@ import type {
 import type { PoolOptions } from '../../packages/worker/dist/pool/pool-options.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
 import { countWait } from './assertion-count.ts';
-import { processesWith } from './machine.ts';
 
 /** References arrive as their keys. */
 export const codec = new ValueCodec({ refs: { encode: () => undefined, decode: (key) => ({ key }) } });
@@ -65,15 +65,6 @@ export function sweep(node: string, directory: string): number[] {
   const left = [...new Set([...marked(node), ...workingIn(directory)])];
   for (const pid of left) process.kill(pid, 'SIGKILL');
   return left;
-}
-
-export function isAlive(pid: number): boolean {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    return !['Z', 'X'].includes(stat.slice(stat.lastIndexOf(')') + 2)[0] as string);
-  } catch {
-    return false;
-  }
 }
 
 export function jobsFile(name: string): string {

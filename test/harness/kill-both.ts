@@ -1,7 +1,7 @@
+import { isStopped } from '@muster/testkit/chaos';
 import { readFileSync, readdirSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Coordinator } from './coordinator.ts';
-import { isStopped } from './machine.ts';
 import { until } from './wait.ts';
 
 /** How long a node on a busy machine may take to answer a heartbeat. */

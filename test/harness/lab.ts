@@ -1,13 +1,12 @@
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
 import { connect } from '@muster/coordinator';
+import { childrenOf, isAlive, processesWith, Proxy, socketsOn } from '@muster/testkit/chaos';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Coordinator, guardiansOf } from './coordinator.ts';
 import { leftovers } from './leftovers.ts';
-import { childrenOf, isAlive, processesWith, socketsOn } from './machine.ts';
-import { Proxy } from './proxy.ts';
 import { RawPeer, samples } from './raw.ts';
 import { until } from './wait.ts';
 import type { WorkerOptions } from './worker.ts';

@@ -1,6 +1,6 @@
+import { childrenOf, filesBelow, isExecutors, processesWith, processOf, socketsOn } from '@muster/testkit/chaos';
 import { readdirSync } from 'node:fs';
 import type { Coordinator } from './coordinator.ts';
-import { childrenOf, filesBelow, isExecutors, processesWith, processOf, socketsOn } from './machine.ts';
 import type { Worker } from './worker.ts';
 
 /** What a lab has started, and where. `Lab` documents the members. */

@@ -1,6 +1,6 @@
-import { spawn } from 'node:child_process';
+import type { Child } from '@muster/testkit/chaos';
 import { expect, onTestFinished } from 'vitest';
-import { Child } from './child.ts';
+import { spawnNode } from './child.ts';
 import { type Lab, withoutSpares } from './lab.ts';
 import { matches, type Printed, type Shown } from './pages.ts';
 import { within } from './wait.ts';
@@ -8,9 +8,7 @@ import { within } from './wait.ts';
 /** Runs a program of a page, and compares what it prints with what the page says. */
 export async function expectPrints(lab: Lab, printed: Printed, { page, file, prints }: Shown): Promise<void> {
   const env = { ...lab.env, NODE_OPTIONS: withoutSpares };
-  const program = new Child(
-    spawn(process.execPath, [printed.path(page, file)], { cwd: lab.dir, env, stdio: ['ignore', 'pipe', 'pipe'] }),
-  );
+  const program = spawnNode([printed.path(page, file)], { cwd: lab.dir, env });
   const { code } = await program.gone(`${file} of ${page}`, 110_000).finally(() => program.signal('SIGKILL'));
   expect(code, program.errors).toBe(0);
   const lines = `${program.output}${program.errors}`.trimEnd().split('\n');
@@ -23,9 +21,7 @@ export function readerIn(lab: Lab, printed: Printed) {
   /** The program is killed when its test ends. */
   function start(args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
     const all = { ...lab.env, ...env };
-    const child = new Child(
-      spawn(process.execPath, args, { cwd: lab.dir, env: all, stdio: ['ignore', 'pipe', 'pipe'] }),
-    );
+    const child = spawnNode(args, { cwd: lab.dir, env: all });
     onTestFinished(() => void child.signal('SIGKILL'));
     return child;
   }

@@ -1,7 +1,7 @@
+import type { Proxy } from '@muster/testkit/chaos';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Lab } from './lab.ts';
-import type { Proxy } from './proxy.ts';
 import type { Build } from './released-build.ts';
 import { Service, type ServiceOptions, type Tally } from './service.ts';
 import type { Worker } from './worker.ts';

@@ -1,10 +1,10 @@
 // Set up before each file that shares its process with others. The file fails if it has changed what the next one would find.
+import { childrenOf } from '@muster/testkit/chaos';
 import { deepStrictEqual } from 'node:assert';
 import type { ChildProcess } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { getPriority } from 'node:os';
 import { afterAll, vi } from 'vitest';
-import { childrenOf } from './machine.ts';
 
 /** Node loads some globals at their first use, so those that libraries replace are named. */
 const replaceable = ['fetch', 'Request', 'Response', 'Headers', 'Date', 'Promise', 'setTimeout', 'setInterval'];

@@ -1,7 +1,7 @@
+import { Child } from '@muster/testkit/chaos';
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { Child } from './child.ts';
 import type { Lab } from './lab.ts';
 import type { Build } from './released-build.ts';
 

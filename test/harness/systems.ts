@@ -2,6 +2,7 @@
  * macOS and Windows, as far as Linux can stand in for them, and the real ones. An imitation shows that Muster needs nothing of Linux
  * there. It shows no bound on time, and nothing that only the real kernel does.
  */
+import { processesWith } from '@muster/testkit/chaos';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -10,7 +11,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { lacks } from '@muster/rigs/servers';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { npm as npmCommand } from '../../scripts/tools.mjs';
-import { processesWith } from './machine.ts';
 import { forRegistry } from './registry.ts';
 import { root } from './root.ts';
 import { skipsFor } from './skips.ts';

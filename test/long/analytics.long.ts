@@ -1,5 +1,6 @@
 import type { Cluster } from '@muster/coordinator';
 import { Life } from '@muster/rexi/testing';
+import { Child } from '@muster/testkit/chaos';
 import { rebalance, ring } from 'muster';
 import { execFile, spawn } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
@@ -7,7 +8,6 @@ import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import type { Connection, Database, Rows } from '../harness/random-sql.ts';

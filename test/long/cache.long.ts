@@ -1,18 +1,8 @@
+import { testFolder } from '@muster/rigs/cleanup';
 import { execFileSync, spawnSync } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
 import { root } from '../harness/root.ts';
 
@@ -38,8 +28,7 @@ const files = {
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
   it('forgets what a step has made of a file that changed meanwhile, also after a kill, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it', () => {
-    const cwd = mkdtempSync(join(tmpdir(), 'muster-cache-'));
-    onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+    const cwd = testFolder('muster-cache-');
     for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
     for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
     mkdirSync(join(cwd, 'node_modules'));
@@ -88,8 +77,7 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
 });
 
 it('The installation is repeated if the lockfile changes while npm installs, or if there is a new package', () => {
-  const cwd = mkdtempSync(join(tmpdir(), 'muster-install-'));
-  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  const cwd = testFolder('muster-install-');
   for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
   writeFileSync(join(cwd, 'package.json'), '{ "workspaces": ["packages/*"] }');
   writeFileSync(join(cwd, 'package-lock.json'), '1');
@@ -113,8 +101,7 @@ it('The installation is repeated if the lockfile changes while npm installs, or 
 });
 
 it('npm start installs only what the demo needs, another task completes that, and npm start then keeps all', () => {
-  const cwd = mkdtempSync(join(tmpdir(), 'muster-install-'));
-  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  const cwd = testFolder('muster-install-');
   for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
   mkdirSync(join(cwd, 'apps/demo/dist'), { recursive: true });
   for (const name of ['scripts/bundle-all.mjs', 'apps/demo/dist/main.js']) writeFileSync(join(cwd, name), '');
@@ -129,8 +116,7 @@ it('npm start installs only what the demo needs, another task completes that, an
 });
 
 it('The surroundings of cached tests tell which of two programs with one name is found', () => {
-  const dir = mkdtempSync(join(tmpdir(), 'muster-path-'));
-  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const dir = testFolder('muster-path-');
   for (const version of ['old', 'newer']) {
     mkdirSync(join(dir, version));
     writeFileSync(join(dir, version, 'server'), version);

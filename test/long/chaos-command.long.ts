@@ -1,12 +1,13 @@
-import { Child, isAlive, until } from '@muster/testkit/chaos';
-import { execFile, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { testFolder } from '@muster/rigs/cleanup';
+import { isAlive, until } from '@muster/testkit/chaos';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
+import { spawnNode } from '../harness/child.ts';
 import { jobsFile } from '../harness/worker.ts';
 
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-chaos.js', import.meta.url));
@@ -37,7 +38,7 @@ const waitingLab = `
 it('A lab whose process is killed takes all that it has started with it', async () => {
   const words = ['--input-type=module', '-e', waitingLab];
   const cwd = fileURLToPath(new URL('.', import.meta.url));
-  const child = new Child(spawn(process.execPath, words, { cwd, stdio: ['ignore', 'pipe', 'pipe'] }));
+  const child = spawnNode(words, { cwd });
   onTestFinished(() => void child.signal('SIGKILL'));
   await until('the lab is open', () => child.output.endsWith('\n'), 50_000);
   const { dir, pids } = JSON.parse(child.output) as { dir: string; pids: number[] };
@@ -48,8 +49,7 @@ it('A lab whose process is killed takes all that it has started with it', async 
 
 describe('The command', () => {
   it('runs scenarios by seed, says what cannot be tried, and draws what happened', { timeout: 180_000 }, async () => {
-    const dir = mkdtempSync(join(tmpdir(), 'muster-chaos-report-'));
-    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const dir = testFolder('muster-chaos-report-');
     const page = join(dir, 'report.html');
     const names = 'coordinator-killed,agent-and-reaper-killed,link-sliced';
     const { code, out } = await chaos('--scenario', names, '--seed', '7', '--report', page);

@@ -1,3 +1,4 @@
+import { Child, processesWith } from '@muster/testkit/chaos';
 import { execFileSync, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,9 +10,7 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { natsCluster, natsOperator, natsServer } from '@muster/rigs/nats-servers';
 import { command, RedisLab } from '@muster/rigs/redis-servers';
 import { freePort, lacks } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { processesWith } from '../harness/machine.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0 });

@@ -1,9 +1,9 @@
+import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';

@@ -1,10 +1,9 @@
-import { Machines } from '@muster/testkit/chaos';
+import { Child, Machines } from '@muster/testkit/chaos';
 import { spawn, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
 import { Kubernetes, lacksKubernetes } from '../harness/kubernetes.ts';
 import { Lab } from '../harness/lab.ts';

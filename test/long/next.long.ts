@@ -1,12 +1,12 @@
-import { execFile, spawn } from 'node:child_process';
+import { type Child, processesWith } from '@muster/testkit/chaos';
+import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePort } from '@muster/rigs/servers';
-import { Child } from '../harness/child.ts';
+import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { forRegistry } from '../harness/registry.ts';
 import { until, within } from '../harness/wait.ts';
@@ -68,7 +68,7 @@ afterAll(() => lab.close());
 function next(command: string, more: NodeJS.ProcessEnv = {}, ...args: string[]): Child {
   const words = ['node_modules/next/dist/bin/next', command, ...args];
   const all = { ...env, ...more };
-  return new Child(spawn(process.execPath, words, { cwd: project, env: all, stdio: ['ignore', 'pipe', 'pipe'] }));
+  return spawnNode(words, { cwd: project, env: all });
 }
 
 /** Starts the service; resolves with a function that asks a route of it. */

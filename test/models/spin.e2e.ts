@@ -1,14 +1,11 @@
+import { suiteFolder } from '@muster/rigs/cleanup';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
 
 /** Runs the models in `test/models` with the model checker Spin: each claim has to hold, and to fail without its rule. */
-const dir = mkdtempSync(join(tmpdir(), 'muster-models-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder('muster-models-');
 
 const skipped = ['spin', 'gcc'].filter((command) => lacks(command)).length > 0;
 

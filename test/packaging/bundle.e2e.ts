@@ -1,14 +1,13 @@
+import { testFolder } from '@muster/rigs/cleanup';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { root } from '../harness/root.ts';
 
 /** Bundles a small package that was built before. @returns the files in its dist */
 function bundle(...words: readonly string[]): string[] {
-  const dir = mkdtempSync(join(tmpdir(), 'muster (bundle) '));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const dir = testFolder('muster (bundle) ');
   const files = {
     'package.json': '{ "name": "small", "exports": "./dist/index.js" }',
     'src/index.ts': 'export const one = 1;',

@@ -1,9 +1,9 @@
+import type { Child } from '@muster/testkit/chaos';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
 import { freePort } from '@muster/rigs/servers';
-import type { Child } from '../harness/child.ts';
 import { examplesIn } from '../harness/examples.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { until, within } from '../harness/wait.ts';

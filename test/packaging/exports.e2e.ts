@@ -1,10 +1,10 @@
 // What an editor sees of the package that users install: its names, and what it says about them.
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type * as TypeScript from 'typescript';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { assemble } from '../../scripts/assemble.mjs';
 import { root } from '../harness/root.ts';
@@ -12,8 +12,7 @@ import { root } from '../harness/root.ts';
 // An import would first search all of the compiler for the names that it exports.
 const ts = createRequire(import.meta.url)('typescript') as typeof TypeScript;
 
-const project = mkdtempSync(join(tmpdir(), 'muster-exports-'));
-afterAll(() => rmSync(project, { recursive: true }));
+const project = suiteFolder('muster-exports-');
 
 // Without its dependencies and the types of Node, which are three times as much to read.
 const folder = join(project, 'node_modules/muster');

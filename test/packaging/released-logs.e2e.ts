@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -74,8 +75,7 @@ describe.skipIf(lacksRelease(release))(`What ${release} has stored`, () => {
       await log.trim(1);
     }
     await before.close();
-    const store = await now.logs(place);
-    onTestFinished(() => store.close());
+    const store = await closing(now.logs(place));
     for (const [n, name] of names.entries()) {
       expect(await store.open(name).append([Buffer.from('new')], { after: 3 }), name).toBe(4);
       expect(await entriesOf(store, name), name).toEqual([`2 old ${n}`, `3 old ${n}`, '4 new']);
@@ -95,8 +95,7 @@ describe.skipIf(lacksRelease(release))(`What ${release} has stored`, () => {
       stored.set(await before.put(bytes), bytes);
     for (const name of names) await before.set?.(before.keyFor?.(name) ?? '', Buffer.from(name));
     await before.close();
-    const connector = await now.connector(place);
-    onTestFinished(() => connector.close());
+    const connector = await closing(now.connector(place));
     for (const name of names) stored.set(connector.keyFor?.(name) ?? '', Buffer.from(name));
     for (const [key, bytes] of stored) {
       const found = await connector.get(key);

@@ -1,5 +1,5 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { testFolder } from '@muster/rigs/cleanup';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as store from '@muster/store';
@@ -22,8 +22,7 @@ const numbers = (first: number, last: number): number[] =>
   Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
 function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'muster-released-streams-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder('muster-released-streams-');
   return folder;
 }
 

@@ -1,11 +1,11 @@
 import type { Cluster } from '@muster/coordinator';
+import { childrenOf, isAlive } from '@muster/testkit/chaos';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { childrenOf, isAlive } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import type { Build } from '../harness/released-build.ts';
 import { ownBuild, released, releasedBuild, lacksRelease } from '../harness/released-build.ts';

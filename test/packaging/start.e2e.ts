@@ -1,11 +1,10 @@
+import { Child, isAlive } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
 import { leavesNothing, nodesOf } from '../harness/demo.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
-import { isAlive } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { until, within } from '../harness/wait.ts';
 

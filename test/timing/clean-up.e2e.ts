@@ -1,13 +1,13 @@
 // One test for each bound in the first table of docs/reference/clean-up.md, with the default constants.
 import { defaults, surelyDeadAfter } from '@muster/rexi';
+import { now } from '@muster/testkit/chaos';
+import type { Proxy } from '@muster/testkit/chaos';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { serviceWithBadJobs } from '../harness/bad-jobs.ts';
-import { now } from '../harness/child.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
 import { beating, callBadJobs, endedBy, expectDeadWithin } from '../harness/evidence.ts';
 import { killBoth } from '../harness/kill-both.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 

@@ -1,11 +1,10 @@
 import type { Cluster } from '@muster/coordinator';
+import { now } from '@muster/testkit/chaos';
+import type { Proxy } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { now } from '../harness/child.ts';
-import { quiet, runners, tell } from '../harness/evidence.ts';
+import { lastWire, quiet, runners, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import type { Proxy } from '../harness/proxy.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
-import type { Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
@@ -17,11 +16,6 @@ beforeAll(async () => {
   node = await lab.node('a', { proxy });
 });
 afterAll(() => lab.close());
-
-/** The connection of the coordinator that came last. */
-function wire(): Wire {
-  return proxy.of('coordinator').at(-1) as Wire;
-}
 
 describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s and the node is never suspect', () => {
   const rate = 1_250_000;
@@ -36,7 +30,7 @@ describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s
     const alive = (): number => runners([node], cluster.incarnation).filter((pid) => pid === holder).length;
     const line = await until('it runs', () => startOf('hold', cluster.incarnation));
     const holder = Number(line['pid']);
-    wire().limit(rate);
+    lastWire(proxy).limit(rate);
     cluster.on('node', ({ state }) => states.push(state));
     const kill = async (): Promise<number> => {
       const since = now();
@@ -57,7 +51,7 @@ describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s
     const { cluster, states, kill } = await holding();
     const streams = Array.from({ length: 64 }, () => cluster.stream('count', { n: 1_000, size: 16_384 }));
     const read = streams.map((stream) => stream.toArray().catch(() => 0));
-    const slow = wire();
+    const slow = lastWire(proxy);
     const passed = slow.passed('down');
     await throughout('the link is slow', 3_000, () => slow.passed('down') - passed < 4 * rate);
     expect(slow.passed('down') - passed).toBeGreaterThan(rate);
@@ -74,7 +68,7 @@ describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s
     const { cluster, states, kill } = await holding();
     const bytes = new Uint8Array(11 << 20);
     const casts = Array.from({ length: 6 }, () => failureOf(cluster.call('size', { bytes })));
-    const slow = wire();
+    const slow = lastWire(proxy);
     const passed = slow.passed('up');
     await throughout('the link is slow', 3_000, () => slow.passed('up') - passed < 4 * rate);
     expect(slow.passed('up') - passed).toBeGreaterThan(rate);

@@ -1,9 +1,8 @@
-import { CoordinatorProcess, Machines } from '@muster/testkit/chaos';
+import { Child, CoordinatorProcess, Machines, now } from '@muster/testkit/chaos';
 import { execFileSync, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Child, now } from '../harness/child.ts';
 import { beating, endedBy, runners, tell, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { lacksMachines } from '../harness/machines.ts';

@@ -1,19 +1,12 @@
 import { expect, it, vi } from 'vitest';
-import { BatchClient, BatchMeta, memoryCatalog, type BlockStore } from './index.ts';
+import { storageOn } from '../test/map-storage.ts';
+import { BatchClient, BatchMeta, memoryCatalog } from './index.ts';
 
 const gone = { code: 'gone' };
 
 /** Two clients. `reader` has the cells of the first four rows in its cache. */
 async function lab() {
-  const objects = new Map<string, Uint8Array>();
-  const each = <T, R>(items: readonly T[], work: (item: T) => R) =>
-    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) }) as const));
-  const storage: BlockStore = {
-    putMany: (items) => each(items, ({ name, bytes }) => void objects.set(name, bytes)),
-    getMany: (items) => each(items, ({ name }) => objects.get(name)),
-    deleteMany: (items) => each(items, ({ name }) => void objects.delete(name)),
-    close: () => Promise.resolve(),
-  };
+  const storage = storageOn(new Map());
   const catalog = memoryCatalog();
   const call = vi.spyOn(catalog, 'call');
   const located = () => call.mock.calls.filter(([, ops]) => JSON.stringify(ops).includes('"locate"')).length;

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { storageOn } from '../test/map-storage.ts';
 import { Catalog, type LoggedCall } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
 import { restoreInto, type StoredCatalog } from './catalog/snapshot.ts';
@@ -15,15 +16,7 @@ const stored = JSON.parse(readFileSync(new URL('released-b9d60ac.json', import.m
 const bytesOf = (text: string) => Buffer.from(text, 'base64');
 
 function storageWith(texts: Record<string, string>): BlockStore {
-  const objects = new Map<string, Uint8Array>(Object.entries(texts).map(([name, text]) => [name, bytesOf(text)]));
-  const each = <T, R>(items: readonly T[], work: (item: T) => R) =>
-    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) }) as const));
-  return {
-    putMany: (items) => each(items, ({ name, bytes }) => void objects.set(name, Uint8Array.from(bytes))),
-    getMany: (items) => each(items, ({ name }) => objects.get(name)),
-    deleteMany: (items) => each(items, ({ name }) => void objects.delete(name)),
-    close: () => Promise.resolve(),
-  };
+  return storageOn(new Map(Object.entries(texts).map(([name, text]) => [name, bytesOf(text)])));
 }
 
 async function openFrom(source: string): Promise<BatchClient> {

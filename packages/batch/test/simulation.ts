@@ -1,4 +1,5 @@
 import { pause } from '@muster/base';
+import { numbersFrom } from '@muster/base/testing';
 import { StoreError, type Reply } from '@muster/store';
 import { virtualClock, type VirtualClock } from '@muster/rexi/testing';
 import { BatchClient } from '../src/client.ts';
@@ -8,17 +9,6 @@ import { BatchMeta } from '../src/meta.ts';
 import type { Room } from '../src/room.ts';
 import type { BlockStore } from '../src/storage/block-store.ts';
 import { never, SimulatedCatalog } from './simulated-catalog.ts';
-
-/** Numbers from 0 to below 1 that depend only on the seed (mulberry32). */
-export function numbersFrom(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
 
 const lease = 200;
 const task = 'double';

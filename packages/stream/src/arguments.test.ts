@@ -1,3 +1,4 @@
+import { collect } from '@muster/rigs/collect';
 import { MemoryConnector, Store, type ObjectRef } from '@muster/store';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Inbox } from './inbox.ts';
@@ -25,8 +26,7 @@ function lab(codec?: ConstructorParameters<typeof Store>[0]['codec']) {
   const consumer = <T>(options: Partial<StreamConsumerOptions> = {}) =>
     StreamConsumer.open<T>({ subscriber: events, topic: 't', group: 'g', store, ...options });
   async function rest<T>(): Promise<T[]> {
-    const found: T[] = [];
-    for await (const value of (await consumer<T>()).values()) found.push(value);
+    const found = await collect((await consumer<T>()).values());
     return found;
   }
   async function fill(...values: unknown[]): Promise<void> {

@@ -1,3 +1,4 @@
+import { collect } from '@muster/rigs/collect';
 import { once } from 'node:events';
 import { ClusterError, encodeName, systemClock, type Clock } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
@@ -99,8 +100,7 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       const ours = new StreamProducer({ publisher: events });
       await Promise.all([ours.send('foreign', 1), ours.close()]);
       const consumer = await StreamConsumer.open({ subscriber: events, topic: 'foreign', group: 'a' });
-      const values = [];
-      for await (const value of consumer.values()) values.push(value);
+      const values = await collect(consumer.values());
       await consumer.close();
       expect(values).toEqual([1]);
       const dead = await StreamConsumer.open<Buffer>({
@@ -125,8 +125,7 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
         n === 2_000 || once(stop.signal, 'abort').then(() => Promise.reject(new Error('killed')));
       const onResult = (_: unknown, event: StreamEvent<number>) => event.acknowledge().then(() => stop.abort());
       await dispatch(consumer, job, { key: ({ metadata }) => String(metadata), onResult, signal: stop.signal });
-      const values = [];
-      for await (const value of consumer.values()) values.push(value);
+      const values = await collect(consumer.values());
       await consumer.close();
       expect(values).toEqual(upTo(1_999));
     });

@@ -1,4 +1,5 @@
 import { virtualClock } from '@muster/rexi/testing';
+import { collect } from '@muster/rigs/collect';
 import { describe, expect, it } from 'vitest';
 import { HeardProducers, idWithName } from './heard-producers.ts';
 import { Inbox } from './inbox.ts';
@@ -20,8 +21,7 @@ describe('A topic that is only broadcast', () => {
       await producer.send('t', end);
       await producer.close({ end });
     }
-    const values = [];
-    for await (const value of consumer.values()) values.push(value);
+    const values = await collect(consumer.values());
     await consumer.close();
     expect(values).toEqual([false, true]);
   });

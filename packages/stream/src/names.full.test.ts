@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { objectServer } from '@muster/store/server';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
@@ -24,15 +25,8 @@ const similar = [
 ];
 const producer = 'one';
 
-/** A connection of its own, as another process has. */
-async function opened<Events extends Publisher>(opening: Promise<Events>): Promise<Events> {
-  const events = await opening;
-  onTestFinished(() => events.close());
-  return events;
-}
-
 async function expectTopicsApart(open: () => Promise<Publisher & Subscriber>): Promise<void> {
-  const [one, other] = await Promise.all([opened(open()), opened(open())]);
+  const [one, other] = await Promise.all([closing(open()), closing(open())]);
   const readers = await Promise.all(similar.map((topic) => one.subscribe(topic)));
   // In another order than the readers came. Each topic's last message ends what its reader must have got.
   for (const round of [0, 100])
@@ -42,7 +36,7 @@ async function expectTopicsApart(open: () => Promise<Publisher & Subscriber>): P
 }
 
 async function expectGroupsApart(open: () => Promise<DurablePublisher & Subscriber>): Promise<void> {
-  const [one, other] = await Promise.all([opened(open()), opened(open())]);
+  const [one, other] = await Promise.all([closing(open()), closing(open())]);
   await Promise.all([one.open('groups', { groups: similar }), other.open('groups', { groups: similar.toReversed() })]);
   await one.publish('groups', messages(1, 1), { producer });
   for (const group of similar) {
@@ -73,7 +67,7 @@ describe.skipIf(lacks('nats-server'))('On NATS,', () => {
   it('similar names stay apart if the server loses its data, and the other one is used first then', async () => {
     const own = await startNats();
     onTestFinished(() => own.stop());
-    const open = () => opened(jetStream({ servers: [own.url], storage: 'memory', report: () => undefined }));
+    const open = () => closing(jetStream({ servers: [own.url], storage: 'memory', report: () => undefined }));
     const sender = await open();
     for (const topic of ['x📦', 'x🚚']) await sender.open(topic, { groups: ['all'] });
     await own.kill();
@@ -88,22 +82,20 @@ describe.skipIf(lacks('nats-server'))('On NATS,', () => {
   });
 
   it('a topic and a group with an emoji find what an earlier build stored', async () => {
-    const connection = await connect({ servers: [server.url] });
-    onTestFinished(() => connection.close());
+    const connection = await closing(connect({ servers: [server.url] }));
     const manager = await jetstreamManager(connection);
     const token = 'old-=efbfbd=efbfbd';
     await manager.streams.add({ name: `muster-events-${token}`, subjects: [`muster.events.${token}.*`] });
     await manager.consumers.add(`muster-events-${token}`, { durable_name: token, ack_policy: 'explicit' });
     await connection.request(`muster.events.${token}.value`, Uint8Array.of(7));
-    const reader = await (await opened(durable())).subscribe('old-🍎', { group: 'old-🍌' });
+    const reader = await (await closing(durable())).subscribe('old-🍎', { group: 'old-🍌' });
     expect(await reader.behind?.()).toBe(1);
     expect(bytesOf(await take(reader, 1))).toEqual([7]);
   });
 
   it('a broadcast topic with an emoji hears an earlier build', async () => {
-    const reader = await (await opened(natsCore({ servers: [server.url] }))).subscribe('old-🍎');
-    const connection = await connect({ servers: [server.url] });
-    onTestFinished(() => connection.close());
+    const reader = await (await closing(natsCore({ servers: [server.url] }))).subscribe('old-🍎');
+    const connection = await closing(connect({ servers: [server.url] }));
     connection.publish('muster.broadcast.old-=efbfbd=efbfbd', Uint8Array.of(7));
     expect(bytesOf(await take(reader, 1))).toEqual([7]);
   });
@@ -124,11 +116,10 @@ describe.skipIf(lacks('redis-server'))('On Redis,', () => {
     ['old-🍎', '~ann'],
     ['old-\ud83c', 'old-\udf4e'],
   ])('the topic %j and its group %j find what an earlier build stored', async (topic, group) => {
-    const redis = await EventsConnection.open({ url: server.url });
-    onTestFinished(() => redis.close());
+    const redis = await closing(EventsConnection.open({ url: server.url }));
     await redis.send('', ['XGROUP', 'CREATE', `muster:{${topic}}`, group, '$', 'MKSTREAM']);
     await redis.send('', ['XADD', `muster:{${topic}}`, '*', 'm', Buffer.of(7)]);
-    const reader = await (await opened(durable())).subscribe(topic, { group });
+    const reader = await (await closing(durable())).subscribe(topic, { group });
     expect(await reader.behind?.()).toBe(1);
     expect(bytesOf(await take(reader, 1))).toEqual([7]);
   });
@@ -136,7 +127,6 @@ describe.skipIf(lacks('redis-server'))('On Redis,', () => {
 
 it('On an object server, topics with similar names have their own events', async () => {
   const settings = { server: `names-${process.pid}`, secret: 'the secret of these tests' };
-  const server = await objectServer(settings);
-  onTestFinished(() => server.close());
+  await closing(objectServer(settings));
   await expectTopicsApart(() => serverEvents(settings));
 });

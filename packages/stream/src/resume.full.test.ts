@@ -1,3 +1,4 @@
+import { collect } from '@muster/rigs/collect';
 import { objectServer } from '@muster/store/server';
 import { describe, expect, it, vi } from 'vitest';
 import { lacks, startBroker } from '@muster/rigs/servers';
@@ -112,8 +113,7 @@ describe('Where events are only broadcast, a topic ends after a producer without
       await producer.send('news', end);
       await producer.close({ end });
     }
-    const values = [];
-    for await (const value of consumer.values()) values.push(value);
+    const values = await collect(consumer.values());
     expect(values).toEqual([false, true]);
   });
 });

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/rexi';
+import { collect } from '@muster/rigs/collect';
 import { lazy, MemoryConnector, resolve, Store } from '@muster/store';
 import { describe, expect, it } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, MemoryEvents, StreamConsumer, StreamProducer } from './index.ts';
@@ -21,12 +22,6 @@ function lab() {
   };
 }
 
-async function all<T>(from: AsyncIterable<T>): Promise<T[]> {
-  const found: T[] = [];
-  for await (const each of from) found.push(each);
-  return found;
-}
-
 describe('A stream', () => {
   it.each([1, 2, 3].flatMap((count) => [0, 1_000].map((inlineUpTo) => ({ count, inlineUpTo }))))(
     'delivers 10 values in order, and then ends: $count at a time, up to $inlineUpTo bytes inline',
@@ -38,7 +33,7 @@ describe('A stream', () => {
       await sender.flush();
       await sender.closeTopic('frames');
       await Promise.all(sent);
-      expect(await all(reader.values())).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+      expect(await collect(reader.values())).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
       await sender.closeTopic('frames');
       await sender.flush();
       expect(await reader.receive()).toBeUndefined();
@@ -73,7 +68,7 @@ describe('A stream', () => {
     await Promise.all([sender.send('frames', large), sender.send('archive', large), sender.send('archive', large)]);
     expect([connector.count, others.count]).toEqual([1, 2]);
     await sender.close();
-    for (const [at, reader] of readers.entries()) expect(await all(reader.values())).toHaveLength(at + 1);
+    for (const [at, reader] of readers.entries()) expect(await collect(reader.values())).toHaveLength(at + 1);
     await Promise.all(readers.map((reader) => reader.close()));
     expect([connector.count, others.count]).toEqual([0, 0]);
   });
@@ -98,7 +93,7 @@ describe('A stream', () => {
     await using sender = producer({ inlineUpTo: 0 });
     await Promise.all([sender.send('frames', null), sender.send('frames', undefined)]);
     await sender.closeTopic('frames');
-    expect(await all(reader.values())).toEqual([null, undefined]);
+    expect(await collect(reader.values())).toEqual([null, undefined]);
   });
 
   it('closes a producer without losing what it has accepted', async () => {
@@ -108,7 +103,7 @@ describe('A stream', () => {
     const sent = [1, 2, 3].map((n) => sender.send('frames', n));
     await sender.close();
     await Promise.all(sent);
-    expect(await all(reader.values())).toEqual([1, 2, 3]);
+    expect(await collect(reader.values())).toEqual([1, 2, 3]);
   });
 
   it('sends only what the filter lets pass, and stores nothing of the rest', async () => {
@@ -117,7 +112,7 @@ describe('A stream', () => {
     const sender = producer({ inlineUpTo: 0, filter: (value) => value !== 5 });
     await Promise.all([1, 2, 3, 4, 5].map((n) => sender.send('frames', n, { metadata: { n } })));
     await sender.close();
-    expect(await all(reader.values())).toEqual([3, 4]);
+    expect(await collect(reader.values())).toEqual([3, 4]);
     await reader.close();
     expect(connector.count).toBe(0);
   });
@@ -130,7 +125,7 @@ describe('A stream', () => {
     const sent = [1, 2, 3, 4, 5].map((n) => sender.send('frames', n, { metadata: { [`n${n}`]: true, last: n } }));
     await sender.close();
     await Promise.all(sent);
-    const events = await all(reader);
+    const events = await collect(reader);
     expect(await Promise.all(events.map((event) => event.get()))).toEqual([6, 9]);
     expect(events[1]?.metadata).toEqual({ n4: true, n5: true, last: 5 });
   });
@@ -143,7 +138,7 @@ describe('A stream', () => {
       await Promise.all(ids.map((id) => sender.send('frames', 1, { id })));
     await expect(sender.send('frames', 1, { id: '' })).rejects.toMatchObject({ code: 'bad_options' });
     await sender.close();
-    const ids = (await all(reader)).map(({ id }) => id);
+    const ids = (await collect(reader)).map(({ id }) => id);
     expect(ids[0]).toBe('a');
     expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 1, 3, 4, 5]);
   });
@@ -156,7 +151,7 @@ describe('A stream', () => {
       const sender = producer({ aggregate: (values) => values });
       const sent = ['first', metadata, undefined].map((each) => sender.send('frames', 1, { metadata: each }));
       await Promise.all([...sent, sender.close()]);
-      expect((await all(reader)).map((event) => event.metadata)).toEqual([metadata]);
+      expect((await collect(reader)).map((event) => event.metadata)).toEqual([metadata]);
     },
   );
 
@@ -171,7 +166,7 @@ describe('A stream', () => {
       return sender.send('frames', row);
     });
     await Promise.all([...sent, sender.close()]);
-    expect(await all(reader.values())).toEqual([[{ n: 1 }, { n: 2 }, { n: 3 }]]);
+    expect(await collect(reader.values())).toEqual([[{ n: 1 }, { n: 2 }, { n: 3 }]]);
   });
 
   it.each([
@@ -183,7 +178,7 @@ describe('A stream', () => {
     const sender = producer({ aggregate: ({ length }) => length, batch });
     const sent = Array.from({ length: 5 }, () => sender.send('frames', 'x'.repeat(1e6)));
     await Promise.all([...sent, sender.close()]);
-    expect(await all(reader.values())).toEqual(counts);
+    expect(await collect(reader.values())).toEqual(counts);
   });
 
   it('sends the next event under a new number if the answer for one was lost', async () => {
@@ -201,7 +196,7 @@ describe('A stream', () => {
     isAway = false;
     await sender.send('frames', 2);
     await sender.closeTopic('frames');
-    expect(await all(reader.values())).toEqual([1, 2]);
+    expect(await collect(reader.values())).toEqual([1, 2]);
   });
 
   it('rejects each value of a batch that cannot be aggregated', async () => {
@@ -227,7 +222,7 @@ describe('A stream', () => {
     await two.open('frames');
     await one.send('frames', 1);
     await one.close();
-    const read = readers.map((reader) => all(reader.values()));
+    const read = readers.map((reader) => collect(reader.values()));
     await two.send('frames', 2);
     await two.close();
     const [alone, ...group] = await Promise.all(read);
@@ -253,7 +248,7 @@ describe('A consumer whose signal is aborted', () => {
         await expect(next).rejects.toMatchObject({ code: 'cancelled' });
       }
       leaving.abort();
-      await expect(all(reader)).rejects.toMatchObject({ code: 'cancelled' });
+      await expect(collect(reader)).rejects.toMatchObject({ code: 'cancelled' });
       await reader.close();
       const other = await consumer<number>({ group: 'a' });
       expect(await (await other.receive())?.get()).toBe(1);
@@ -319,7 +314,7 @@ describe('A group', () => {
     await Promise.all([1, 2, 3, 4, 5, 6].map((n) => sender.send('frames', n)));
     await sender.close();
     for await (const value of reader.values()) if (value === 2) break;
-    expect((await all(reader.values())).toSorted((a, b) => a - b)).toEqual([2, 3, 4, 5, 6]);
+    expect((await collect(reader.values())).toSorted((a, b) => a - b)).toEqual([2, 3, 4, 5, 6]);
     await reader.close();
     expect(connector.count).toBe(0);
   });
@@ -329,7 +324,7 @@ describe('A group', () => {
     const sender = producer({ groups: ['thumbnails'] });
     await sender.send('frames', large);
     await sender.close();
-    expect(await all((await consumer({ group: 'thumbnails' })).values())).toEqual([large]);
+    expect(await collect((await consumer({ group: 'thumbnails' })).values())).toEqual([large]);
   });
 
   it('puts an event among the dead letters after its last attempt, with its value and the error', async () => {

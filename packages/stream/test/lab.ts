@@ -3,6 +3,7 @@ import { MemoryConnector, Store, StoreError } from '@muster/store';
 import { deadLetterGroup, deadLetterTopic, type DeadLetter } from '../src/consumer/dead-letters.ts';
 import { StreamConsumer, type StreamConsumerOptions } from '../src/consumer/stream-consumer.ts';
 import type { Subscription } from '../src/events.ts';
+import type { StreamEvent } from '../src/index.ts';
 import { MemoryEvents } from '../src/memory/memory-events.ts';
 import type { StreamProducerOptions } from '../src/producer/options.ts';
 import { StreamProducer } from '../src/producer/stream-producer.ts';
@@ -94,4 +95,18 @@ export class Lab {
     if (this.storeIs === 'up') return undefined;
     return this.storeIs === 'away' ? Promise.reject(new StoreError('lost')) : never();
   }
+}
+
+export const numbers = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
+
+export async function next<T>(consumer: StreamConsumer<T>): Promise<StreamEvent<T>> {
+  const event = await consumer.receive();
+  if (event === undefined) throw new Error('The topic has ended.');
+  return event;
+}
+
+export async function batch<T>(consumer: StreamConsumer<T>, count: number): Promise<StreamEvent<T>[]> {
+  const events: StreamEvent<T>[] = [];
+  while (events.length < count) events.push(await next(consumer));
+  return events;
 }

@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
@@ -15,8 +16,7 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
       { url: url.replace('//', '//:p%25w@'), username: 'ann' },
     ];
     for (const options of halves) {
-      const redis = await RedisConnection.open(options, { kind: 'test' });
-      onTestFinished(() => redis.close());
+      const redis = await closing(RedisConnection.open(options, { kind: 'test' }));
       expect(String(await redis.send('', ['ACL', 'WHOAMI']))).toBe('ann');
     }
   });
@@ -79,8 +79,7 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
     const address = await addressOf(old);
     let skipped = 0;
     const clock = { ...systemClock, now: () => systemClock.now() + skipped };
-    const redis = await RedisConnection.open({ url: address.url }, { kind: 'test', clock, report: () => {} });
-    onTestFinished(() => redis.close());
+    const redis = await closing(RedisConnection.open({ url: address.url }, { kind: 'test', clock, report: () => {} }));
     const other = redis.another();
     await other.call('GET', 'a');
     await command(next, 'SET', 'a', 'new');
@@ -98,8 +97,7 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
     const replica = await lab.server(`replicaof 127.0.0.1 ${primary.port}`);
     let skipped = 0;
     const clock = { ...systemClock, now: () => systemClock.now() + skipped };
-    const redis = await RedisConnection.open({ url: replica.url }, { kind: 'test', clock, report: () => {} });
-    onTestFinished(() => redis.close());
+    const redis = await closing(RedisConnection.open({ url: replica.url }, { kind: 'test', clock, report: () => {} }));
     await command(replica, 'REPLICAOF', 'NO', 'ONE');
     skipped += 1_000;
     expect(await redis.call('EXISTS', 'a')).toBe(0);
@@ -113,8 +111,7 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
     const [old, next] = await Promise.all([lab.server(), lab.server()]);
     await command(old, 'MSET', ...Array.from({ length: 3_000 }, (_, n) => [`k${n}`, '']).flat());
     const address = await addressOf(old);
-    const redis = await RedisConnection.open({ url: address.url }, { kind: 'test', report: () => {} });
-    onTestFinished(() => redis.close());
+    const redis = await closing(RedisConnection.open({ url: address.url }, { kind: 'test', report: () => {} }));
     const pages = redis.scan('k');
     await pages.next();
     address.leadTo(next);
@@ -136,8 +133,7 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
 
   it('keeps a channel for a listener that comes while another one leaves', async () => {
     const server = await new RedisLab('redis-server').server();
-    const redis = await RedisConnection.open({ url: (await addressOf(server, 200)).url }, { kind: 'test' });
-    onTestFinished(() => redis.close());
+    const redis = await closing(RedisConnection.open({ url: (await addressOf(server, 200)).url }, { kind: 'test' }));
     const deaf = { hear: () => {}, listening: () => {}, failed: () => {} };
     redis.listen('news', deaf)();
     // So that the two answers come one by one: the first is on its way.

@@ -1,21 +1,19 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
+import { storageOn } from '../../test/map-storage.ts';
 import { BatchClient, memoryCatalog, type BlockStore } from '../index.ts';
 
 /** A checkpoint `last`. `before` hears of each deletion, with its number. */
 async function lab(before: (deletion: number) => unknown) {
   const [objects, clock] = [new Map<string, Uint8Array>(), virtualClock()];
-  const each = <T, R>(items: readonly T[], work: (item: T) => R) =>
-    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) }) as const));
+  const inner = storageOn(objects);
   let deletions = 0;
   const storage: BlockStore = {
-    putMany: (items) => each(items, ({ name, bytes }) => void objects.set(name, bytes)),
-    getMany: (items) => each(items, ({ name }) => objects.get(name)),
+    ...inner,
     async deleteMany(items) {
       await before((deletions += 1));
-      return each(items, ({ name }) => void objects.delete(name));
+      return inner.deleteMany(items);
     },
-    close: () => Promise.resolve(),
   };
   const batches = await BatchClient.open({ catalog: memoryCatalog({ clock }), storage: { kind: 'memory' }, clock });
   await batches.put({ n: [1] });

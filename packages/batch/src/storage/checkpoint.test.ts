@@ -1,22 +1,13 @@
 import { MemoryConnector } from '@muster/store';
 import { expect, it } from 'vitest';
+import { storageOn } from '../../test/map-storage.ts';
 import { BatchClient, BatchMeta, memoryCatalog, type BlockStore } from '../index.ts';
 import { connectorBlocks } from './connector-blocks.ts';
 
 /** A storage whose objects a test can damage. */
 function place(): { readonly objects: Map<string, Uint8Array>; readonly storage: BlockStore } {
   const objects = new Map<string, Uint8Array>();
-  const each = <T, R>(items: readonly T[], work: (item: T) => R) =>
-    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) }) as const));
-  return {
-    objects,
-    storage: {
-      putMany: (items) => each(items, ({ name, bytes }) => void objects.set(name, bytes)),
-      getMany: (items) => each(items, ({ name }) => objects.get(name)),
-      deleteMany: (items) => each(items, ({ name }) => void objects.delete(name)),
-      close: () => Promise.resolve(),
-    },
-  };
+  return { objects, storage: storageOn(objects) };
 }
 
 const open = () => BatchClient.open({ catalog: memoryCatalog(), storage: connectorBlocks(new MemoryConnector()) });

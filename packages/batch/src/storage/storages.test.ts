@@ -1,15 +1,14 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { MemoryConnector, openConnector } from '@muster/store';
-import { afterAll, describe, it } from 'vitest';
+import { describe, it } from 'vitest';
 import { SpreadBlocks, type BlockStore } from '../index.ts';
 import { storageSuite } from '../testing/index.ts';
 import { connectorBlocks } from './connector-blocks.ts';
 
 const tools = { describe, it };
-const dir = mkdtempSync(join(tmpdir(), 'muster-batch-'));
-afterAll(() => rmSync(dir, { recursive: true, force: true }));
+const dir = suiteFolder('muster-batch-');
 
 let opened = 0;
 const fresh = (): string => join(dir, `${(opened += 1)}`);

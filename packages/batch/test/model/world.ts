@@ -1,3 +1,4 @@
+import { numbersFrom } from '@muster/base/testing';
 import { deepStrictEqual } from 'node:assert';
 import { inspect } from 'node:util';
 import { virtualClock, type VirtualClock } from '@muster/rexi/testing';
@@ -8,8 +9,8 @@ import { BatchMeta } from '../../src/meta.ts';
 import type { Room } from '../../src/room.ts';
 import type { SomeRows } from '../../src/some-rows.ts';
 import type { BlockStore } from '../../src/storage/block-store.ts';
+import { storageOn } from '../map-storage.ts';
 import { SimulatedCatalog } from '../simulated-catalog.ts';
-import { numbersFrom } from '../simulation.ts';
 import { endLeases, newTable, type Cells, type Lease, type Space, type Table } from './model.ts';
 
 export type Name = 'main' | 'side';
@@ -35,17 +36,6 @@ export interface Site {
   tables: Record<Name, Table>;
   readonly held: Held[];
   readonly rooms: { readonly room: Room; readonly space: Space }[];
-}
-
-function storageOn(objects: Map<string, Uint8Array>): BlockStore {
-  const each = <T, R>(items: readonly T[], work: (item: T) => R): Promise<{ ok: true; value: R }[]> =>
-    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) })));
-  return {
-    putMany: (items) => each(items, ({ name, bytes }) => void objects.set(name, Uint8Array.from(bytes))),
-    getMany: (items) => each(items, ({ name }) => objects.get(name)?.slice()),
-    deleteMany: (items) => each(items, ({ name }) => void objects.delete(name)),
-    close: () => Promise.resolve(),
-  };
 }
 
 const shown = (value: unknown): string => inspect(value, { depth: 5, breakLength: Infinity, compact: true });

@@ -1,3 +1,4 @@
+import { collect } from '@muster/rigs/collect';
 import { describe, expect, it } from 'vitest';
 import { DiskScene } from '../../test/disk-scene.ts';
 import { told } from '../../test/durable-scene.ts';
@@ -6,8 +7,7 @@ import { cartOf, LivesScene, places } from '../../test/lives-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
 
 async function keysOf(cluster: Cluster, kind = 'cart'): Promise<string[]> {
-  const keys: string[] = [];
-  for await (const key of cluster.actorKeys(kind)) keys.push(key);
+  const keys = await collect(cluster.actorKeys(kind));
   return keys.sort();
 }
 

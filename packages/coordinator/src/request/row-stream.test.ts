@@ -1,3 +1,4 @@
+import { collect } from '@muster/rigs/collect';
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { up } from '../../test/up.ts';
@@ -133,8 +134,7 @@ function streamOf(...batches: number[][]): RowStream<number> {
 describe('Rows that are read one by one', () => {
   it('arrive in order until the end and afterwards', async () => {
     const stream = streamOf([1, 2], [3]);
-    const read: unknown[] = [];
-    for await (const row of stream) read.push(row);
+    const read = await collect(stream);
     expect([read, await stream.next()]).toEqual([[1, 2, 3], { done: true, value: undefined }]);
   });
 

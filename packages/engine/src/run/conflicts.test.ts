@@ -1,14 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { expect, it } from 'vitest';
 import { EngineError } from '../errors.ts';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 
-const dir = mkdtempSync(join(tmpdir(), 'muster-conflicts-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder('muster-conflicts-');
 
 it.each(['commit', 'question'])('A run logs only the last conflict of a %s as an error', async (at) => {
   const loses = checkpoint(async (_: unknown, { document, attempt }) => {

@@ -1,14 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { expect, it } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import type { EngineCluster } from './job-calls.ts';
 
-const dir = mkdtempSync(join(tmpdir(), 'muster-engine-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder('muster-engine-');
 
 /** Two nodes, of which `fresh` is asked unless a call names the other. */
 function reloading() {

@@ -2,19 +2,16 @@ import { rounds, virtualClock } from '@muster/rexi/testing';
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import fc from 'fast-check';
+import { suiteFolder } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import type { EngineCluster } from './job-calls.ts';
 import { listRuns, removeRuns, Run } from './run.ts';
 
-const dir = mkdtempSync(join(tmpdir(), 'muster-engine-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder('muster-engine-');
 
 /** A world outside of the document, which jobs of these tests change. */
 function world() {

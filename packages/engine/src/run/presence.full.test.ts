@@ -1,11 +1,10 @@
 import { ClusterError, systemClock } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
+import { testFolder } from '@muster/rigs/cleanup';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { hostname, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { hostname } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
@@ -161,8 +160,7 @@ it('A process stops its jobs when the owner answers that the run is taken, altho
 
 describe('A process starts no job', () => {
   function scene() {
-    const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
-    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const dir = testFolder('muster-presence-');
     const ran: string[] = [];
     const noted = (name: string) => checkpoint(() => void ran.push(name));
     const here = clusterHere({ work: noted('work'), undo: noted('undo') }, dir);
@@ -211,8 +209,7 @@ describe('A process starts no job', () => {
 describe('The jobs of a lost process', () => {
   /** A run whose checkpoint `work` has begun in a lost process. Each status that is recorded later names a process that has ended here. */
   async function lost(isHere: boolean = false) {
-    const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
-    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const dir = testFolder('muster-presence-');
     const undo = vi.fn();
     const here = clusterHere({ nop: checkpoint(() => undefined), undo: checkpoint(() => void undo()) }, dir);
     const clock = virtualClock();
@@ -310,8 +307,7 @@ describe('The jobs of a lost process', () => {
 
 /** A run whose checkpoint has begun, and whose link to its owner ends with this code. */
 async function cutOff(code: ClusterError['code']) {
-  const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const dir = testFolder('muster-presence-');
   const said: string[] = [];
   const here = clusterHere(
     {
@@ -396,8 +392,7 @@ describe('A process that is cut off from its run', () => {
 describe('A process that has not heard that its run is taken', () => {
   /** Another process takes the run during the first call of `job`, which then ends with this error. Resolves with the later jobs. */
   async function after(job: string, error: Error | undefined, work: (engine: Engine) => Promise<unknown>) {
-    const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
-    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const dir = testFolder('muster-presence-');
     const idle = () => checkpoint((_, { ref }) => ref);
     const bad = checkpoint(() => Promise.reject(new Error('No.')));
     const here = clusterHere({ keep: idle(), restore: idle(), discard: idle(), work: idle(), bad }, dir);
@@ -453,8 +448,7 @@ describe('A process that has not heard that its run is taken', () => {
 });
 
 it('A pause keeps back an attempt that waits for the owner', async () => {
-  const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const dir = testFolder('muster-presence-');
   const work = vi.fn(() => Promise.reject(new Error('No.')));
   const here = clusterHere({ work: checkpoint(() => work()) }, dir);
   const actor = (kind: string, key: string) => ({

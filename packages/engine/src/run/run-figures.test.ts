@@ -1,15 +1,12 @@
 import { shared } from '@muster/metrics';
 import { countsOf } from '@muster/metrics/testing';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { expect, it } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 
-const dir = mkdtempSync(join(tmpdir(), 'muster-engine-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder('muster-engine-');
 
 it('adds runs, attempts of checkpoints and failed ones to the metrics of the process', async () => {
   let failures = 1;

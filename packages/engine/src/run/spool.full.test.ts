@@ -1,8 +1,8 @@
-import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { testFolder } from '@muster/rigs/cleanup';
+import { readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
@@ -14,8 +14,7 @@ import { readRestAtOnce, readSpool, Spool } from './spool.ts';
 const attempt = { run: 'r'.repeat(300), checkpoint: 'a', fence: 1, attempt: 1 };
 
 function folder(): string {
-  const dir = mkdtempSync(join(tmpdir(), 'muster-spool-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const dir = testFolder('muster-spool-');
   return dir;
 }
 

@@ -1,16 +1,13 @@
 import { ClusterError } from '@muster/base';
+import { suiteFolder } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import { listRuns, removeRuns, Run } from './run.ts';
 
-const dir = mkdtempSync(join(tmpdir(), 'muster-way-back-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder('muster-way-back-');
 
 function world() {
   const said: unknown[] = [];

@@ -1,19 +1,9 @@
+import { suiteFolder } from '@muster/rigs/cleanup';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  chmodSync,
-  cpSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import { LmdbConnection } from '@muster/backends/lmdb';
 import { systemClock, type Clock } from '@muster/base';
@@ -24,10 +14,9 @@ import { logSuite } from '../testing/index.ts';
 import { packFrame } from './ahead-file.ts';
 import { lmdbLogs } from './lmdb.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'logs-'));
+const root = suiteFolder('logs-');
 let places = 0;
 const place = (): string => join(root, `${(places += 1)}`);
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 async function textsIn(log: Log): Promise<string[]> {
   const texts: string[] = [];

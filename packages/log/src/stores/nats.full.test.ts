@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { createHash, randomBytes } from 'node:crypto';
 import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
@@ -26,11 +27,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
 
   it('keeps every acknowledged entry of writers that fill its budget, again and again', async () => {
     const [stream, report] = [`T${(places += 1)}`, vi.fn<(text: string) => void>()];
-    const open = async () => {
-      const store = await natsLogs({ servers: [server.url], stream, budget: 4_000, report });
-      onTestFinished(() => store.close());
-      return store;
-    };
+    const open = () => closing(natsLogs({ servers: [server.url], stream, budget: 4_000, report }));
     const stores = [await open(), await open(), await open()];
     const counts = [0, 0, 0];
     for (let round = 0; round < 5; round += 1) {
@@ -118,8 +115,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
 
   it('fails all reads in line when the server falls silent, so that none is served before the next attempts', async () => {
     const own = await natsServer();
-    const nats = await NatsConnection.open('test', { servers: [own.url], timeout: 1_000 });
-    onTestFinished(() => nats.close());
+    const nats = await closing(NatsConnection.open('test', { servers: [own.url], timeout: 1_000 }));
     const messages = new Messages(nats, await nats.ask(({ streams }) => streams.add({ name: 'S' })));
     await own.freeze();
     const answers = await Promise.allSettled(Array.from({ length: 5_000 }, () => messages.newest('S')));
@@ -148,8 +144,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('lists no logs after the server has lost the stream', async () => {
-    const store = await natsLogs({ servers: [server.url], stream: 'WIPED' });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers: [server.url], stream: 'WIPED' }));
     await store.open('a').append([Buffer.from('x')]);
     await manage([server], ({ streams }) => streams.delete('WIPED'));
     expect(await store.list?.('')).toEqual([]);
@@ -168,8 +163,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('fails a follower that waits when an operator deletes the stream', async () => {
-    const store = await natsLogs({ servers: [server.url], stream: 'DELETED', timeout: 2_000 });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers: [server.url], stream: 'DELETED', timeout: 2_000 }));
     const log = store.open('a');
     await log.append([Buffer.from('x')]);
     const follower = log.follow()[Symbol.asyncIterator]();
@@ -214,8 +208,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
       await jetstreamManager(connection)
     ).streams.add({ name: 'DEAF', subjects: ['DEAF.*'], discard: 'new', republish });
     await connection.close();
-    const store = await natsLogs({ servers: [server.url], stream: 'DEAF', timeout: 2_000 });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers: [server.url], stream: 'DEAF', timeout: 2_000 }));
     const log = store.open('a');
     const follower = log.follow()[Symbol.asyncIterator]();
     for (const position of [1, 2, 3]) {
@@ -251,8 +244,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('keeps the entry of a log that is written anew while the old one is trimmed', async () => {
-    const store = await natsLogs({ servers: [server.url], stream: 'ANEW' });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers: [server.url], stream: 'ANEW' }));
     const log = store.open('a');
     for (let n = 0; n < 4; n += 1) await log.append([Buffer.from('old')]);
     const spy = vi.spyOn(Messages.prototype, 'get').mockImplementationOnce(async function (this: Messages, query) {
@@ -266,8 +258,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('reads nothing of a removed log from a mirror of its stream', async () => {
-    const store = await natsLogs({ servers: [server.url], stream: 'MIRRORED' });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers: [server.url], stream: 'MIRRORED' }));
     const write = async (text: string): Promise<void> => {
       for (let n = 0; n < 2; n += 1) await store.open('a').append([Buffer.from(text)]);
     };
@@ -282,8 +273,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
 
   it('does not say that a log with replicas is removed if a writer has continued it meanwhile', async () => {
     const servers = (await natsCluster()).map(({ url }) => url);
-    const store = await natsLogs({ servers, replicas: 3, timeout: 30_000 });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers, replicas: 3, timeout: 30_000 }));
     const log = store.open('a');
     let end = 0;
     while (end < 20) end = await log.append([Buffer.from('x')]);
@@ -315,8 +305,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   }, 60_000);
 
   it.each([17, 30])('asks the leader for entry %i if the replica that serves a reader lacks it', async (lacking) => {
-    const store = await natsLogs({ servers: [server.url], stream: `GAP${lacking}` });
-    onTestFinished(() => store.close());
+    const store = await closing(natsLogs({ servers: [server.url], stream: `GAP${lacking}` }));
     const log = store.open('a');
     const sent = Array.from({ length: 60 }, (_, n) => n + 1);
     for (const n of sent) await log.append([Buffer.of(n)]);

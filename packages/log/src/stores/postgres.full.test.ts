@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PostgresConnection } from '@muster/backends/postgres';
@@ -16,9 +17,7 @@ const one = [Buffer.from('x')];
 const at = (port: number, user = 'postgres'): string => `postgres://${user}@127.0.0.1:${port}/postgres`;
 
 async function opened(options: PostgresLogsOptions): Promise<LogStore> {
-  const store = await postgresLogs({ report: () => {}, ...options });
-  onTestFinished(() => store.close());
-  return store;
+  return closing(postgresLogs({ report: () => {}, ...options }));
 }
 
 async function positionsOf(log: Log): Promise<number[]> {

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { RedisConnection } from '@muster/backends/redis';
 import { systemClock } from '@muster/base';
 import { holdPort } from '@muster/rigs/held-port';
@@ -12,9 +13,7 @@ import type { Log, LogStore } from '../log.ts';
 import { redisLogs, type RedisLogsOptions } from './redis.ts';
 
 async function opened(options: RedisLogsOptions): Promise<LogStore> {
-  const store = await redisLogs({ report: () => {}, ...options });
-  onTestFinished(() => store.close());
-  return store;
+  return closing(redisLogs({ report: () => {}, ...options }));
 }
 
 async function countOf(log: Log): Promise<number> {

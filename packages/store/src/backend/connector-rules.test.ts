@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { openConnector } from '../connectors/open-connector.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'connector-rules-'));
+const root = suiteFolder('connector-rules-');
 const file = join(root, 'file');
 writeFileSync(file, '');
 const link = join(root, 'link');
 symlinkSync(root, link, 'junction');
-afterAll(() => rmSync(root, { recursive: true }));
 
 const bucket = { endpoint: 'http://127.0.0.1:1', bucket: 'b', accessKeyId: 'a', secretAccessKey: 's' };
 const choose = (policy: object): object => ({ connectors: [{ config: { kind: 'memory', name: 'm' }, policy }] });

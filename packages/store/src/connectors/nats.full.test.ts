@@ -1,8 +1,9 @@
+import { closing } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
 import { connect as connectTo, createServer, type AddressInfo, type Socket } from 'node:net';
 import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Messages } from '@muster/backends/nats';
 import { mirror } from '@muster/rigs/nats-servers';
 import { holdPort } from '@muster/rigs/held-port';
@@ -66,11 +67,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     const [{ stream, servers }, report] = [options(), vi.fn<(text: string) => void>()];
     const limits = { max_bytes: 3_000, max_msgs_per_subject: 1, max_msg_size: 1_324, discard: 'new' } as const;
     await manager.streams.add({ name: stream, subjects: [`${stream}.*.*`], storage, ...limits });
-    const open = async () => {
-      const connector = await natsConnector({ servers, stream, report });
-      onTestFinished(() => connector.close());
-      return connector;
-    };
+    const open = () => closing(natsConnector({ servers, stream, report }));
     const connector = await open();
     const kept = new Map<string, number>();
     const isFull = (error: unknown): void => expect(error).toMatchObject({ code: 'full' });

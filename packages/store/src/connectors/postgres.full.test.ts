@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Connector } from '../connector.ts';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
 import { setAfterLateEviction } from '../../test/late-eviction.ts';
@@ -50,8 +51,7 @@ describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
   });
 
   it('has flushed an object before it answers, although the server by default does not', async () => {
-    const connector = await postgresConnector({ url: server.url });
-    onTestFinished(() => connector.close());
+    const connector = await closing(postgresConnector({ url: server.url }));
     for (let n = 0; n < 5; n += 1) {
       const [before] = await sql(server, 'select pg_current_wal_insert_lsn() as lsn');
       await connector.put(pattern(10));

@@ -2,36 +2,15 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { oneServer } from '../../test/one-server.ts';
 import { MemoryConnector } from '../connectors/memory.ts';
-import { CallHandler } from '../server/call-handler.ts';
-import { memoryPorts } from '../server/memory-port.ts';
-import { ServerConnector } from '../server/server-connector.ts';
 import { Store } from '../store.ts';
 import { processScope, Scope } from './lifetimes.ts';
 import { Owners } from './owners.ts';
 
-const instance = '0000000000000001';
-
-/** One server, and processes that use it: each has its own store, and dies when its clock stops. */
-function setup() {
-  const clock = virtualClock();
-  const callHandler = new CallHandler({ budget: 2 ** 20, whenFull: 'refuse', clock });
-  let seed = 0;
-  const process = (dead: { yes: boolean } = { yes: false }) => {
-    const own = { ...clock, after: (ms: number, fire: () => void) => clock.after(ms, () => void (dead.yes || fire())) };
-    const config = { kind: 'server', name: 'server' };
-    const entropy = seededEntropy((seed += 1));
-    const ports = memoryPorts(new Map([[instance, callHandler]]), instance);
-    const connector = new ServerConnector({ config, largest: 2 ** 20, clock, entropy, ports });
-    const store = new Store({ name: 'things', connector, clock: own });
-    return { store, owners: new Owners(store), die: () => void (dead.yes = true) };
-  };
-  return { clock, process, objects: () => callHandler.stats().objects };
-}
-
 describe('an owned object', () => {
   it('is removed when its owner drops it, and by nobody else', async () => {
-    const { process, objects } = setup();
+    const { process, objects } = oneServer();
     const [here, there] = [process(), process()];
     const owned = await here.owners.put({ n: 1 });
     expect(await there.store.get(owned.key)).toEqual({ n: 1 });
@@ -43,7 +22,7 @@ describe('an owned object', () => {
   });
 
   it.each([-5, 0, 1.5, Number.NaN])('cannot be held for %s ms', async (ms) => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const refused = {
       code: 'bad_options',
       message: expect.stringContaining('ms must be a positive integer') as string,
@@ -57,7 +36,7 @@ describe('an owned object', () => {
   });
 
   it("is removed at the end of its owner's block, even if the block throws", async () => {
-    const { process, objects } = setup();
+    const { process, objects } = oneServer();
     const { owners } = process();
     const work = async (): Promise<void> => {
       await using owned = await owners.put(1);
@@ -69,7 +48,7 @@ describe('an owned object', () => {
   });
 
   it("exists as long as its owner lives, and is removed within the time limit after the owner's death", async () => {
-    const { process, objects, clock } = setup();
+    const { process, objects, clock } = oneServer();
     const { owners, die } = process();
     await owners.put(1, { ms: 3_000 });
     await owners.put(2, { ms: Infinity });
@@ -81,7 +60,7 @@ describe('an owned object', () => {
   });
 
   it('moves in one step: the sender loses it, and the receiver can drop it', async () => {
-    const { process, objects, clock } = setup();
+    const { process, objects, clock } = oneServer();
     const [here, there] = [process(), process()];
     const owned = await here.owners.put({ n: 1 });
     const ticket = await owned.move();
@@ -98,7 +77,7 @@ describe('an owned object', () => {
   });
 
   it('is removed if its ticket never arrives, and a late ticket is rejected', async () => {
-    const { process, objects, clock } = setup();
+    const { process, objects, clock } = oneServer();
     const [here, there] = [process(), process()];
     const ticket = await (await here.owners.put(1)).move({ ms: 500 });
     await clock.pass(501);
@@ -108,7 +87,7 @@ describe('an owned object', () => {
   });
 
   it('has one owner, however often its ticket is redeemed', async () => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const ticket = await (await owners.put('once')).move();
     const taken = await owners.takeOver(ticket);
     await expect(owners.takeOver(ticket)).rejects.toMatchObject({ code: 'not_owner' });
@@ -116,7 +95,7 @@ describe('an owned object', () => {
   });
 
   it('keeps its owner if a move is given up', async () => {
-    const { process, clock, objects } = setup();
+    const { process, clock, objects } = oneServer();
     const { owners, store } = process();
     const given = async (call: (signal: AbortSignal) => Promise<unknown>): Promise<void> => {
       const controller = new AbortController();
@@ -137,7 +116,7 @@ describe('an owned object', () => {
   });
 
   it('has independent clones', async () => {
-    const { process, objects } = setup();
+    const { process, objects } = oneServer();
     const { owners } = process();
     const owned = await owners.put('text');
     const clone = await owned.clone();
@@ -148,7 +127,7 @@ describe('an owned object', () => {
   });
 
   it('can be released, and then be owned by one other', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const [here, there] = [process(), process()];
     const owned = await here.owners.put(1);
     await expect(there.owners.own(owned.key)).rejects.toMatchObject({ code: 'not_owner' });
@@ -163,7 +142,7 @@ describe('an object that was garbage-collected without being released', () => {
   it('is reported, and not removed', async () => {
     setFlagsFromString('--expose-gc');
     const collect = runInNewContext('gc') as () => void;
-    const { process: started, objects } = setup();
+    const { process: started, objects } = oneServer();
     const { owners } = started();
     // Other tests of this process have left some as well.
     const told: Error[] = [];
@@ -183,7 +162,7 @@ describe('an object that was garbage-collected without being released', () => {
 
 describe('a borrow', () => {
   it('prevents the owner from changing, dropping or moving the object until it is given back', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const { owners } = process();
     const owned = await owners.put({ n: 1 });
     const [one, other] = [await owned.borrow(), await owned.borrow()];
@@ -196,7 +175,7 @@ describe('a borrow', () => {
   });
 
   it('with write access is exclusive, and the owner sees the changes', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const [here, there] = [process(), process()];
     const owned = await here.owners.put({ n: 1 });
     expect(await owned.get()).toEqual({ n: 1 });
@@ -217,7 +196,7 @@ describe('a borrow', () => {
   });
 
   it("lasts as long as the borrower lives, and ends within the time limit after the borrower's death", async () => {
-    const { process, clock } = setup();
+    const { process, clock } = oneServer();
     const [here, there] = [process(), process()];
     const owned = await here.owners.put(1);
     await there.owners.takeUp(await (await owned.borrow()).handOn(), { ms: 2_000 });
@@ -263,7 +242,7 @@ describe('a lifetime', () => {
   });
 
   it('of a lease ends at the server, at its time limit or on request', async () => {
-    const { process, objects, clock } = setup();
+    const { process, objects, clock } = oneServer();
     const [here, there] = [process(), process()];
     const lease = await here.owners.lease(1_000);
     const ref = await lease.put('text');
@@ -282,7 +261,7 @@ describe('a lifetime', () => {
   });
 
   it('of a name is shared by everyone who knows the name', async () => {
-    const { process, objects, clock } = setup();
+    const { process, objects, clock } = oneServer();
     const [here, there] = [process(), process()];
     const mine = await here.owners.named('nightly', 1_000);
     await mine.put(1);
@@ -311,7 +290,7 @@ describe('a lifetime', () => {
 
 describe('a future', () => {
   it('can be sent before it has a value, which all receivers then get', async () => {
-    const { process, clock } = setup();
+    const { process, clock } = oneServer();
     const [here, there] = [process(), process()];
     const future = await here.owners.future<{ n: number }>();
     const far = there.store.ref<{ n: number }>(JSON.parse(JSON.stringify(future.ref)) as string);
@@ -325,7 +304,7 @@ describe('a future', () => {
   });
 
   it('can be awaited with a timeout', async () => {
-    const { process, clock } = setup();
+    const { process, clock } = oneServer();
     const { owners } = process();
     const future = await owners.future();
     const control = new AbortController();
@@ -343,7 +322,7 @@ describe('a future', () => {
   });
 
   it('reports its rejection or cancellation to current and later callers', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const { owners } = process();
     const [no, gone] = [await owners.future(), await owners.future()];
     const waits = [no, gone].map(({ ref }) =>

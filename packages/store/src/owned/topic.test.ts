@@ -1,42 +1,8 @@
-import { seededEntropy, virtualClock } from '@muster/rexi/testing';
+import { collect } from '@muster/rigs/collect';
 import { describe, expect, it } from 'vitest';
+import { oneServer } from '../../test/one-server.ts';
 import { StoreError } from '../errors.ts';
-import { CallHandler } from '../server/call-handler.ts';
-import { memoryPorts } from '../server/memory-port.ts';
-import { ServerConnector } from '../server/server-connector.ts';
-import { Store } from '../store.ts';
-import { Owners } from './owners.ts';
-
-const instance = '0000000000000001';
-
-/** One server, and processes that use it; one that is dead renews nothing. */
-function setup(budget = 2 ** 20) {
-  const clock = virtualClock();
-  const callHandler = new CallHandler({ budget, whenFull: 'refuse', clock });
-  let seed = 0;
-  const process = () => {
-    let dead = false;
-    const own = { ...clock, after: (ms: number, fire: () => void) => clock.after(ms, () => void (dead || fire())) };
-    const ports = memoryPorts(new Map([[instance, callHandler]]), instance);
-    const config = { kind: 'server', name: 'server' };
-    const connector = new ServerConnector({
-      config,
-      largest: 2 ** 20,
-      clock,
-      entropy: seededEntropy((seed += 1)),
-      ports,
-    });
-    const store = new Store({ name: 'things', connector, clock: own });
-    return { store, owners: new Owners(store), die: () => void (dead = true) };
-  };
-  return { clock, process, objects: () => callHandler.stats().objects };
-}
-
-async function all<T>(values: AsyncIterable<T>): Promise<T[]> {
-  const found: T[] = [];
-  for await (const value of values) found.push(value);
-  return found;
-}
+import type { ServerConnector } from '../server/server-connector.ts';
 
 const codeOf = (work: Promise<unknown>): Promise<unknown> =>
   work.then(
@@ -50,28 +16,28 @@ describe('a topic', () => {
   it.each([1, 2, 3])(
     'delivers ten values in order and then its end, in batches of %d, to all readers',
     async (batch) => {
-      const { process } = setup();
+      const { process } = oneServer();
       const [here, there] = [process(), process()];
       const topic = await here.owners.topic<number>({ batch });
-      const early = all(there.owners.follow<number>(topic.key));
+      const early = collect(there.owners.follow<number>(topic.key));
       for (const n of ten) await topic.send(n);
       await topic.flush();
       await topic.close();
       expect(await early).toEqual(ten);
-      expect(await all(there.owners.follow(JSON.parse(JSON.stringify(topic.key)) as string))).toEqual(ten);
+      expect(await collect(there.owners.follow(JSON.parse(JSON.stringify(topic.key)) as string))).toEqual(ten);
     },
   );
 
   it('delivers null like any other value', async () => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const topic = await owners.topic<null | number>();
     for (const value of [null, 1, null]) await topic.send(value);
     await topic.close();
-    expect(await all(owners.follow(topic.key))).toEqual([null, 1, null]);
+    expect(await collect(owners.follow(topic.key))).toEqual([null, 1, null]);
   });
 
   it('sends large values as references', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const [here, there] = [process(), process()];
     const topic = await here.owners.topic();
     await topic.send(await here.store.put('large'));
@@ -81,18 +47,18 @@ describe('a topic', () => {
   });
 
   it('sends a waiting batch when it is closed, and has one end, however often it is closed', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const { owners } = process();
     const topic = await owners.topic<number>({ batch: 100 });
     const sent = ten.map((n) => topic.send(n));
     await Promise.all([topic.close(), topic.close(), topic.flush(), ...sent]);
     await expect(topic.send(11)).rejects.toMatchObject({ code: 'closed', key: topic.key });
     await topic.flush();
-    expect(await all(owners.follow(topic.key))).toEqual(ten);
+    expect(await collect(owners.follow(topic.key))).toEqual(ten);
   });
 
   it('keeps values for which there was no room, and sends them with the next ones', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const { owners, store } = process();
     const topic = await owners.topic<string>();
     const rest = await store.put(new Uint8Array(1_040_000));
@@ -100,22 +66,22 @@ describe('a topic', () => {
     await rest.drop();
     await topic.send('b');
     await topic.close();
-    expect((await all(owners.follow<string>(topic.key))).map(({ length }) => length)).toEqual([10_000, 1]);
+    expect((await collect(owners.follow<string>(topic.key))).map(({ length }) => length)).toEqual([10_000, 1]);
   });
 
   it.each([1, 3])('skips values that cannot be sent, and sends all others, in batches of %d', async (batch) => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const topic = await owners.topic<unknown>({ batch });
     const sent = [];
     for (const value of [1, { when: /x/ }, 2, 'x'.repeat(2 ** 20), 3, () => 4])
       sent.push(await codeOf(topic.send(value)));
     expect(sent).toEqual(['none', 'not_serializable', 'none', 'not_serializable', 'none', 'not_serializable']);
     await topic.close();
-    expect(await all(owners.follow(topic.key))).toEqual([1, 2, 3]);
+    expect(await collect(owners.follow(topic.key))).toEqual([1, 2, 3]);
   });
 
   it.each([1, 2, 10])('sends the state that an object has at each call, in batches of %d', async (batch) => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const topic = await owners.topic<unknown>({ batch });
     const row = { n: 0, bytes: Buffer.alloc(10_000), list: [0] };
     const sent: Promise<void>[] = [];
@@ -126,22 +92,22 @@ describe('a topic', () => {
     }
     await Promise.all(sent);
     await topic.close();
-    const read = await all(owners.follow<typeof row>(topic.key));
+    const read = await collect(owners.follow<typeof row>(topic.key));
     expect(read.map(({ n, bytes, list }) => [n, bytes[9_999], ...list])).toEqual(ten.map((n) => [n, n, n]));
   });
 
   it('splits a batch that is too large', async () => {
-    const { owners } = setup(2 ** 22).process();
+    const { owners } = oneServer(2 ** 22).process();
     const topic = await owners.topic<string>({ batch: 5 });
     const values = ['a', 'b', 'c'].map((letter) => letter.repeat(300_000));
     for (const value of values) await topic.send(value);
     await topic.send('d'.repeat(200_000));
     await topic.close();
-    expect((await all(owners.follow<string>(topic.key))).map((text) => text[0])).toEqual(['a', 'b', 'c', 'd']);
+    expect((await collect(owners.follow<string>(topic.key))).map((text) => text[0])).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it('continues after a part or an end whose confirmation was lost', async () => {
-    const { process } = setup();
+    const { process } = oneServer();
     const { owners, store } = process();
     const connector = store.connector as ServerConnector;
     const set = connector.set.bind(connector);
@@ -163,13 +129,13 @@ describe('a topic', () => {
     await expect(topic.close()).rejects.toMatchObject({ code: 'timeout' });
     await expect(topic.send(4)).rejects.toMatchObject({ code: 'closed' });
     await topic.close();
-    expect(await all(owners.follow(topic.key))).toEqual([1, 2, 3]);
+    expect(await collect(owners.follow(topic.key))).toEqual([1, 2, 3]);
   });
 
   it.each(['before it has read anything', 'while it waits for the next value'])(
     'releases a reader that leaves %s',
     async (when) => {
-      const { owners } = setup().process();
+      const { owners } = oneServer().process();
       const topic = await owners.topic<number>();
       const followed = owners.follow<number>(topic.key);
       const next = when.startsWith('while') ? followed.next() : undefined;
@@ -180,7 +146,7 @@ describe('a topic', () => {
   );
 
   it('rejects for a reader whose signal is aborted', async () => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const topic = await owners.topic<number>();
     const controller = new AbortController();
     const next = codeOf(owners.follow<number>(topic.key, { signal: controller.signal }).next());
@@ -191,7 +157,7 @@ describe('a topic', () => {
   });
 
   it('waits as long as it is silent, or until the timeout of the reader', async () => {
-    const { process, clock } = setup();
+    const { process, clock } = oneServer();
     const [here, there] = [process(), process()];
     const topic = await here.owners.topic<number>();
     const patient = there.owners.follow<number>(topic.key).next();
@@ -205,7 +171,7 @@ describe('a topic', () => {
   });
 
   it('is distinguished from an ended one when its sender dies, and leaves nothing behind', async () => {
-    const { process, clock, objects } = setup();
+    const { process, clock, objects } = oneServer();
     const [here, there] = [process(), process()];
     const topic = await here.owners.topic<number>({ ms: 3_000 });
     await topic.send(1);
@@ -219,7 +185,7 @@ describe('a topic', () => {
   });
 
   it('drops the values that its only reader has read, and the others some time after its end', async () => {
-    const { process, clock, objects } = setup();
+    const { process, clock, objects } = oneServer();
     const { owners } = process();
     const topic = await owners.topic<number>({ ms: 3_000 });
     for (const n of ten) await topic.send(n);
@@ -235,7 +201,7 @@ describe('a topic', () => {
   });
 
   it.each([0, 1.5, Number.NaN])('rejects batches of %s', async (batch) => {
-    await expect(setup().process().owners.topic({ batch })).rejects.toMatchObject({
+    await expect(oneServer().process().owners.topic({ batch })).rejects.toMatchObject({
       code: 'bad_options',
       detail: 'batch',
     });
@@ -244,10 +210,10 @@ describe('a topic', () => {
 
 describe('a store that is closed', () => {
   it('ends at once, and its readers of topics and futures get the error closed', async () => {
-    const { clock, process } = setup();
+    const { clock, process } = oneServer();
     const [sender, reader] = [process(), process()];
     const [topic, future] = [await sender.owners.topic(), await sender.owners.future()];
-    const waits = [all(reader.owners.follow(topic.key)), reader.store.get(future.ref.key)];
+    const waits = [collect(reader.owners.follow(topic.key)), reader.store.get(future.ref.key)];
     const codes = Promise.all(waits.map((wait) => wait.catch(({ code }: StoreError) => code)));
     await clock.pass(10);
     await reader.store.close();
@@ -261,7 +227,7 @@ describe('a topic with large values', () => {
   const of = (n: number, bytes: number) => ({ n, bytes: Buffer.alloc(bytes) });
 
   it.each([10, 100])('has sent all of them after a full batch or a flush, in batches of %d', async (batch) => {
-    const { owners } = setup(2 ** 23).process();
+    const { owners } = oneServer(2 ** 23).process();
     const topic = await owners.topic<{ n: number }>({ batch });
     for (const n of ten) await topic.send(of(n, 300_000));
     if (batch > ten.length) await topic.flush();
@@ -271,29 +237,29 @@ describe('a topic with large values', () => {
   });
 
   it.each([1, 3, 10])('fails only the send of one that is too large, in batches of %d', async (batch) => {
-    const { owners } = setup(2 ** 23).process();
+    const { owners } = oneServer(2 ** 23).process();
     const topic = await owners.topic<{ n: number }>({ batch });
     const sizes = [1, 2_000_000, 2 ** 20 - 500, 2 ** 20 - 20, 1];
     const sent = sizes.map((bytes, n) => codeOf(topic.send(of(n, bytes))));
     await topic.close();
     expect(await Promise.all(sent)).toEqual(['none', 'not_serializable', 'none', 'not_serializable', 'none']);
-    expect((await all(owners.follow<{ n: number }>(topic.key))).map(({ n }) => n)).toEqual([0, 2, 4]);
+    expect((await collect(owners.follow<{ n: number }>(topic.key))).map(({ n }) => n)).toEqual([0, 2, 4]);
   });
 
   it('takes 30 levels, and fails the send of a deeper value with that limit', async () => {
-    const { owners } = setup().process();
+    const { owners } = oneServer().process();
     const deep = (levels: number): unknown => (levels === 0 ? 1 : [deep(levels - 1)]);
     const topic = await owners.topic({ batch: 10 });
     await expect(topic.send(deep(31))).rejects.toThrow('A topic needs 2 of these levels');
     await topic.send(deep(30));
     await topic.close();
-    expect(await all(owners.follow(topic.key))).toEqual([deep(30)]);
+    expect(await collect(owners.follow(topic.key))).toEqual([deep(30)]);
   });
 });
 
 describe('a future that is rejected with an error', () => {
   it('gives its message to the readers', async () => {
-    const { owners, store } = setup().process();
+    const { owners, store } = oneServer().process();
     const future = await owners.future();
     await future.reject(new Error('boom'));
     await expect(store.get(future.ref.key)).rejects.toThrow(/boom/);

@@ -1,3 +1,4 @@
+import { testFolder } from '@muster/rigs/cleanup';
 import { describe, expect, it } from 'vitest';
 import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -253,7 +254,7 @@ describe('an object server', () => {
   });
 
   it.each(['file', 'lmdb'])('spills to a disk that its settings name: %s', async (kind) => {
-    const directory = mkdtempSync(join(tmpdir(), 'spill-'));
+    const directory = testFolder('spill-');
     const spill = { kind, name: 'spill', directory };
     const name = `test-${process.pid}-${kind}`;
     const settings = { server: name, secret: 'a secret for object servers', budget: 150_000, spill };
@@ -264,13 +265,12 @@ describe('an object server', () => {
     expect(found.map((bytes) => bytes?.length)).toEqual([60_001, 60_002, 60_003]);
     await client.close();
     await server.close();
-    rmSync(directory, { recursive: true });
   });
 
   it.skipIf(lacksFullDisk()).each(['file', 'lmdb'])(
     'refuses objects while its disk is full, and keeps those that it has: %s',
     async (kind) => {
-      const directory = mkdtempSync(join(tmpdir(), 'spill-'));
+      const directory = testFolder('spill-');
       const spill = { kind, name: 'spill', directory };
       const settings = { server: `test-${process.pid}-full-${kind}`, secret: 'a secret for object servers', spill };
       const server = await objectServer({ ...settings, budget: 3_000_000, whenFull: 'spill' });
@@ -285,12 +285,11 @@ describe('an object server', () => {
       expect(found.map((bytes, n) => same(bytes, pattern(1_400_001 + n)))).toEqual([true, true, true]);
       await client.close();
       await server.close();
-      rmSync(directory, { recursive: true });
     },
   );
 
   it('leaves nothing on the disk that it has spilled to', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'spill-'));
+    const directory = testFolder('spill-');
     const files = (): string[] =>
       readdirSync(directory, { recursive: true, withFileTypes: true }).flatMap((one) =>
         one.isFile() ? [one.name] : [],
@@ -304,7 +303,6 @@ describe('an object server', () => {
     await client.close();
     await server.close();
     expect(files()).toEqual([]);
-    rmSync(directory, { recursive: true });
   });
 
   it.each(['file', 'lmdb'])(

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { numbersFrom } from '@muster/base/testing';
 import { valueOf } from './batch-checks.ts';
 import type { Owned } from './owned.ts';
 import { pattern, same } from './pattern.ts';
@@ -69,13 +70,8 @@ function sizeOf(random: (below: number) => number): number {
   return [0, random(100), random(5_000), random(200_000)][random(4)] ?? 0;
 }
 
-/** Random numbers below a limit, from mulberry32. */
+/** Random numbers below a limit. */
 function numbers(seed: number): (below: number) => number {
-  let state = seed;
-  return (below) => {
-    state = (state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1);
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
-    return Math.floor((((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32) * below);
-  };
+  const next = numbersFrom(seed);
+  return (below) => Math.floor(next() * below);
 }

@@ -1,10 +1,11 @@
 import * as base from '@muster/base';
+import { closing } from '@muster/rigs/cleanup';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { lacks, startBroker } from '@muster/rigs/servers';
 import { dispatch, type StreamConsumer, type StreamEvent, type Subscription } from '../index.ts';
 import { jetStream } from '../nats/index.ts';
 import { redisStreams } from '../redis/index.ts';
-import { Lab } from '../../test/lab.ts';
+import { batch, Lab, next, numbers } from '../../test/lab.ts';
 import { messages, take } from '../testing/messages.ts';
 
 let lab: Lab;
@@ -16,20 +17,7 @@ beforeEach(() => {
 afterEach(() => void vi.restoreAllMocks());
 
 const sleep = (ms: number) => base.pause(ms, { clock: lab.clock });
-const numbers = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
 const stored = { inlineUpTo: 0 };
-
-async function next<T>(consumer: StreamConsumer<T>): Promise<StreamEvent<T>> {
-  const event = await consumer.receive();
-  if (event === undefined) throw new Error('The topic has ended.');
-  return event;
-}
-
-async function batch<T>(consumer: StreamConsumer<T>, count: number): Promise<StreamEvent<T>[]> {
-  const events: StreamEvent<T>[] = [];
-  while (events.length < count) events.push(await next(consumer));
-  return events;
-}
 
 describe('At the end of a broadcast topic,', () => {
   const broadcast = (real: Subscription) => {
@@ -221,8 +209,7 @@ it.for(['redis-server', 'nats-server'] as const)(
     const server = await startBroker[program]();
     onTestFinished(() => server.stop());
     const { url } = server;
-    const events = await (program === 'redis-server' ? redisStreams({ url }) : jetStream({ servers: [url] }));
-    onTestFinished(() => events.close());
+    const events = await closing(program === 'redis-server' ? redisStreams({ url }) : jetStream({ servers: [url] }));
     await events.open('t', { groups: ['g'], producer: 'one' });
     await events.publish('t', messages(1, 2), { producer: 'one' });
     const reader = await events.subscribe('t', { group: 'g' });

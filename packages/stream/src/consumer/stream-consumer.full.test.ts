@@ -2,7 +2,7 @@ import { pause } from '@muster/base';
 import { StoreError, type ObjectRef } from '@muster/store';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { StreamConsumer, type Delivery, type StreamEvent, type Subscription } from '../index.ts';
-import { Lab, never } from '../../test/lab.ts';
+import { batch, Lab, never, next, numbers } from '../../test/lab.ts';
 
 let lab: Lab;
 let warnings: string[];
@@ -13,21 +13,8 @@ beforeEach(() => {
 afterEach(() => void vi.restoreAllMocks());
 
 const sleep = (ms: number) => pause(ms, { clock: lab.clock });
-const numbers = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
 const untried = (first: number, last: number) => numbers(first, last).map((n) => `${n}/1`);
 const stored = { inlineUpTo: 0 };
-
-async function next<T>(consumer: StreamConsumer<T>): Promise<StreamEvent<T>> {
-  const event = await consumer.receive();
-  if (event === undefined) throw new Error('The topic has ended.');
-  return event;
-}
-
-async function batch<T>(consumer: StreamConsumer<T>, count: number): Promise<StreamEvent<T>[]> {
-  const events: StreamEvent<T>[] = [];
-  while (events.length < count) events.push(await next(consumer));
-  return events;
-}
 
 describe('An event', () => {
   it('comes again with its value if a loop retries it and goes on', async () => {

@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { describe, expect, it, vi } from 'vitest';
 import { natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { producerTimes } from '../brokers.ts';
@@ -11,8 +12,7 @@ import { Producers } from './producers.ts';
 
 /** One producer has ended the topic. The record of "one" is gone, as after a sign of life that a full account has refused. */
 async function topicWithLostRecord(name?: string, config?: string) {
-  const nats = await Nats.open({ servers: [(await natsServer(config)).url], report: () => {} }, true);
-  onTestFinished(() => nats.close());
+  const nats = await closing(Nats.open({ servers: [(await natsServer(config)).url], report: () => {} }, true));
   vi.spyOn(nats.connection, 'version', 'get').mockReturnValue('2.9.10');
   const places = new Places(nats, {});
   const producers = new Producers(places, 't');

@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
@@ -7,8 +8,7 @@ import { Places } from './places.ts';
 describe.skipIf(lacks('nats-server'))('The stream of producers with a budget', { timeout: 60_000 }, () => {
   async function open(url: string, storage: 'file' | 'memory' = 'file') {
     const warnings: string[] = [];
-    const nats = await Nats.open({ servers: [url], report: (text) => void warnings.push(text) }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [url], report: (text) => void warnings.push(text) }, true));
     const places = new Places(nats, { budget: 3_000, storage });
     await places.haveProducers();
     return { nats, places, warnings };

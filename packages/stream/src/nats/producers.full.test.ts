@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { describe, expect, it } from 'vitest';
 import { natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
@@ -9,8 +10,7 @@ const account = (bytes: number): string =>
   `accounts { A { jetstream { max_file: ${bytes} }, users: [{ user: a, password: p }] } }\nno_auth_user: a`;
 
 async function placesAt(url: string): Promise<Places> {
-  const nats = await Nats.open({ servers: [url], report: () => {} }, true);
-  onTestFinished(() => nats.close());
+  const nats = await closing(Nats.open({ servers: [url], report: () => {} }, true));
   return new Places(nats, {});
 }
 
@@ -33,8 +33,7 @@ describe.skipIf(lacks('nats-server'))('On a NATS account that is above its limit
 
 describe.skipIf(lacks('nats-server'))('On NATS, a producer that finds no room for all its records', () => {
   async function topicWithBudget() {
-    const nats = await Nats.open({ servers: [(await natsServer()).url], report: () => {} }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [(await natsServer()).url], report: () => {} }, true));
     const places = new Places(nats, { budget: 4_000 });
     const producers = new Producers(places, 't');
     await producers.end('earlier');

@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { createServer, connect, type AddressInfo } from 'node:net';
 import { systemClock } from '@muster/base';
 import { connect as connectTo } from '@nats-io/transport-node';
@@ -15,8 +16,7 @@ describe.skipIf(lacks('nats-server'))('Events come before later ones', { timeout
     async (fate) => {
       const servers = await natsCluster();
       const options = { servers: servers.map(({ url }) => url), replicas: 3, report() {} };
-      const events = await poll(() => jetStream(options).catch(() => undefined));
-      onTestFinished(() => events.close());
+      const events = await closing(poll(() => jetStream(options).catch(() => undefined)));
       const first = await poll(() => events.subscribe('t', { group: 'a' }).catch(() => undefined));
       await events.publish('t', messages(1, 2), { producer: 'one' });
       const held = await take(first, 2);
@@ -81,8 +81,7 @@ it.skipIf(lacks('nats-server'))(
   'A topic does not end while the replica that serves its group lags',
   { timeout: 60_000 },
   async () => {
-    const events = await jetStream({ servers: [(await natsServer()).url] });
-    onTestFinished(() => events.close());
+    const events = await closing(jetStream({ servers: [(await natsServer()).url] }));
     await events.open('t', { groups: ['a'], producer: 'one' });
     const reader = await events.subscribe('t', { group: 'a' });
     // The state of the group from before the events.

@@ -1,5 +1,6 @@
 import { systemClock, type Clock } from '@muster/base';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { bytesOf, messages, take } from '../testing/messages.ts';
@@ -11,9 +12,7 @@ const producer = 'one';
 const silent: Clock = { ...systemClock, after: () => ({ cancel() {} }) };
 
 async function open({ url }: { readonly url: string }, clock?: Clock): ReturnType<typeof jetStream> {
-  const events = await jetStream({ servers: [url], clock, report: () => {} });
-  onTestFinished(() => events.close());
-  return events;
+  return closing(jetStream({ servers: [url], clock, report: () => {} }));
 }
 
 describe.skipIf(lacks('nats-server'))('On NATS,', () => {

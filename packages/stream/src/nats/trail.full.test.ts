@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
@@ -9,8 +10,7 @@ const [producer, stream] = ['one', 'muster-events-t'];
 /** A reader that has got the events 1 and 2, and has acknowledged the first. */
 async function begin() {
   const server = await natsServer();
-  const events = await jetStream({ servers: [server.url] });
-  onTestFinished(() => events.close());
+  const events = await closing(jetStream({ servers: [server.url] }));
   await events.open('t', { keep: { ms: Infinity } });
   const reader = await events.subscribe('t');
   await events.publish('t', messages(1, 2), { producer });

@@ -1,3 +1,4 @@
+import { closing } from '@muster/rigs/cleanup';
 import { jetstream, jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { ClusterError } from '@muster/base';
@@ -31,9 +32,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
   });
 
   async function open(url = server.url): ReturnType<typeof jetStream> {
-    const events = await jetStream({ servers: [url] });
-    onTestFinished(() => events.close());
-    return events;
+    return closing(jetStream({ servers: [url] }));
   }
   const stored = async (topic: string): Promise<number> =>
     (await manager.streams.info(`muster-events-${topic}`)).state.messages;
@@ -48,8 +47,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     'refuses an event that is a few bytes above its budget (%s)',
     async (storage) => {
       const options = { servers: [server.url], prefix: `budget-${storage}`, budget: 2_000, storage };
-      const events = await jetStream(options);
-      onTestFinished(() => events.close());
+      const events = await closing(jetStream(options));
       // In steps below the bytes that the server adds to a message, so that the second event of some topic just does not fit.
       for (let size = 780; size < 1_000; size += 20) {
         const topic = `t${size}`;
@@ -149,8 +147,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
   it('fixes the start of a group in a cluster, also for a member that makes it at the same time', async () => {
     const events = await open();
     await events.open('start', { groups: ['early'] });
-    const nats = await Nats.open({ servers: [server.url] }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [server.url] }, true));
     vi.spyOn(nats.connection, 'isInCluster', 'get').mockReturnValue(true);
     const places = new Places(nats, {});
     for (const n of [1, 2]) {
@@ -165,8 +162,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     const events = await open();
     await events.open('unlisted', { groups: ['a'] });
     await events.publish('unlisted', messages(1, 3), { producer });
-    const nats = await Nats.open({ servers: [server.url] }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [server.url] }, true));
     const { consumers } = await nats.connection.ask(async (own) => own);
     vi.spyOn(consumers, 'list').mockReturnValue([] as never);
     const trimmer = new Trimmer({ nats, places: new Places(nats, {}), topic: 'unlisted' });
@@ -182,8 +178,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([before]);
     onTestFinished(() => consumers.mockRestore());
     await events.publish('lagging', messages(1, 3), { producer });
-    const nats = await Nats.open({ servers: [server.url] }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [server.url] }, true));
     const trimmer = new Trimmer({ nats, places: new Places(nats, {}), topic: 'lagging' });
     expect(await trimmer.leave()).toBe(3);
     await trimmer.stop();
@@ -206,8 +201,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
 
   it('warns if a new leader has stored only the end of a batch, and risks that no second time', async () => {
     const report = vi.fn<(text: string) => void>();
-    const events = await jetStream({ servers: [server.url], report });
-    onTestFinished(() => events.close());
+    const events = await closing(jetStream({ servers: [server.url], report }));
     await events.open('overtaken', { groups: ['a'] });
     const batch = messages(1, 4);
     await events.publish('overtaken', batch.slice(2), { producer });
@@ -243,8 +237,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await events.open('burst', { groups: ['a'], keep: { ms: 1e9 } });
     await events.publish('burst', messages(1, 520), { producer });
     await events.close();
-    const nats = await Nats.open({ servers: [server.url] }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [server.url] }, true));
     const places = new Places(nats, {});
     await places.removeGroup('burst', 'a');
     await places.setKeep('burst', await manager.streams.info('muster-events-burst'), { ms: 1, bytes: 1e9 });
@@ -261,8 +254,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await events.open('kept', { groups: ['a'], keep: { bytes: 1e6 } });
     await events.publish('kept', messages(1, 6), { producer });
     await events.close();
-    const nats = await Nats.open({ servers: [server.url] }, true);
-    onTestFinished(() => nats.close());
+    const nats = await closing(Nats.open({ servers: [server.url] }, true));
     const places = new Places(nats, {});
     const stream = await manager.streams.info('muster-events-kept');
     await places.setKeep('kept', stream, { ms: 3_600_000, bytes: stream.state.bytes - 1 });

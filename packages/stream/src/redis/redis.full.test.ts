@@ -1,5 +1,6 @@
 import { systemClock } from '@muster/base';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { closing } from '@muster/rigs/cleanup';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
 import { lacks, poll, startRedis, type TestServer } from '@muster/rigs/servers';
 import { eventsSuite } from '../testing/index.ts';
@@ -7,12 +8,6 @@ import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';
 import { redisPubSub, redisStreams } from './index.ts';
 import { redisTopics } from './redis-streams.ts';
-
-async function opened<Events extends { close(): Promise<void> }>(opening: Promise<Events>): Promise<Events> {
-  const events = await opening;
-  onTestFinished(() => events.close());
-  return events;
-}
 
 describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   let server: TestServer;
@@ -44,8 +39,8 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   }
 
   it('keeps the order of thousands of events of one millisecond, of which one is retried and the rest handed back', async () => {
-    const events = await opened(redisStreams({ url }));
-    const redis = await opened(
+    const events = await closing(redisStreams({ url }));
+    const redis = await closing(
       EventsConnection.open({ url: server.url }).then((one) => ({ one, close: async () => one.close() })),
     );
     const reader = await events.subscribe('many', { group: 'a' });
@@ -76,7 +71,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
 
   it('leaves its events to a consumer that goes on sending signs of life', async () => {
     const after: typeof systemClock.after = (ms, fire) => systemClock.after(ms === 8_000 ? 50 : ms, fire);
-    const events = await opened(redisStreams({ url, clock: { ...systemClock, after } }));
+    const events = await closing(redisStreams({ url, clock: { ...systemClock, after } }));
     const slow = await events.subscribe('slow', { group: 'a' });
     await events.publish('slow', messages(1, 2), { producer: 'one' });
     await take(slow, 1);
@@ -86,7 +81,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('keeps expired events for a group that has begun with them', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     await events.open('expiring', { keep: { ms: 3_600_000 } });
     await events.publish('expiring', messages(1, 3, true), { producer: 'one' });
     const reader = await events.subscribe('expiring', { group: 'late', from: 'oldest' });
@@ -130,7 +125,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('delivers an event that a read of a connection long given up has taken', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('late', { group: 'a' });
     await events.publish('late', messages(1, 1), { producer: 'one' });
     await take(reader, 1);
@@ -141,7 +136,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it.each([0, 1])('ends a topic that the server has lost, after %i more events', async (count) => {
-    const [events, topic] = [await opened(redisStreams({ url })), `ending${count}`];
+    const [events, topic] = [await closing(redisStreams({ url })), `ending${count}`];
     await events.open(topic, { groups: ['a'], producer: 'one', behind: 5 });
     await command(server, 'DEL', `muster:{${topic}}`, `muster:{${topic}}:topic`);
     const reader = await events.subscribe(topic, { group: 'a' });
@@ -155,7 +150,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it.each(['group', 'topic'])('keeps a topic apart from a group with the same key, %s first', async (first) => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const both = [
       [first, 'x}'],
       [`${first}}:again:x`, 'a'],
@@ -169,7 +164,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('keeps the events of a consumer without a group when nobody was heard, as after an outage', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('outage');
     await events.publish('outage', messages(1, 1), { producer: 'one' });
     await command(server, 'HSET', 'muster:{outage}:topic', 'heard', 1);
@@ -179,7 +174,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('fails a consumer without a group that was taken for dead, since it has missed events', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('missed');
     (await forget('missed')).close();
     await events.subscribe('missed');
@@ -187,7 +182,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('fails such a consumer also when it comes back after days', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('days');
     (await forget('days')).close();
     const other = await events.subscribe('days');
@@ -198,9 +193,8 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('remembers the accepted part of a batch for as long as the rest waits', async () => {
-    const events = await opened(redisStreams({ url }));
-    const redis = await EventsConnection.open({ url: server.url });
-    onTestFinished(() => redis.close());
+    const events = await closing(redisStreams({ url }));
+    const redis = await closing(EventsConnection.open({ url: server.url }));
     await events.open('waiting', { groups: ['a'], behind: 1 });
     const stop = new AbortController();
     const publishing = events.publish('waiting', messages(1, 2), { producer: 'one', signal: stop.signal });
@@ -212,7 +206,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('refuses an event whose draft it has lost, also if the producer has not heard the first refusal', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('drafted', { group: 'a' });
     const batch = messages(1, 3, true).map((one) => ({ ...one, draft: one.number }));
     await events.draft?.('drafted', batch, { producer: 'one' });
@@ -224,10 +218,10 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('lets a producer go on when the only consumer, which has no group, has died', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     await events.open('watched', { behind: 2 });
     await (
-      await opened(redisStreams({ url, clock: { ...systemClock, after: () => ({ cancel() {} }) } }))
+      await closing(redisStreams({ url, clock: { ...systemClock, after: () => ({ cancel() {} }) } }))
     ).subscribe('watched');
     await events.publish('watched', messages(1, 2, true), { producer: 'one' });
     // As after an outage, the consumer gets time to come back.
@@ -243,7 +237,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('says that a group could not be removed, and keeps its events', async () => {
-    const events = await opened(redisStreams({ url: await userFor(server, ['~muster:*', 'redisStreams']), report }));
+    const events = await closing(redisStreams({ url: await userFor(server, ['~muster:*', 'redisStreams']), report }));
     const reader = await events.subscribe('stays', { group: 'a' });
     await events.publish('stays', messages(1, 1), { producer: 'one' });
     await command(server, 'ACL', 'SETUSER', 'muster', '-xgroup');
@@ -263,7 +257,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('creates the groups of a producer again when the server has lost them, but none that was removed', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     await events.open('forgotten', { groups: ['a', 'b'], producer: 'one' });
     await command(server, 'DEL', 'muster:{forgotten}', 'muster:{forgotten}:topic');
     const early = await events.subscribe('forgotten', { group: 'a' });
@@ -275,7 +269,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('lets a reader hand back an event that the server has lost', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('gone', { group: 'a' });
     await events.publish('gone', messages(1, 1), { producer: 'one' });
     const held = await take(reader, 1);
@@ -284,7 +278,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('counts what a group is behind where Redis does not know it', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('lag', { group: 'a' });
     await events.publish('lag', messages(1, 5), { producer: 'one' });
     await acknowledge(reader, await take(reader, 1));
@@ -294,7 +288,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('counts what a group is behind where Redis has missed some of its reads', async () => {
-    const events = await opened(redisStreams({ url }));
+    const events = await closing(redisStreams({ url }));
     const reader = await events.subscribe('missed', { group: 'a' });
     await events.open('missed', { groups: ['slow'] });
     await events.publish('missed', messages(1, 300), { producer: 'one' });
@@ -310,12 +304,12 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   it('warns of a policy that evicts keys with a time limit', async () => {
     const own = await lab.server('maxmemory 1gb', 'maxmemory-policy volatile-lru');
     const reports: string[] = [];
-    await opened(redisStreams({ url: own.url, report: (text) => reports.push(text) }));
+    await closing(redisStreams({ url: own.url, report: (text) => reports.push(text) }));
     expect(reports).toEqual([expect.stringContaining('volatile-lru')]);
   });
 
   it('confirms no new group that the replicas lack', async () => {
-    const events = await opened(redisStreams({ url: server.url, replicas: 1, timeout: 2_000, report }));
+    const events = await closing(redisStreams({ url: server.url, replicas: 1, timeout: 2_000, report }));
     await expect(events.subscribe('unconfirmed', { group: 'a' })).rejects.toThrow(/0 of 1 replicas/);
   });
 
@@ -329,8 +323,8 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     async (topic) => {
       const lacking = await userFor(server, [`~${topic}`, 'redisStreams']);
       const [events, refused] = [
-        await opened(redisTopics({ url: server.url })),
-        await opened(redisStreams({ url: lacking, report })),
+        await closing(redisTopics({ url: server.url })),
+        await closing(redisStreams({ url: lacking, report })),
       ];
       await events.open(topic, { groups: ['a'], producer: 'one', name: 'same' });
       await events.publish(topic, messages(1, 2), { producer: 'one' });
@@ -357,7 +351,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   it.each(['hincrby', 'xdel', 'xrange', 'zadd'])('keeps just what `keep` says after %s was refused', async (lacked) => {
     const topic = `keep_${lacked}`;
     const lacking = await userFor(server, [`~${topic}`, 'redisStreams', '+type']);
-    const events = await opened(redisTopics({ url: lacking, report }));
+    const events = await closing(redisTopics({ url: lacking, report }));
     await events.open(topic, { groups: ['a'], producer: 'one', keep: { bytes: 2 } });
     await events.publish(topic, messages(1, 6), { producer: 'one' });
     const reader = await events.subscribe(topic, { group: 'a' });
@@ -372,13 +366,13 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
 
   it('fails a subscriber whose permission is taken away', async () => {
     const own = await userFor(server, ['+@all', '&*']);
-    const reader = await (await opened(redisPubSub({ url: own, report }))).subscribe('taken');
+    const reader = await (await closing(redisPubSub({ url: own, report }))).subscribe('taken');
     await command(server, 'ACL', 'SETUSER', 'all', 'resetchannels');
     await expect(reader.read(1)).rejects.toMatchObject({ code: 'unauthorized' });
   });
 
   it('takes the positions of a log for no events of a topic with the same channel', async () => {
-    const events = await opened(redisPubSub({ url: pubSubUrl }));
+    const events = await closing(redisPubSub({ url: pubSubUrl }));
     const reader = await events.subscribe('log:a');
     await command(server, 'PUBLISH', 'muster:log:a', 12);
     await events.publish('log:a', messages(1, 1), { producer: 'one' });
@@ -388,7 +382,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   it('moves a subscriber to the new primary when its own becomes a replica', async () => {
     const old = await lab.server();
     const address = await addressOf(old);
-    const reader = await (await opened(redisPubSub({ url: address.url, timeout: 2_000, report }))).subscribe('moved');
+    const reader = await (await closing(redisPubSub({ url: address.url, timeout: 2_000, report }))).subscribe('moved');
     address.leadTo(server);
     await command(old, 'REPLICAOF', '127.0.0.1', server.port);
     await untilSays(server, /\b1\b/, 'PUBSUB', 'NUMSUB', 'muster:moved');

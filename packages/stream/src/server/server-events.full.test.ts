@@ -1,4 +1,5 @@
 import { systemClock } from '@muster/base';
+import { closing } from '@muster/rigs/cleanup';
 import { MemoryConnector, Store } from '@muster/store';
 import { objectServer, serverConnector, type ObjectServer } from '@muster/store/server';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -76,15 +77,13 @@ describe('With an object server,', () => {
 
   /** A topic whose messages expire when the test says so. */
   async function aging(topic: string) {
-    const connector = await serverConnector(settings);
-    onTestFinished(() => connector.close());
+    const connector = await closing(serverConnector(settings));
     let passed = 0;
     const clock = { ...systemClock, now: () => systemClock.now() + passed };
     return {
       connector,
       async client() {
-        const events = await serverEvents({ ...settings, clock });
-        onTestFinished(() => events.close());
+        const events = await closing(serverEvents({ ...settings, clock }));
         const send = async (first: number, last = first): Promise<void> => {
           for (let n = first; n <= last; n += 1) await events.publish(topic, messages(n, n), { producer: 'one' });
         };
@@ -145,8 +144,7 @@ it('A consumer warns when the object server ends, since the events that it has n
   onTestFinished(() => warnings.mockRestore());
   const own = { ...settings, server: `ending-${process.pid}` };
   const server = await objectServer(own);
-  const events = await serverEvents(own);
-  onTestFinished(() => events.close());
+  const events = await closing(serverEvents(own));
   await events.subscribe('left');
   await server.close();
   const warned = () => expect(String(warnings.mock.calls)).toContain('"left" may have missed events');

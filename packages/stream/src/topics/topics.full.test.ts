@@ -1,5 +1,6 @@
 import { NatsConnection } from '@muster/backends/nats';
 import { systemClock, type Clock } from '@muster/base';
+import { closing } from '@muster/rigs/cleanup';
 import { MemoryConnector, openStore } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { manage } from '@muster/rigs/nats-servers';
@@ -16,12 +17,6 @@ import type { ResendOptions } from './resend.ts';
 const producer = 'one';
 const report = (): void => {};
 const oddNames = ['a.b c', 'ü*>', '📦', '🚚', '}x', '~~g', '__proto__'];
-
-async function closing(opening: Promise<Topics>): Promise<Topics> {
-  const events = await opening;
-  onTestFinished(() => events.close());
-  return events;
-}
 
 async function resent(events: Topics, topic: string, options?: ResendOptions): Promise<unknown> {
   const tally: Resent = { sent: 0, stayed: new Map() };
@@ -61,8 +56,7 @@ for (const program of ['redis-server', 'nats-server'] as const)
 
     /** Sends the values to `t`, where each of the groups rejects them. */
     async function bury(events: Topics, values: readonly unknown[], groups: readonly string[] = ['a']) {
-      const store = await openStore({ name: `values${tests}`, connector: new MemoryConnector() });
-      onTestFinished(() => store.close());
+      const store = await closing(openStore({ name: `values${tests}`, connector: new MemoryConnector() }));
       const sender = new StreamProducer({ publisher: events, store, groups });
       for (const [n, value] of values.entries()) await sender.send('t', value, { id: `e${n}`, metadata: { n } });
       await sender.close();

@@ -1,15 +1,11 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { withPosition } from './syntax.ts';
 
-let dir = '';
-beforeAll(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'muster-syntax-'));
-});
-afterAll(() => rm(dir, { recursive: true }));
+const dir = suiteFolder('muster-syntax-');
 
 /** The URL of a module that would write a file if it ran, and that imports another one with this source. */
 async function importing(text: string): Promise<string> {

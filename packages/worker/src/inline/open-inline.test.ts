@@ -1,5 +1,5 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { testFolder } from '@muster/rigs/cleanup';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
@@ -7,7 +7,7 @@ import { ScriptedExecutors } from '../testing/scripted-executors.ts';
 import { openInline } from './open-inline.ts';
 
 it('several nodes in one process find out together whether an uncaught error belongs to one of their jobs', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'muster-inline-'));
+  const dir = testFolder('muster-inline-');
   const jobs = join(dir, 'jobs.mjs');
   await writeFile(jobs, 'export async function quick() {}');
   const before = process.listeners('uncaughtException');
@@ -25,5 +25,4 @@ it('several nodes in one process find out together whether an uncaught error bel
   expect(listeners()).toBe(1);
   await nodes[1]?.close();
   expect(listeners()).toBe(0);
-  await rm(dir, { recursive: true });
 });

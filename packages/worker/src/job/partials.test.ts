@@ -1,16 +1,10 @@
 import { ValueCodec } from '@muster/rexi';
-import type { GroupPart } from '@muster/rexi/reduction';
 import { combinerOf, count, resultOf, top } from '@muster/rexi/reduction';
+import { collect } from '@muster/rigs/collect';
 import { describe, expect, it } from 'vitest';
 import { partials } from './partials.ts';
 
 const { signal } = new AbortController();
-
-async function all(parts: AsyncIterable<GroupPart>): Promise<GroupPart[]> {
-  const list: GroupPart[] = [];
-  for await (const part of parts) list.push(part);
-  return list;
-}
 
 async function* later(many: number): AsyncGenerator<number> {
   for (let n = 0; n < many; n += 1) yield n;
@@ -25,10 +19,10 @@ describe('partials() in a job', () => {
   ])('yields a group in several rows if its top rows have too many %s for one', async (_, load) => {
     const rows = Array.from({ length: 22 }, (_, n) => ({ n, load }));
     const of = { best: top(20, ({ n }: { n: number }) => n), rows: count() };
-    const parts = await all(partials({ signal, groupLevel: undefined }, rows, { of }));
+    const parts = await collect(partials({ signal, groupLevel: undefined }, rows, { of }));
     for (const part of parts) new ValueCodec().pack(part);
-    const result = (name: string, is: 'top' | 'count'): unknown =>
-      resultOf({ is, state: parts.map((part) => part.of[name]?.state).reduce((a, b) => combinerOf(is)?.(a, b)) });
+    const result = (name: keyof typeof of, is: 'top' | 'count'): unknown =>
+      resultOf({ is, state: parts.map((part) => part.of[name].state).reduce((a, b) => combinerOf(is)?.(a, b)) });
     expect((result('best', 'top') as typeof rows).map(({ n }) => n)).toEqual(
       rows
         .slice(2)
@@ -41,11 +35,11 @@ describe('partials() in a job', () => {
   it('yields one row per group, with as many elements of the keys as the caller wants', async () => {
     const state = (n: number): unknown => ({ rows: { is: 'count', state: n } });
     for (const rows of [[0, 1, 2], later(3)])
-      expect(await all(partials({ signal, groupLevel: 1 }, rows, grouping))).toEqual([
+      expect(await collect(partials({ signal, groupLevel: 1 }, rows, grouping))).toEqual([
         { key: [0], of: state(2) },
         { key: [1], of: state(1) },
       ]);
-    expect(await all(partials({ signal, groupLevel: undefined }, [5, 5], { of: { rows: count() } }))).toEqual([
+    expect(await collect(partials({ signal, groupLevel: undefined }, [5, 5], { of: { rows: count() } }))).toEqual([
       { key: [], of: state(2) },
     ]);
   });
@@ -69,7 +63,7 @@ describe('partials() in a job', () => {
         yield n % 10;
       }
     }
-    await expect(all(partials({ signal: killed.signal, groupLevel: 1 }, endless(), grouping))).rejects.toThrow(
+    await expect(collect(partials({ signal: killed.signal, groupLevel: 1 }, endless(), grouping))).rejects.toThrow(
       'killed',
     );
   });

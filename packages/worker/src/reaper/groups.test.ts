@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { testFolder } from '@muster/rigs/cleanup';
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Groups } from './groups.ts';
 import { processes } from './processes.ts';
 
@@ -11,8 +11,7 @@ const scratch = `/data/executors-${life(pid, processes.startOf(pid))}`;
 
 /** A directory that replaces the kernel's, with these groups. */
 function parentWith(...groups: string[]): string {
-  const parent = mkdtempSync(join(tmpdir(), 'muster-groups-'));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = testFolder('muster-groups-');
   for (const group of groups) mkdirSync(join(parent, group));
   return parent;
 }

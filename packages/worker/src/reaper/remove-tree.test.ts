@@ -1,11 +1,10 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { removeTree } from './remove-tree.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'muster-trees-'));
-afterAll(() => rmSync(root, { recursive: true }));
+const root = suiteFolder('muster-trees-');
 
 describe('The removal of a tree', () => {
   it('has one call under way at a time, and needs no others to remove everything', async () => {

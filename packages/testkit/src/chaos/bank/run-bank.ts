@@ -9,10 +9,9 @@ import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import { Others } from '../process/foreign.ts';
-import { variableOf } from '../process/machine.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { sentence, verdictOf, type RunOrder, type RunReport } from '../runs/run.ts';
+import { endRun, sentence, type RunOrder, type RunReport } from '../runs/run.ts';
 import type { BankStrike, Scenario } from '../runs/scenario.ts';
 import { Bank, writeJobs } from './bank.ts';
 import { startLogServer } from './log-server.ts';
@@ -36,8 +35,7 @@ async function run({ scenario, seed }: RunOrder, jobs: string, args: readonly st
   const random = new Random(`${scenario.name}/${seed}`);
   writeJobs(jobs);
   const lab = await chaosLab({ nodes: 3, jobs, args: ['--spares', '1', ...args], coordinator: false, seed });
-  const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
-  void others.begin();
+  const others = new Others(lab.temporary);
   const bank = new Bank(lab, jobs, random.fork('bank'));
   const violations: Broken[] = [];
   const fired: BankStrike[] = [];
@@ -59,18 +57,5 @@ async function run({ scenario, seed }: RunOrder, jobs: string, args: readonly st
   }
   await bank.close();
   const story = storyOf(lab, { services: [] }, blow);
-  await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
-  others.end();
-  return {
-    scenario: scenario.name,
-    says: scenario.says,
-    seed,
-    verdict: verdictOf(violations, [], others.busy),
-    violations: violations.map(({ what }) => what),
-    fired,
-    cleanUp: undefined,
-    bound: 0,
-    took: now() - began,
-    story,
-  };
+  return endRun({ scenario, seed, lab, others, began, violations, story, fired });
 }

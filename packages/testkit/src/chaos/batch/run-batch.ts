@@ -3,10 +3,9 @@ import { Random } from '../../simulation/random.ts';
 import { chaosLab, type ChaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import { Others } from '../process/foreign.ts';
-import { variableOf } from '../process/machine.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { sentence, verdictOf, type RunOrder, type RunReport } from '../runs/run.ts';
+import { endRun, sentence, type RunOrder, type RunReport } from '../runs/run.ts';
 import type { Story } from '../runs/story.ts';
 import { lease, Pipeline } from './pipeline.ts';
 import { brokenPromises } from './promises.ts';
@@ -25,8 +24,7 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
     coordinator: false,
     seed,
   });
-  const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
-  void others.begin();
+  const others = new Others(lab.temporary);
   const violations: Broken[] = [];
   const pipeline = new Pipeline(lab, random.fork('services'), isPlanted);
   const strikes = random.shuffled(scenario.strikes ?? []);
@@ -46,21 +44,8 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
   violations.push(...brokenPromises(pipeline.notes, lease).map(broken));
   for (const service of pipeline.services) service.signal('SIGKILL');
   const story = storyOf(lab, pipeline, blow);
-  await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
-  others.end();
   const missed = strikes.filter((strike) => !pipeline.fired.has(strike));
-  return {
-    scenario: scenario.name,
-    says: scenario.says,
-    seed,
-    verdict: verdictOf(violations, missed, others.busy),
-    violations: violations.map(({ what }) => what),
-    fired: [...pipeline.fired],
-    cleanUp: undefined,
-    bound: 0,
-    took: now() - began,
-    story,
-  };
+  return endRun({ scenario, seed, lab, others, began, violations, story, fired: [...pipeline.fired], missed });
 }
 
 export function storyOf(lab: ChaosLab, { services }: Pick<Pipeline, 'services'>, blow: number): Story {

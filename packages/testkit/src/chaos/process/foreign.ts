@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import { running } from './machine.ts';
+import { running, variableOf } from './machine.ts';
 import { setTimeout as pause } from 'node:timers/promises';
 
 /** Interval between two samples in ms. */
@@ -14,8 +14,10 @@ export class Others {
   #over = false;
   readonly #isOwn: (pid: number) => boolean;
 
-  constructor(isOwn: (pid: number) => boolean) {
-    this.#isOwn = isOwn;
+  /** Begins to count. The processes of the lab have `temporary` as their TMPDIR. */
+  constructor(temporary: string) {
+    this.#isOwn = (pid) => variableOf(pid, 'TMPDIR') === temporary;
+    void this.#count();
   }
 
   /** Whether the machine was so busy since the start that lateness proves nothing. */
@@ -23,7 +25,7 @@ export class Others {
     return isBusy(this.#seen, this.#looks, availableParallelism());
   }
 
-  async begin(): Promise<void> {
+  async #count(): Promise<void> {
     while (!this.#over) {
       this.#looks += 1;
       this.#seen += running().filter((pid) => pid !== process.pid && !this.#isOwn(pid)).length;

@@ -9,11 +9,10 @@ import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import { Others } from '../process/foreign.ts';
-import { variableOf } from '../process/machine.ts';
 import { LateError } from '../process/wait.ts';
 import { Proxy } from '../proxy/proxy.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { sentence, verdictOf, type RunOrder, type RunReport } from '../runs/run.ts';
+import { endRun, sentence, type RunOrder, type RunReport } from '../runs/run.ts';
 import type { QueueRow, QueueStrike } from '../runs/scenario.ts';
 import { Database } from './database.ts';
 import { strike, type Scene } from './strikes.ts';
@@ -84,8 +83,7 @@ async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scen
   const { ledger } = works;
   const began = now();
   const tell = (text: string): void => say?.(`    ${scenario.name}, ${Math.round((now() - began) / 1_000)} s: ${text}`);
-  const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
-  void others.begin();
+  const others = new Others(lab.temporary);
   const violations: Broken[] = [];
   const fired: QueueStrike[] = [];
   try {
@@ -114,18 +112,5 @@ async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scen
   violations.unshift(...[...ledger.broken].slice(0, 10).map(broken));
   await works.close();
   const story = storyOf(lab, { services: [] }, began);
-  await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
-  others.end();
-  return {
-    scenario: scenario.name,
-    says: scenario.says,
-    seed,
-    verdict: verdictOf(violations, [], others.busy),
-    violations: violations.map(({ what }) => what),
-    fired,
-    cleanUp: undefined,
-    bound: 0,
-    took: now() - began,
-    story,
-  };
+  return endRun({ scenario, seed, lab, others, began, violations, story, fired });
 }

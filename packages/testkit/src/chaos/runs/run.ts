@@ -10,7 +10,6 @@ import { now } from '../process/child.ts';
 import type { NodeProcess } from '../lab/node-process.ts';
 import { LateError, until } from '../process/wait.ts';
 import { Others } from '../process/foreign.ts';
-import { variableOf } from '../process/machine.ts';
 import { Actor } from './actor.ts';
 import { evidenceOf } from './evidence.ts';
 import { checkEvidence } from './history.ts';
@@ -93,7 +92,7 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   });
   const violations: Broken[] = [];
   const beat = join(lab.dir, 'beats');
-  const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
+  const others = new Others(lab.temporary);
   const run: ChaosRun = {
     lab,
     scenario,
@@ -108,7 +107,6 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   const watch = new Watch(run);
   const actor = new Actor(run);
   let hurt = false;
-  void others.begin();
   try {
     mkdirSync(beat);
     const descriptors = new Descriptors(lab);
@@ -143,12 +141,34 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   };
 }
 
+interface Findings extends RunOrder, Pick<ChaosRun, 'lab' | 'others'>, Pick<RunReport, 'fired' | 'story'> {
+  readonly began: number;
+  readonly violations: Broken[];
+  /** Faults that had no effect. */
+  readonly missed?: readonly string[];
+}
+
+/** Closes the lab of a run whose clean-up is not timed, and reports. */
+export async function endRun(findings: Findings): Promise<RunReport> {
+  const { scenario, seed, lab, others, began, violations, story, fired, missed = [] } = findings;
+  await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
+  others.end();
+  return {
+    scenario: scenario.name,
+    says: scenario.says,
+    seed,
+    verdict: verdictOf(violations, missed, others.busy),
+    violations: violations.map(({ what }) => what),
+    fired,
+    cleanUp: undefined,
+    bound: 0,
+    took: now() - began,
+    story,
+  };
+}
+
 /** On a machine that other programs keep busy, lateness alone is no failure. */
-export function verdictOf(
-  violations: readonly Broken[],
-  silent: readonly string[],
-  busy: boolean,
-): RunReport['verdict'] {
+function verdictOf(violations: readonly Broken[], silent: readonly string[], busy: boolean): RunReport['verdict'] {
   if (violations.length === 0) return silent.length > 0 ? 'not run' : 'passed';
   return violations.every(({ late }) => late) && busy ? 'not judged' : 'failed';
 }

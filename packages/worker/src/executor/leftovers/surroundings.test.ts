@@ -1,5 +1,6 @@
 import * as named from 'node:process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { testFolder } from '@muster/rigs/cleanup';
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { syncBuiltinESMExports } from 'node:module';
@@ -63,14 +64,10 @@ describe('the environment of a job', () => {
     ['process.loadEnvFile', (path: string) => process.loadEnvFile(path)],
     ['the imported loadEnvFile', (path: string) => named.loadEnvFile(path)],
   ])('is changed by the variables of a file that %s has read', (_, load) => {
-    const folder = mkdtempSync(join(tmpdir(), 'muster-env-'));
-    try {
-      writeFileSync(join(folder, '.env'), `${name}_2=from a file\n`);
-      load(join(folder, '.env'));
-      expect([env[`${name}_2`], surroundings.areChanged]).toEqual(['from a file', true]);
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const folder = testFolder('muster-env-');
+    writeFileSync(join(folder, '.env'), `${name}_2=from a file\n`);
+    load(join(folder, '.env'));
+    expect([env[`${name}_2`], surroundings.areChanged]).toEqual(['from a file', true]);
   });
 
   it('is changed by a thread that shares it', async () => {

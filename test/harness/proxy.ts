@@ -1,1 +1,0 @@
-export { Proxy } from '@muster/testkit/chaos';

@@ -1,2 +1,0 @@
-export { Wire } from '@muster/testkit/chaos';
-export type { Direction } from '@muster/testkit/chaos';
