@@ -12,7 +12,7 @@ import {
 } from '@muster/base';
 import { callWithRetry, isRetryable } from '@muster/own-actor';
 import { Catalog } from './catalog/catalog.ts';
-import { Desk } from './catalog/desk.ts';
+import { CatalogServer } from './catalog/catalog-server.ts';
 import { isRefused } from './catalog/ops.ts';
 import type { Begun, Claimed, OpOutcome, Op, Refused, Reserved, ResultOf } from './catalog/ops.ts';
 import { isAdding } from './catalog/room.ts';
@@ -43,7 +43,7 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
   const catalog = new Catalog();
   const start = wallClock() - clock.now();
   const now = (): number => Math.floor(start + clock.now());
-  const desk = new Desk({ catalog, now });
+  const server = new CatalogServer({ catalog, now });
   const record = catalog.apply.bind(catalog);
   let isPlanned = false;
   let release: (() => void) | undefined;
@@ -55,24 +55,24 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
   };
   /** While callers wait, leases end although nobody calls, and the process stays for that. */
   const plan = (): void => {
-    if (clock === systemClock && desk.waiting > 0 && hasLease()) release ??= holdProcess();
+    if (clock === systemClock && server.waiting > 0 && hasLease()) release ??= holdProcess();
     else {
       release?.();
       release = undefined;
     }
-    if (isPlanned || desk.waiting === 0) return;
+    if (isPlanned || server.waiting === 0) return;
     isPlanned = true;
     clock.after(100, () => {
       isPlanned = false;
-      desk.tick(record);
+      server.tick(record);
       plan();
     });
   };
   const handle: CatalogHandle = {
     async call(handler, args, { signal } = {}) {
-      if (catalog.nextDeadline <= now()) desk.tick(record);
+      if (catalog.nextDeadline <= now()) server.tick(record);
       if (handler === 'ask') {
-        const answers = desk.ask(args as readonly unknown[], record);
+        const answers = server.ask(args as readonly unknown[], record);
         if (isPlanned) plan();
         return answers;
       }
@@ -80,7 +80,7 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
       const over = new AbortController();
       const timer = clock.after(ms, () => over.abort());
       const forget = signal && onAbort(signal, () => over.abort());
-      const answer = desk.wait(op, record, over.signal);
+      const answer = server.wait(op, record, over.signal);
       plan();
       return answer.finally(() => {
         timer.cancel();

@@ -1,6 +1,6 @@
 import { ClusterError, onAbort, pause, type Clock } from '@muster/base';
 import { Catalog, type LoggedCall } from '../src/catalog/catalog.ts';
-import { Desk } from '../src/catalog/desk.ts';
+import { CatalogServer } from '../src/catalog/catalog-server.ts';
 import type { OpOutcome, Change } from '../src/catalog/ops.ts';
 import { restoreInto, snapshotOf, type StoredCatalog } from '../src/catalog/snapshot.ts';
 import type { CatalogHandle } from '../src/link.ts';
@@ -18,7 +18,7 @@ const lost = (): ClusterError => new ClusterError('executor_lost', 'The catalog 
 
 interface Life {
   readonly catalog: Catalog;
-  readonly desk: Desk;
+  readonly server: CatalogServer;
   readonly over: AbortController;
 }
 
@@ -38,7 +38,7 @@ export class SimulatedCatalog {
     this.#chances = chances;
     this.start();
     const tick = (): void => {
-      this.#life?.desk.tick(this.#record);
+      this.#life?.server.tick(this.#record);
       chances.clock.after(500, tick);
     };
     tick();
@@ -48,8 +48,8 @@ export class SimulatedCatalog {
     const catalog = new Catalog();
     if (this.#snapshot !== undefined) restoreInto(catalog, structuredClone(this.#snapshot));
     for (const entry of this.#log) catalog.apply(structuredClone(entry));
-    const desk = new Desk({ catalog, now: () => this.#chances.clock.now() });
-    this.#life = { catalog, desk, over: new AbortController() };
+    const server = new CatalogServer({ catalog, now: () => this.#chances.clock.now() });
+    this.#life = { catalog, server, over: new AbortController() };
   }
 
   /** Some of the entries that were being written may have arrived, in their order. */
@@ -95,15 +95,15 @@ export class SimulatedCatalog {
 
   // oxlint-disable-next-line require-await -- what it throws must reject
   async #run(
-    { desk, over }: Life,
+    { server, over }: Life,
     { handler, args, signal }: { handler: string; args: unknown; signal: AbortSignal | undefined },
   ): Promise<unknown> {
-    if (handler === 'ask') return desk.ask(structuredClone(args) as readonly unknown[], this.#record);
+    if (handler === 'ask') return server.ask(structuredClone(args) as readonly unknown[], this.#record);
     const { op, ms } = args as { op: unknown; ms: number };
     const end = new AbortController();
     const timer = this.#chances.clock.after(ms, () => end.abort());
     const forget = [onAbort(over.signal, () => end.abort()), signal && onAbort(signal, () => end.abort())];
-    return desk.wait(op, this.#record, end.signal).finally(() => {
+    return server.wait(op, this.#record, end.signal).finally(() => {
       timer.cancel();
       for (const each of forget) each?.();
     });

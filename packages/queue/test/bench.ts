@@ -5,7 +5,7 @@ import { settingsOf, type QueueOptions } from '../src/actor/declaration.ts';
 import type { Queue } from '../src/client/queue.ts';
 import { Queues } from '../src/client/queues.ts';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../src/protocol.ts';
-import { Desk } from '../src/state/desk.ts';
+import { QueueOwner } from '../src/state/queue-owner.ts';
 import type { Fact } from '../src/state/facts.ts';
 import { valueOf } from '../src/state/job.ts';
 import { restoreInto, snapshotOf, type Snapshot } from '../src/state/snapshot.ts';
@@ -26,7 +26,7 @@ export class Bench {
   readonly clock: VirtualClock = virtualClock();
   readonly queue: Queue;
   table!: Table;
-  desk!: Desk;
+  owner!: QueueOwner;
   /** Whether messages of the handle get through, and their answers. */
   link: 'up' | 'down' | 'one way' = 'up';
   /** Whether large values are gone, as from a store that evicts. */
@@ -65,7 +65,7 @@ export class Bench {
     this.#options = options;
     const life = (this.#life += 1);
     this.table = this.replayed();
-    this.desk = new Desk(this.table, settingsOf(options), {
+    this.owner = new QueueOwner(this.table, settingsOf(options), {
       entropy: seededEntropy(life),
       names: ['a', 'b'],
       now: () => ({ monotonic: this.clock.now(), wall: this.now }),
@@ -114,7 +114,7 @@ export class Bench {
     const job = this.table.find(id);
     const answer = await (handler === 'value'
       ? valueOf(of === 'args' ? job!.args : job!.life!.result!)
-      : this.desk[handler as 'add' | 'ask' | 'watch'](message));
+      : this.owner[handler as 'add' | 'ask' | 'watch'](message));
     if (this.link === 'one way') throw new ClusterError('down', 'The session is lost.');
     return copy(answer);
   }
@@ -135,7 +135,7 @@ export class PlayedRunner {
 
   /** Sends a message, and holds what its answer brings. */
   async say(parts: Partial<WorkMessage> = {}): Promise<WorkAnswer> {
-    const answer = await this.#bench.desk.work(this.message(parts));
+    const answer = await this.#bench.owner.work(this.message(parts));
     for (const start of answer.start) this.held.set(start.fence, start);
     return answer;
   }

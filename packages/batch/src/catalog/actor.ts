@@ -3,14 +3,14 @@ import { ownActor } from '@muster/own-actor';
 import type { Actor, ActorContext, MessageContext } from '@muster/worker/jobs';
 import { Catalog, type LoggedCall } from './catalog.ts';
 import { hideCatalog, showCatalog } from './catalog-figures.ts';
-import { Desk, type Record } from './desk.ts';
+import { CatalogServer, type Record } from './catalog-server.ts';
 import type { OpOutcome, Change } from './ops.ts';
 import { restoreInto, snapshotOf, type StoredCatalog } from './snapshot.ts';
 
 /** The state of the actor: the catalog, and the callers that wait for it. */
 interface State {
   readonly catalog: Catalog;
-  readonly desk: Desk;
+  readonly server: CatalogServer;
   /** What the entry that was applied last has answered. */
   answers: OpOutcome<Change>[];
   /** Begins to look for leases that have ended. Undefined: it has begun. */
@@ -22,22 +22,27 @@ const tickMs = 250;
 
 function begin(ctx: ActorContext): State {
   const catalog = new Catalog();
-  const state: State = { catalog, desk: new Desk({ catalog, now: wallClock }), answers: [], watch: () => tick() };
+  const state: State = {
+    catalog,
+    server: new CatalogServer({ catalog, now: wallClock }),
+    answers: [],
+    watch: () => tick(),
+  };
   showCatalog(ctx.key, catalog);
   const record = recorder(state, ctx);
   const tick = (): void => {
-    state.desk.tick(record);
+    state.server.tick(record);
     ctx.after(tickMs, tick);
   };
   return state;
 }
 
 /** Not before the first message: while the log is read, nothing can be recorded. */
-function begun(state: State): Desk {
+function begun(state: State): CatalogServer {
   const { watch } = state;
   state.watch = undefined;
   watch?.();
-  return state.desk;
+  return state.server;
 }
 
 function recorder(state: State, ctx: { record(...events: readonly LoggedCall[]): void }): Record {

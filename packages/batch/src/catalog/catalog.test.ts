@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Catalog } from './catalog.ts';
-import { Desk } from './desk.ts';
+import { CatalogServer } from './catalog-server.ts';
 import { checkWriter } from './guards.ts';
 import type { OpOutcome, Change, ResultOf } from './ops.ts';
 import { restoreInto, snapshotOf } from './snapshot.ts';
@@ -21,8 +21,8 @@ function lab() {
     run({ op: 'publish', put, blocks: facts });
     return put;
   };
-  const desk = new Desk({ catalog, now: () => time.now });
-  return { catalog, time, run, put, desk, record: catalog.apply.bind(catalog) };
+  const server = new CatalogServer({ catalog, now: () => time.now });
+  return { catalog, time, run, put, server, record: catalog.apply.bind(catalog) };
 }
 
 describe('A claim', () => {
@@ -175,61 +175,61 @@ describe('A put', () => {
   });
 });
 
-describe('Desk', () => {
+describe('CatalogServer', () => {
   it('keeps answering while a claim waits for more rows than there are, and wakes it with the last one', async () => {
-    const { put, run, desk, record } = lab();
+    const { put, run, server, record } = lab();
     put();
     const { signal } = new AbortController();
-    const waiting = desk.wait({ ...claim, least: 8 }, record, signal);
+    const waiting = server.wait({ ...claim, least: 8 }, record, signal);
     let isOver = false;
     void waiting.then(() => (isOver = true));
-    for (let n = 0; n < 100; n += 1) expect(desk.ask([{ op: 'status' }], record)).toHaveLength(1);
+    for (let n = 0; n < 100; n += 1) expect(server.ask([{ op: 'status' }], record)).toHaveLength(1);
     const publish = (): void => {
       const { put } = run(begin) as { put: number };
-      desk.ask([{ op: 'publish', put, blocks: facts }], record);
+      server.ask([{ op: 'publish', put, blocks: facts }], record);
     };
     publish();
     await Promise.resolve();
-    expect([isOver, desk.waiting]).toEqual([false, 1]);
+    expect([isOver, server.waiting]).toEqual([false, 1]);
     publish();
     expect(await waiting).toMatchObject({ rows: [0, 9] });
-    expect(desk.waiting).toBe(0);
+    expect(server.waiting).toBe(0);
   });
 
   it('lets nothing overtake a put that waits for room', async () => {
-    const { put, desk, record } = lab();
-    desk.ask([{ op: 'open', partition: 'p', options: { rows: 4 } }], record);
+    const { put, server, record } = lab();
+    server.ask([{ op: 'open', partition: 'p', options: { rows: 4 } }], record);
     put();
     const { signal } = new AbortController();
     const order: string[] = [];
-    const large = desk.wait(begin, record, signal).then(() => order.push('large'));
-    const small = desk.wait({ ...begin, count: 1 }, record, signal).then(() => order.push('small'));
+    const large = server.wait(begin, record, signal).then(() => order.push('large'));
+    const small = server.wait({ ...begin, count: 1 }, record, signal).then(() => order.push('small'));
     await Promise.resolve();
     expect(order).toEqual([]);
-    desk.ask([{ op: 'clear', partition: 'p' }], record);
+    server.ask([{ op: 'clear', partition: 'p' }], record);
     await Promise.all([large, small]);
     expect(order).toEqual(['large', 'small']);
   });
 
   it('tells how long rows have waited for a stage, also while nothing changes', () => {
-    const { put, run, desk, record, time } = lab();
+    const { put, run, server, record, time } = lab();
     put();
     const { claim: id } = run({ ...claim, count: 1 }) as { claim: number };
     run({ op: 'ack', claim: id });
     time.now = 60_000;
     const tasks = { t: { ready: 2, done: 1, lag: 60_000 } };
-    expect(desk.ask([{ op: 'status' }], record)).toMatchObject([{ partitions: { p: { tasks } } }]);
+    expect(server.ask([{ op: 'status' }], record)).toMatchObject([{ partitions: { p: { tasks } } }]);
   });
 
   it('has room for a put that has reserved it, whoever waits, until the reservation ends', async () => {
-    const { desk, record, time, catalog } = lab();
+    const { server, record, time, catalog } = lab();
     const reserve = { op: 'reserve', partition: 'p', count: 3, bytes: 0, lease: 1_000 } as const;
-    desk.ask([{ op: 'open', partition: 'p', options: { rows: 6 } }], record);
-    const [one, other] = desk.ask([reserve, reserve], record) as { room: number }[];
+    server.ask([{ op: 'open', partition: 'p', options: { rows: 6 } }], record);
+    const [one, other] = server.ask([reserve, reserve], record) as { room: number }[];
     const { signal } = new AbortController();
-    const waiting = [desk.wait(reserve, record, signal), desk.wait({ ...begin, count: 2 }, record, signal)];
-    expect(desk.waiting).toBe(2);
-    const [large, begun] = desk.ask(
+    const waiting = [server.wait(reserve, record, signal), server.wait({ ...begin, count: 2 }, record, signal)];
+    expect(server.waiting).toBe(2);
+    const [large, begun] = server.ask(
       [
         { ...begin, count: 4, room: one?.room },
         { ...begin, room: one?.room },
@@ -241,21 +241,21 @@ describe('Desk', () => {
     const later = new Catalog();
     restoreInto(later, structuredClone(snapshotOf(catalog)));
     expect(later.apply({ at: 0, ops: [{ ...begin, room: other?.room }] })).toMatchObject([{ rows: [3, 3] }]);
-    desk.ask([{ op: 'leave', room: other?.room }], record);
+    server.ask([{ op: 'leave', room: other?.room }], record);
     expect(await waiting[0]).toMatchObject({ room: 4 });
     time.now = 1_000;
-    desk.tick(record);
+    server.tick(record);
     expect(await waiting[1]).toMatchObject({ rows: [3, 2] });
   });
 
   it.each(['task', 'partition'])('refuses a %s named __proto__, with which its status could not travel', (field) => {
-    const { desk, record } = lab();
-    expect(desk.ask([{ ...claim, [field]: '__proto__' }], record)).toMatchObject([{ refused: 'bad_request' }]);
+    const { server, record } = lab();
+    expect(server.ask([{ ...claim, [field]: '__proto__' }], record)).toMatchObject([{ refused: 'bad_request' }]);
   });
 
   it('refuses calls that would spoil the catalog', () => {
-    const { desk, record } = lab();
+    const { server, record } = lab();
     const wrong = [{ ...claim, count: -1 }, { op: 'ack', claim: 1, rows: [1, 0] }, { op: 'constructor' }, null];
-    for (const answer of desk.ask(wrong, record)) expect(answer).toMatchObject({ refused: 'bad_request' });
+    for (const answer of server.ask(wrong, record)) expect(answer).toMatchObject({ refused: 'bad_request' });
   });
 });

@@ -21,7 +21,7 @@ function open(options: QueueOptions = {}) {
     life.add({ sender: id, serial: 1, jobs: [{ id, job: 'a', args: packValue(1, 'args'), ...more }] });
   const work = (ended: Ended[] = []): Promise<WorkAnswer> => {
     const rest = { settled: 0, dying: 0, holds: [], killing: [], progress: [], wait: false };
-    return life.desk.work({ runner: 'r', node: 'n', serial: (serial += 1), jobs: ['a'], ended, ...rest });
+    return life.owner.work({ runner: 'r', node: 'n', serial: (serial += 1), jobs: ['a'], ended, ...rest });
   };
   /** The series of this queue that are not 0, by their other labels. */
   const read = async (metric: string): Promise<Record<string, number>> => {
@@ -64,7 +64,7 @@ it.each([{ rate }, { perKey: { rate } }])('Jobs that wait for %j are held back, 
 
 it.each(['is closed', 'crashes'])('A queue that %s shows no gauges any more', async (how) => {
   const { life, end, read } = open();
-  life.desk.ask({ op: 'pause', isPaused: true });
+  life.owner.ask({ op: 'pause', isPaused: true });
   expect(await read('paused')).toEqual({ all: 1 });
   if (how === 'crashes') end.abort();
   else await life.close();

@@ -1,12 +1,12 @@
 import { shared, type Counter, type Histogram } from '@muster/metrics';
 import type { QueueStats } from '../protocol.ts';
-import type { Desk } from '../state/desk.ts';
+import type { QueueOwner } from '../state/queue-owner.ts';
 import type { Fact } from '../state/facts.ts';
 import { waitsSince } from '../state/job.ts';
 import type { Table } from '../state/table.ts';
 
 /** The queues of this process, with their names. Undefined: there was none yet. */
-let desks: Map<Figures, readonly [string, Desk]> | undefined;
+let owners: Map<Figures, readonly [string, QueueOwner]> | undefined;
 
 /** The metrics of one life of a queue. Counters follow its facts; gauges are read when somebody looks. */
 export class Figures {
@@ -46,13 +46,13 @@ export class Figures {
   }
 
   /** Adds the gauges of the queue to the metrics of this process, until `hide`. */
-  show(desk: Desk): void {
-    if (desks === undefined) observe();
-    (desks ??= new Map()).set(this, [this.#name, desk]);
+  show(owner: QueueOwner): void {
+    if (owners === undefined) observe();
+    (owners ??= new Map()).set(this, [this.#name, owner]);
   }
 
   hide(): void {
-    desks?.delete(this);
+    owners?.delete(this);
   }
 }
 
@@ -62,10 +62,10 @@ let looks: readonly Look[] | undefined;
 /** `stats` visits every key, so all gauges of one scrape share a look. */
 function look(): readonly Look[] {
   if (looks === undefined) queueMicrotask(() => (looks = undefined));
-  looks ??= Array.from(desks?.values() ?? [], ([name, desk]) => ({
-    ...desk.stats(),
+  looks ??= Array.from(owners?.values() ?? [], ([name, owner]) => ({
+    ...owner.stats(),
     name,
-    isHeldBack: desk.isHeldBack,
+    isHeldBack: owner.isHeldBack,
   }));
   return looks;
 }

@@ -2,14 +2,14 @@ import { systemEntropy } from '@muster/base';
 import type { Connector, ConnectorConfig } from '@muster/store';
 import { openConnector } from '@muster/store';
 import { inlineBytes, type Refusal } from '../protocol.ts';
-import type { Desk } from '../state/desk.ts';
+import type { QueueOwner } from '../state/queue-owner.ts';
 import type { Value } from '../state/facts.ts';
 import type { Table } from '../state/table.ts';
 
 export interface LargeValuesOptions {
   readonly store: Omit<ConnectorConfig, 'name'> | undefined;
   readonly table: Table;
-  readonly desk: Desk;
+  readonly owner: QueueOwner;
   /** Resolves when the log has all facts, and this life of the queue is still the newest. */
   readonly saved: () => Promise<void>;
   readonly warn: (text: string) => void;
@@ -48,11 +48,11 @@ export class LargeValues {
   }
 
   async #put(bytes: Uint8Array, keys: string[]): Promise<Value> {
-    const { desk, saved, warn } = this.#options;
+    const { owner, saved, warn } = this.#options;
     const announce = async (key: string): Promise<void> => {
       keys.push(key);
       this.#pending.add(key);
-      desk.note(['storing', key]);
+      owner.note(['storing', key]);
       await saved();
     };
     try {
@@ -76,7 +76,7 @@ export class LargeValues {
 
   /** Removes some values that no job has any more. Returns whether there may be more. A failure waits for the next time. */
   async sweep(): Promise<boolean> {
-    const { store, table, desk, saved } = this.#options;
+    const { store, table, owner, saved } = this.#options;
     const keys = [...table.loose].filter((key) => !this.#pending.has(key)).slice(0, maxEvicted);
     if (store === undefined || keys.length === 0) return false;
     try {
@@ -86,7 +86,7 @@ export class LargeValues {
     } catch {
       return false;
     }
-    desk.note(['evicted', keys]);
+    owner.note(['evicted', keys]);
     return true;
   }
 

@@ -2,7 +2,7 @@ import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base'
 import { openRows } from '../inbox/prepare.ts';
 import { InboxReader } from '../inbox/reader.ts';
 import type { AddAnswer, AddMessage, Ended, Handlers, Refusal } from '../protocol.ts';
-import { Desk, type InboxJob } from '../state/desk.ts';
+import { QueueOwner, type InboxJob } from '../state/queue-owner.ts';
 import type { Fact } from '../state/facts.ts';
 import { valueOf } from '../state/job.ts';
 import type { Settings } from '../state/settings.ts';
@@ -34,9 +34,9 @@ const warnMs = 60_000;
 /** More than a queue can start, so the clock stays ahead of its fences. They are safe integers for a thousand years. */
 const fencesPerMs = 256;
 
-/** A queue at work: its desk on the clocks of this process, and its store. It begins when the log has been replayed. */
+/** A queue at work: its owner on the clocks of this process, and its store. It begins when the log has been replayed. */
 export class Life {
-  readonly desk: Desk;
+  readonly owner: QueueOwner;
   readonly #table: Table;
   readonly #ctx: ActorContext;
   readonly #values: LargeValues;
@@ -50,7 +50,7 @@ export class Life {
     this.#ctx = ctx;
     this.#name = name;
     const figures = (this.#figures = new Figures(name, table));
-    const desk = (this.desk = new Desk(table, settings, {
+    const owner = (this.owner = new QueueOwner(table, settings, {
       entropy: systemEntropy,
       names: jobs,
       minFence: wallClock() * fencesPerMs,
@@ -61,18 +61,18 @@ export class Life {
         figures.count(facts);
       },
     }));
-    figures.show(desk);
+    figures.show(owner);
     // A life that crashes is not closed.
     ctx.signal.addEventListener('abort', () => figures.hide());
     const warn = (text: string): void => this.#warn(text);
-    this.#values = new LargeValues({ store: options.store, table, desk, saved: () => ctx.saved(), warn });
+    this.#values = new LargeValues({ store: options.store, table, owner, saved: () => ctx.saved(), warn });
     if (options.store !== undefined) this.#sweep();
     const { inbox } = options;
     this.#inbox =
       inbox &&
       new InboxReader({
         open: () => openRows(name, inbox),
-        desk,
+        owner,
         take: (rows) => this.#take(rows, settings.maxBytes),
         saved: () => ctx.saved(),
         crash: (error) => ctx.after(0, () => Promise.reject(error)),
@@ -97,25 +97,25 @@ export class Life {
         : { ...job, problem: `Its arguments have ${job.args.length} bytes; the queue's maxBytes is ${maxBytes}.` };
     return this.#values.storing(
       jobs.map(({ args }) => args),
-      (values) => this.desk.fromInbox(jobs.map((job, at) => fitted({ ...job, args: values[at] ?? job.args }))),
+      (values) => this.owner.fromInbox(jobs.map((job, at) => fitted({ ...job, args: values[at] ?? job.args }))),
     );
   }
 
   add(message: AddMessage): AddAnswer | Promise<AddAnswer> {
     const { jobs } = message;
-    if (!jobs.some(({ args }) => this.#values.wants(args))) return this.desk.add(message);
+    if (!jobs.some(({ args }) => this.#values.wants(args))) return this.owner.add(message);
     return this.#values.storing(
       jobs.map(({ args }) => args),
       (values) =>
-        this.desk.add({ ...message, jobs: jobs.map((job, at) => ({ ...job, args: values[at] ?? job.args })) }),
+        this.owner.add({ ...message, jobs: jobs.map((job, at) => ({ ...job, args: values[at] ?? job.args })) }),
     );
   }
 
   async end(ended: Ended): Promise<void> {
     const { outcome } = ended;
-    if (outcome.is !== 'completed') return this.desk.end(ended);
+    if (outcome.is !== 'completed') return this.owner.end(ended);
     return this.#values.storing([outcome.result], ([result = outcome.result]) =>
-      this.desk.end({ ...ended, outcome: { ...outcome, result } }),
+      this.owner.end({ ...ended, outcome: { ...outcome, result } }),
     );
   }
 

@@ -60,11 +60,11 @@ const handlers: {
 } = {
   add: async ({ life }, message) => life.add(message),
   ask: async ({ life }, question) =>
-    life.about('id' in question ? question.id : undefined, () => life.desk.ask(question)),
-  watch: async ({ life }, message, { signal }) => life.about(message.id, () => life.desk.watch(message, signal)),
+    life.about('id' in question ? question.id : undefined, () => life.owner.ask(question)),
+  watch: async ({ life }, message, { signal }) => life.about(message.id, () => life.owner.watch(message, signal)),
   value: async ({ life }, message) => life.value(message),
   end: async ({ life }, ended) => life.end(ended),
-  [workHandler]: async ({ life }, message, { signal }) => life.desk.work(message, signal),
+  [workHandler]: async ({ life }, message, { signal }) => life.owner.work(message, signal),
 };
 
 /**

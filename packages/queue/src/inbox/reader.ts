@@ -1,14 +1,14 @@
 import { backoffDelay, pause, type Clock } from '@muster/base';
 import type { Refusal } from '../protocol.ts';
-import type { Desk, InboxJob } from '../state/desk.ts';
+import type { QueueOwner, InboxJob } from '../state/queue-owner.ts';
 import type { InboxRows } from './rows.ts';
 
 type Rows = Pick<InboxRows, 'oldest' | 'has' | 'remove' | 'close'>;
 
 export interface InboxReaderOptions {
   readonly open: () => Promise<Rows>;
-  readonly desk: Pick<Desk, 'inboxTaken' | 'inboxCleared'>;
-  /** Like `fromInbox` of the desk. */
+  readonly owner: Pick<QueueOwner, 'inboxTaken' | 'inboxCleared'>;
+  /** Like `fromInbox` of the owner. */
   readonly take: (jobs: readonly InboxJob[]) => Promise<readonly string[]>;
   /** Resolves when the log has all facts, and this life of the queue is still the newest. */
   readonly saved: () => Promise<void>;
@@ -110,13 +110,13 @@ export class InboxReader {
   }
 
   async #clear(rows: Rows): Promise<void> {
-    const { desk, saved } = this.#options;
-    const ids = desk.inboxTaken;
+    const { owner, saved } = this.#options;
+    const ids = owner.inboxTaken;
     if (ids.length === 0) return;
     await saved();
     if (this.#isOver) return;
     await rows.remove(ids);
-    if (!this.#isOver) await this.#recording(() => desk.inboxCleared());
+    if (!this.#isOver) await this.#recording(() => owner.inboxCleared());
   }
 
   /** After a failure, `saved` would say nothing about the ids in the table. */

@@ -4,7 +4,7 @@ import { checkOptions } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { aName, fieldsOf, jobRules, milliseconds } from '../job-options.ts';
 import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
-import type { InboxJob } from '../state/desk.ts';
+import type { InboxJob } from '../state/queue-owner.ts';
 import { isStored, kept } from '../state/job.ts';
 import { packValue } from '../values.ts';
 

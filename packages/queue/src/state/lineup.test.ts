@@ -67,9 +67,9 @@ describe('The lineup', () => {
   it('shows a watcher the crash of a job, although that is back in its place', async () => {
     const bench = new Bench();
     const [runner, id] = [bench.runner(), await bench.add('a', 1)];
-    const before = await bench.desk.watch({ id, ms: 0 });
+    const before = await bench.owner.watch({ id, ms: 0 });
     await runner.end((await runner.take())[0]!, crashed);
-    const after = await bench.desk.watch({ id, ms: 0 });
+    const after = await bench.owner.watch({ id, ms: 0 });
     expect(after).toMatchObject({ state: 'waiting', runAt: before?.runAt });
     expect(after?.version).not.toBe(before?.version);
   });
@@ -82,7 +82,7 @@ describe('The lineup', () => {
       await bench.runner().take();
       await bench.add('a', 2);
       await bench.clock.pass(100);
-      bench.desk.note(['end', id, bench.now, 'crashed', bench.now, undefined, undefined]);
+      bench.owner.note(['end', id, bench.now, 'crashed', bench.now, undefined, undefined]);
       if (snapshots) bench.snapshot();
       bench.restart();
       expect(await bench.runner('n2').workOff()).toEqual([1, 2]);
@@ -98,15 +98,15 @@ describe('The lineup', () => {
     await bench.add('a', 2);
     await bench.clock.pass(300);
     await runner.end(first!, crashed);
-    expect(bench.desk.stats()).toMatchObject({ waiting: 2, oldest: 300 });
+    expect(bench.owner.stats()).toMatchObject({ waiting: 2, oldest: 300 });
   });
 
   it('shows a watcher that a delayed job has come due, although it cannot start', async () => {
     const bench = new Bench();
     const id = await bench.add('a', 1, { delay: 1_000 });
-    const { version: after } = (await bench.desk.watch({ id, ms: 0 }))!;
+    const { version: after } = (await bench.owner.watch({ id, ms: 0 }))!;
     let state: string | undefined;
-    void bench.desk.watch({ id, after, ms: 5_000 }).then((job) => (state = job?.state));
+    void bench.owner.watch({ id, after, ms: 5_000 }).then((job) => (state = job?.state));
     await bench.clock.pass(1_200);
     expect(state).toBe('waiting');
   });

@@ -98,11 +98,11 @@ it('Over a long, mixed life, the queue starts what a look at all jobs would, and
     for (let step = 1; step <= rounds(3_000); step += 1) {
       const [{ runner, names }, dice, job] = [life.pick(played), life.int(100), someJob()];
       const held: Start | undefined = life.pick([...runner.held.values()]);
-      if (dice < 18) bench.desk.add({ sender: 's', serial: step, jobs: [newJob(life, `j${step}`)] });
+      if (dice < 18) bench.owner.add({ sender: 's', serial: step, jobs: [newJob(life, `j${step}`)] });
       else if (dice < 40) await take(runner, names);
       else if (dice < 80) await (held && runner.end(held, life.pick(outcomes)));
-      else if (dice < 83) bench.desk.ask({ op: 'cancel', id: job?.id ?? '' });
-      else if (dice < 86) bench.desk.ask({ op: 'retry', jobs: [[job?.id ?? '', job?.life?.endedAt ?? 0]] });
+      else if (dice < 83) bench.owner.ask({ op: 'cancel', id: job?.id ?? '' });
+      else if (dice < 86) bench.owner.ask({ op: 'retry', jobs: [[job?.id ?? '', job?.life?.endedAt ?? 0]] });
       else if (dice < 98) bench.clock.advance(life.int(100) === 0 ? 15_000 : life.int(400));
       else {
         assert.deepEqual(contentOf(bench.replayed()), contentOf(bench.table));

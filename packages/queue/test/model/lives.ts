@@ -3,7 +3,7 @@ import { ClusterError } from '@muster/base';
 import { LogCheck } from '@muster/own-actor';
 import { seededEntropy } from '@muster/rexi/testing';
 import { workHandler, type AddMessage, type Handlers, type WorkMessage } from '../../src/protocol.ts';
-import { Desk } from '../../src/state/desk.ts';
+import { QueueOwner } from '../../src/state/queue-owner.ts';
 import type { Fact } from '../../src/state/facts.ts';
 import { valueOf } from '../../src/state/job.ts';
 import type { Settings } from '../../src/state/settings.ts';
@@ -86,7 +86,7 @@ class QueueLife {
   readonly #settings: Settings;
   readonly #table: Table;
   readonly #log = new LogCheck(() => this.#saved());
-  #desk: Desk | undefined;
+  #queueOwner: QueueOwner | undefined;
   /** Messages that have come while it reads the log. */
   readonly #early: (() => void)[] = [];
   readonly #open: Set<Reply> = new Set();
@@ -122,7 +122,7 @@ class QueueLife {
   #start(): void {
     const [{ machine }, { world }] = [this, this.#lives];
     const isByWall = world.bug === 'the queue counts leases by the time of day';
-    this.#desk = new Desk(this.#table, this.#settings, {
+    this.#queueOwner = new QueueOwner(this.#table, this.#settings, {
       entropy: seededEntropy(machine.name),
       names: jobNames,
       now: () => ({ monotonic: isByWall ? machine.wall() : machine.now(), wall: machine.wall() }),
@@ -141,7 +141,7 @@ class QueueLife {
   }
 
   takeSnapshot(): void {
-    if (this.#desk === undefined) return;
+    if (this.#queueOwner === undefined) return;
     const snapshot = copy(snapshotOf(this.#table));
     this.#write(() => Object.assign(this.#lives, { snapshot, facts: [] }));
   }
@@ -196,15 +196,15 @@ class QueueLife {
   }
 
   handle(handler: keyof Handlers, message: never, signal: AbortSignal, reply: Reply): void {
-    const [desk, { world }] = [this.#desk, this.#lives];
+    const [queueOwner, { world }] = [this.#queueOwner, this.#lives];
     this.#open.add(reply);
-    if (desk === undefined) return void this.#early.push(() => this.handle(handler, message, signal, reply));
+    if (queueOwner === undefined) return void this.#early.push(() => this.handle(handler, message, signal, reply));
     const send = (answer: unknown): void => void (this.#open.delete(reply) && reply.answer(answer));
     const handle = (): unknown => {
-      if (handler === workHandler) return desk.work(this.#heard(message), signal);
-      if (handler === 'watch') return desk.watch(message, signal);
-      if (handler === 'add') return desk.add(this.#added(message));
-      return handler === 'value' ? this.#value(message) : desk[handler](message);
+      if (handler === workHandler) return queueOwner.work(this.#heard(message), signal);
+      if (handler === 'watch') return queueOwner.watch(message, signal);
+      if (handler === 'add') return queueOwner.add(this.#added(message));
+      return handler === 'value' ? this.#value(message) : queueOwner[handler](message);
     };
     this.#log.strict(handle).then(
       (answer) =>

@@ -95,7 +95,7 @@ describe('The order of jobs', () => {
       await bench.add('a', runner);
       await bench.runner(runner).say({ node: 'n1' });
     }
-    expect(bench.desk.stats().nodes).toEqual([{ node: 'n1', running: 2 }]);
+    expect(bench.owner.stats().nodes).toEqual([{ node: 'n1', running: 2 }]);
   });
 });
 
@@ -317,7 +317,7 @@ describe('The lease of a runner', () => {
   it('does not hold a job whose answer was lost, but one whose answer is on its way', async () => {
     const bench = new Bench();
     const [id, runner] = [await bench.add('a'), bench.runner()];
-    await bench.desk.work(runner.message());
+    await bench.owner.work(runner.message());
     await runner.say({ settled: 0, jobs: [] });
     expect(await bench.queue.get(id)).toMatchObject({ state: 'running' });
     await runner.say({ jobs: [] });
@@ -330,7 +330,7 @@ describe('The lease of a runner', () => {
     const early = runner.message();
     await runner.say({ jobs: [] });
     await bench.add('a');
-    expect((await bench.desk.work(early)).start).toEqual([]);
+    expect((await bench.owner.work(early)).start).toEqual([]);
   });
 });
 
@@ -455,12 +455,12 @@ describe('Rows of the inbox', () => {
     'become jobs once, although a new life sees them again after they were worked off and removed (%s)',
     async (source) => {
       const bench = new Bench({ keep: { completed: { count: 0 } } });
-      expect(bench.desk.fromInbox([row('1')])).toEqual(['1']);
+      expect(bench.owner.fromInbox([row('1')])).toEqual(['1']);
       const runner = bench.runner();
       expect(await runner.workOff()).toEqual(['1']);
       bench.clock.advance(10_000);
       bench.restartFrom(source);
-      expect(bench.desk.fromInbox([row('1'), row('2')])).toEqual(['1', '2']);
+      expect(bench.owner.fromInbox([row('1'), row('2')])).toEqual(['1', '2']);
       expect(await runner.workOff()).toEqual(['2']);
     },
   );
@@ -469,7 +469,7 @@ describe('Rows of the inbox', () => {
     const bench = new Bench({ maxJobs: 1 });
     const unique = { name: 'u' };
     const rows = [row('1', { unique }), row('2', { unique }), row('3', { problem: 'It is no job.' }), row('4')];
-    expect(bench.desk.fromInbox(rows)).toEqual(['1', '2', '3']);
+    expect(bench.owner.fromInbox(rows)).toEqual(['1', '2', '3']);
     const states = await Promise.all(rows.map(async ({ id }) => (await bench.queue.get(id))?.state));
     expect(states).toEqual(['waiting', 'cancelled', 'failed', undefined]);
   });
@@ -492,7 +492,7 @@ describe('A runner that asks for jobs ahead', () => {
   it('can give them back, and they keep their order', async () => {
     const bench = new Bench({ perNode: 1 });
     for (const n of [1, 2, 3, 4]) await bench.add('a', n);
-    await bench.desk.work(bench.runner('n1').message({ ahead: 2 }));
+    await bench.owner.work(bench.runner('n1').message({ ahead: 2 }));
     await bench.runner('n1').say({ serial: 2, settled: 1, jobs: [] });
     expect(await bench.runner('n2').workOff()).toEqual([1, 2, 3, 4]);
   });

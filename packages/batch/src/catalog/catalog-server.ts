@@ -43,7 +43,7 @@ interface Waiter {
   readonly returns?: unknown;
 }
 
-export interface DeskOptions {
+export interface CatalogServerOptions {
   readonly catalog: Catalog;
   /** Milliseconds since 1970. */
   readonly now: () => number;
@@ -74,8 +74,8 @@ const isWaiting = (answer: unknown): boolean => answer === 'empty' || answer ===
  * Answers the calls of clients. Those that find nothing wait in order, and are tried again in the turn in which something
  * changed, so that a waiting caller costs nothing and blocks nobody.
  */
-export class Desk {
-  readonly #options: DeskOptions;
+export class CatalogServer {
+  readonly #options: CatalogServerOptions;
   /** Calls that wait for the same thing, the oldest first. */
   readonly #queues: Map<string, Set<ParkedCall>> = new Map();
 
@@ -85,7 +85,7 @@ export class Desk {
   /** Until when each checkpoint needs all blocks. */
   readonly #holds: Map<string | undefined, number> = new Map();
 
-  constructor(options: DeskOptions) {
+  constructor(options: CatalogServerOptions) {
     this.#options = options;
   }
 

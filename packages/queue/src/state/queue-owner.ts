@@ -21,7 +21,7 @@ import type { Table } from './table.ts';
 import { infoOf, pageOf, versionOf, type Progress } from './views.ts';
 
 /** The surroundings of a queue: those of its actor, or of a simulation. */
-export interface DeskPort {
+export interface QueueOwnerPort {
   readonly entropy: Entropy;
   /** The jobs of the module that declares the queue. */
   readonly names: Iterable<string>;
@@ -54,8 +54,8 @@ const watchMs = 5_000;
 const nothing: WorkAnswer = { lease: undefined, start: [], kill: [] };
 
 /** One life of a queue. It takes messages to the core, its facts to the log, and answers those who wait. */
-export class Desk {
-  readonly #port: DeskPort;
+export class QueueOwner {
+  readonly #port: QueueOwnerPort;
   readonly #core: Core;
   readonly #runners: Runners;
   readonly #polls: Map<string, Poll> = new Map();
@@ -65,7 +65,7 @@ export class Desk {
   #tickedAt = -Infinity;
 
   /** The table has all that the log has. */
-  constructor(table: Table, settings: Settings, port: DeskPort) {
+  constructor(table: Table, settings: Settings, port: QueueOwnerPort) {
     const now = port.now();
     this.#port = port;
     const { entropy, names, minFence } = port;
