@@ -5,4 +5,4 @@ export type { JetStreamOptions, NatsOptions } from './nats/options.ts';
 export { Outage } from './outage.ts';
 export { postgresRules } from './postgres/options.ts';
 export type { PostgresOptions } from './postgres/options.ts';
-export { innermost, isBrokenConnection, isFullDisk, reasonOf } from './reason.ts';
+export { isBrokenConnection, isFullDisk, reasonOf } from './reason.ts';

@@ -124,3 +124,8 @@ export class ProtocolError extends ClusterError {
     this.closeCode = closeCode;
   }
 }
+
+/** The error for a wrong option or argument. */
+export function badOptions(message: string, context?: ErrorContext): ClusterError {
+  return new ClusterError('bad_options', message, context);
+}

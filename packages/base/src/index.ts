@@ -2,7 +2,7 @@
 export { onAbort, whenAborted } from './abort.ts';
 export { authority, hostAndPort, isLoopback } from './authority.ts';
 export { CallerContext } from './caller-context.ts';
-export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
+export { badOptions, ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { fitting } from './fitting.ts';
 export { Heap } from './heap.ts';
@@ -34,5 +34,6 @@ export { SerialMap } from './serial-map.ts';
 export { Slots } from './slots.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
 export { TurnoverMap } from './turnover-map.ts';
+export { asBuffer, orUndefined, survivesJson } from './values.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';
 export { messageOf, warn, warnOfUnknown } from './warn.ts';

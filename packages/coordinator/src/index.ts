@@ -33,16 +33,14 @@ export type {
 export type { Shard, ShardMap } from './placement/shard-map.ts';
 export { placeOf, rendezvous } from '@muster/rexi';
 export type { CopyPlan, CopyReason, PartPlan, RequestPlan } from './explain/request-plan.ts';
-export { ring, shardOf } from './placement/ring.ts';
-export type { Ring, RingNode, RingOptions, RingShard } from './placement/ring.ts';
+export { ring, shardOf, sharesOf } from './placement/ring.ts';
+export type { NodeShare, Ring, RingNode, RingOptions, RingShard } from './placement/ring.ts';
 export { shardMap as checkedMap } from './hub/connect-options.ts';
 export { moveCopy, splitShard } from './placement/change-ring.ts';
 export type { CircuitState } from './session/circuit.ts';
 export { rebalance } from './placement/rebalance.ts';
 export type { MovePlan } from './placement/rebalance.ts';
 export type { MoveOptions, MoveProgress } from './move/options.ts';
-export { sharesOf } from './placement/ring.ts';
-export type { NodeShare } from './placement/ring.ts';
 export type { Bookmark } from './contract/results.ts';
 export type { RetryPolicy } from './contract/options.ts';
 export type { Collation, MergeBy } from './contract/options.ts';

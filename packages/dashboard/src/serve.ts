@@ -3,7 +3,7 @@ import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { checkOptions, ClusterError, systemClock, warn } from '@muster/base';
+import { badOptions, checkOptions, systemClock, warn } from '@muster/base';
 import { aListOfHosts, openDashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';
@@ -85,14 +85,14 @@ async function listening(server: Server, host: string, port: number): Promise<vo
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = code === 'EADDRINUSE' ? 'another process listens there; choose another port with --listen' : message;
-    throw new ClusterError('bad_options', `Cannot listen at ${host}:${port}: ${why}.`, { cause: error });
+    throw badOptions(`Cannot listen at ${host}:${port}: ${why}.`, { cause: error });
   }
 }
 
 function addressOf(listen: string): { readonly host: string; readonly port: number } {
   const [, host = '', port = ''] = /^(.+):(\d{1,5})$/.exec(listen) ?? [];
   if (host === '' || Number(port) > 65_535)
-    throw new ClusterError('bad_options', `listen must be HOST:PORT; got ${JSON.stringify(listen)}.`);
+    throw badOptions(`listen must be HOST:PORT; got ${JSON.stringify(listen)}.`);
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) };
 }
 
@@ -100,13 +100,9 @@ function addressOf(listen: string): { readonly host: string; readonly port: numb
 function checkExposure(host: string, logins: string | undefined, isSecure: boolean): void {
   if (/^(127\.\d+\.\d+\.\d+|localhost|::1)$/.test(host)) return;
   if (logins === undefined)
-    throw new ClusterError(
-      'bad_options',
-      `Beyond loopback, the dashboard needs a login: --login FILE. It would listen at ${host}.`,
-    );
+    throw badOptions(`Beyond loopback, the dashboard needs a login: --login FILE. It would listen at ${host}.`);
   if (!isSecure)
-    throw new ClusterError(
-      'bad_options',
+    throw badOptions(
       'Passwords would travel in clear text: use --cert and --key, or --public-url https://… if a proxy in front of the dashboard has TLS.',
     );
 }

@@ -1,4 +1,5 @@
 // What clients and runners say to the actor of a queue. Builds of different ages speak it, so fields are only ever added.
+import type { Queued } from '@muster/rexi';
 import type { QueueErrorCode } from './errors.ts';
 
 /** A queue is the durable actor of this key, whose kind is the name under which the jobs module exports the queue. */
@@ -208,20 +209,6 @@ export interface WorkMessage {
   /** Earlier runners of this node, whose jobs are surely dead. */
   readonly dead?: readonly string[] | undefined;
   readonly wait: boolean;
-}
-
-/** What `ctx.queued` says to a job that runs from a queue. */
-export interface Queued {
-  readonly queue: string;
-  readonly id: string;
-  readonly key: string | undefined;
-  /** 1, and one more after each failure. The job has failed if this attempt does and has the number `attempts`. */
-  readonly attempt: number;
-  readonly attempts: number;
-  /** Greater than that of any earlier attempt in this queue. A database that keeps it can refuse what an earlier one has sent. */
-  readonly fence: number;
-  /** Milliseconds since the epoch. For a scheduled job: the time for which it is meant. */
-  readonly addedAt: number;
 }
 
 export interface Start extends Omit<Queued, 'queue'> {

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 
 /** The protocol's one table of constants. Times in milliseconds, sizes in bytes. */
 export const defaults = {
@@ -90,12 +90,11 @@ const bounds: { readonly [Name in keyof Constants]?: readonly [least: number, mo
 export function constants(changes: Partial<Constants> = {}): Constants {
   for (const [name, value] of Object.entries(changes)) {
     if (!Object.hasOwn(defaults, name)) {
-      throw new ClusterError('bad_options', `Unknown constant "${name}"; known: ${Object.keys(defaults).join(', ')}.`);
+      throw badOptions(`Unknown constant "${name}"; known: ${Object.keys(defaults).join(', ')}.`);
     }
     const [least, most] = bounds[name as keyof Constants] ?? usual;
     if (!Number.isSafeInteger(value) || value < least || value > most) {
-      throw new ClusterError(
-        'bad_options',
+      throw badOptions(
         `The constant "${name}" must be a whole number from ${least} to ${most}; got ${typeof value === 'string' ? JSON.stringify(value) : value}.`,
       );
     }

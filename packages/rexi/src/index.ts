@@ -23,8 +23,7 @@ export type {
 export { capabilities, firstBuild, firstVersion, ownBuild } from './capabilities.ts';
 export { peerOf, tooOld } from './peer.ts';
 export type { Build, Capability } from './capabilities.ts';
-export { holdProcess, systemClock, systemEntropy } from '@muster/base';
-export { onAbort } from '@muster/base';
+export { holdProcess, onAbort, systemClock, systemEntropy } from '@muster/base';
 export { placeOf, rendezvous, ringSize } from './key-hash.ts';
 export { formatsWritten, storedVersion } from './formats.ts';
 export { chance, spoil } from '#chance';
@@ -32,9 +31,8 @@ export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
 
 export { ClusterError, codes, JobError, ProtocolError } from '@muster/base';
-export type { ErrorCode, ErrorContext } from '@muster/base';
+export type { ErrorCode, ErrorContext, Rule, Rules } from '@muster/base';
 export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from '@muster/base';
-export type { Rule, Rules } from '@muster/base';
 export { isReservedName, rowsName, shownJobs, shownName, valueExpected } from './job-name.ts';
 export type { ReservedName } from './job-name.ts';
 export { verbsOf } from './verbs.ts';

@@ -1,4 +1,4 @@
-import { ClusterError, shown } from '@muster/base';
+import { badOptions, shown } from '@muster/base';
 import { createHash } from 'node:crypto';
 
 /** Number of hashes on a ring: 0 to 2^32 - 1. */
@@ -11,10 +11,7 @@ export const ringSize: number = 2 ** 32;
  */
 export function placeOf(key: string | Uint8Array): number {
   if (typeof key !== 'string' && !ArrayBuffer.isView(key))
-    throw new ClusterError(
-      'bad_options',
-      `A key must be a string or bytes; got ${shown(key)}. For a number, pass String(key).`,
-    );
+    throw badOptions(`A key must be a string or bytes; got ${shown(key)}. For a number, pass String(key).`);
   return digestOf(key).readUInt32BE(0);
 }
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 
 /** The largest counter. 48 bits fit exactly into a number and are short on the wire. */
 export const maxCounter: number = 2 ** 48 - 1;
@@ -39,10 +39,7 @@ export function parseRef(text: string): Ref {
   const [incarnation = '', digits = '', ...rest] = text.slice(0, 64).split('-');
   const counter = /^[1-9a-f][0-9a-f]{0,11}$/.test(digits) ? Number.parseInt(digits, 16) : 0;
   if (!incarnationForm.test(incarnation) || counter === 0 || rest.length > 0) {
-    throw new ClusterError(
-      'bad_options',
-      `Invalid reference "${text.slice(0, 64)}"; expected the form 89abcdef01234567-2f.`,
-    );
+    throw badOptions(`Invalid reference "${text.slice(0, 64)}"; expected the form 89abcdef01234567-2f.`);
   }
   return { incarnation, counter };
 }

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, type ClusterError } from '@muster/base';
 import { endedBy } from './ended-by.ts';
 
 /** The source of a request's rows. */
@@ -96,8 +96,7 @@ export class RowReader<Row> implements AsyncIterableIterator<Row>, AsyncDisposab
   }
 
   #readTwice(): ClusterError {
-    return new ClusterError(
-      'bad_options',
+    return badOptions(
       'The rows of a stream can be read only once, and this one was already read or ended; keep them with toArray(), or repeat the request.',
       { job: this.#source.job },
     );

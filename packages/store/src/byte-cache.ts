@@ -1,4 +1,4 @@
-import { ClusterError, LruCache } from '@muster/base';
+import { badOptions, LruCache } from '@muster/base';
 import { ownBytes } from './own-bytes.ts';
 
 const MiB = 2 ** 20;
@@ -14,11 +14,7 @@ export class ByteCache extends LruCache<string, Uint8Array> {
    * @throws ClusterError `bad_options` for a limit that is no number from 0.
    */
   constructor(limit: number = 64 * MiB, largest: number = limit / 4) {
-    if (!(limit >= 0))
-      throw new ClusterError(
-        'bad_options',
-        `The limit of a cache must be a non-negative number of bytes; got ${limit}.`,
-      );
+    if (!(limit >= 0)) throw badOptions(`The limit of a cache must be a non-negative number of bytes; got ${limit}.`);
     super(limit, largest + entryOverhead);
   }
 

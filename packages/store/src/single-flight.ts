@@ -1,4 +1,4 @@
-import { ClusterError, isObject, shown, within, type Clock } from '@muster/base';
+import { badOptions, isObject, shown, within, type Clock } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError, type StoreErrorContext } from './errors.ts';
 
@@ -142,10 +142,10 @@ export function timeLeft({ timeout, deadline }: CallOptions, clock: Clock): numb
  */
 export function refuseOver({ signal, timeout, deadline }: CallOptions, { clock, about }: WaitContext): void {
   if (signal !== undefined && !(isObject(signal) && typeof signal.aborted === 'boolean'))
-    throw unfit(`signal must be an AbortSignal; got ${shown(signal)}.`);
-  if (!isTime(timeout)) throw unfit(`timeout must be a number of milliseconds; got ${shown(timeout)}.`);
+    throw badOptions(`signal must be an AbortSignal; got ${shown(signal)}.`);
+  if (!isTime(timeout)) throw badOptions(`timeout must be a number of milliseconds; got ${shown(timeout)}.`);
   if (!isTime(deadline))
-    throw unfit(`deadline must be a time like those of performance.now(); got ${shown(deadline)}.`);
+    throw badOptions(`deadline must be a time like those of performance.now(); got ${shown(deadline)}.`);
   if (signal?.aborted) throw cancelled(signal, about);
   if (deadline !== undefined && deadline <= clock.now())
     throw new StoreError('timeout', { ...about, detail: 'the deadline had passed' });
@@ -153,10 +153,6 @@ export function refuseOver({ signal, timeout, deadline }: CallOptions, { clock, 
 
 function isTime(value: number | undefined): boolean {
   return value === undefined || (typeof value === 'number' && !Number.isNaN(value));
-}
-
-function unfit(text: string): ClusterError {
-  return new ClusterError('bad_options', text);
 }
 
 function cancelled(signal: AbortSignal | undefined, about: StoreErrorContext): StoreError {

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError } from './errors.ts';
 import type { Resolver } from './object-ref.ts';
@@ -14,10 +14,7 @@ let find: FindStore = (name) => Promise.reject(unknownStore(name));
 /** The prefix of the store's keys. @throws ClusterError `bad_options` */
 export function storePrefix(name: string): string {
   if (nameForm.test(name)) return `@${name}/`;
-  throw new ClusterError(
-    'bad_options',
-    `The name of a store must have 1 to 32 letters, digits, - and _; got "${name}".`,
-  );
+  throw badOptions(`The name of a store must have 1 to 32 letters, digits, - and _; got "${name}".`);
 }
 
 /** The name in a key. Undefined: the key has none, like those of a cluster. */

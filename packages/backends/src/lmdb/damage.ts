@@ -1,3 +1,5 @@
+import { orUndefined } from '@muster/base';
+
 /*
  * The layout of LMDB's files on 64-bit machines, in bytes. A page begins with a head; in the first two, a meta record follows, and
  * half a page behind the first is a copy of the last one that was flushed.
@@ -77,11 +79,7 @@ async function usesBlank(record: Buffer, pageAt: PageAt, isBlank: (number: bigin
 
 /** Undefined: it points beyond itself, so it is no page of a tree. */
 function childrenOf(page: Buffer): bigint[] | undefined {
-  try {
-    return linksIn(page).children;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => linksIn(page).children);
 }
 
 function transactionOf(record: Buffer): bigint {

@@ -1,6 +1,6 @@
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
-import { Slots, within, type Timer } from '@muster/base';
+import { asBuffer, Slots, within, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { isAnswer, refusalOf } from './errors.ts';
@@ -200,6 +200,7 @@ export class Messages {
 
   async #fromLeader(query: Query): Promise<StoredMessage | undefined> {
     const found = await this.leader.ask(({ streams }) => streams.getMessage(this.#stream, query));
+    // The client gives a Buffer for some answers and a plain array for others, and `String(bytes)` tells them apart.
     return found ? { data: asBuffer(found.data), sequence: found.seq, headers: found.header } : undefined;
   }
 
@@ -310,11 +311,6 @@ class PulledMessage extends DirectMessage {
   override get sequence(): number {
     return this.#sequence;
   }
-}
-
-/** The client gives a Buffer for some answers and a plain array for others, and `String(bytes)` tells them apart. */
-function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, byteLength);
 }
 
 /** What the subject for its acknowledgement says about a message from a consumer. */

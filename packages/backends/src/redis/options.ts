@@ -1,4 +1,4 @@
-import { anInteger, aSecret, aText, checkOptions, ClusterError, isObject, type Rule, type Rules } from '@muster/base';
+import { anInteger, aSecret, aText, badOptions, checkOptions, isObject, type Rule, type Rules } from '@muster/base';
 
 /** How to reach Redis or Valkey. Connectors, logs and event systems all take these options. */
 export interface RedisOptions {
@@ -48,9 +48,9 @@ export const redisRules: Rules<RedisOptions> = {
 export function checkCombination({ url, cluster, sentinel, database, tls }: RedisOptions): void {
   checkOptions(sentinel ?? {}, { name: aText, addresses }, { of: 'sentinel', within: 'sentinel.' });
   checkOptions(tls ?? {}, { ca: aText, cert: aText, key: aText, servername: aText }, { of: 'tls', within: 'tls.' });
-  if (sentinel && (url ?? cluster)) throw bad('Give only one of url, cluster and sentinel.');
-  if (cluster && database) throw bad(`A Redis Cluster has only database 0; got database ${database}.`);
-  if (url?.startsWith('unix:') && tls) throw bad('A unix socket has no TLS: leave out tls.');
+  if (sentinel && (url ?? cluster)) throw badOptions('Give only one of url, cluster and sentinel.');
+  if (cluster && database) throw badOptions(`A Redis Cluster has only database 0; got database ${database}.`);
+  if (url?.startsWith('unix:') && tls) throw badOptions('A unix socket has no TLS: leave out tls.');
 }
 
 function isAddress(value: unknown): boolean {
@@ -61,8 +61,4 @@ function isAddress(value: unknown): boolean {
   } catch {
     return false;
   }
-}
-
-function bad(text: string): ClusterError {
-  return new ClusterError('bad_options', text);
 }

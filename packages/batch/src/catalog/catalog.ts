@@ -1,8 +1,7 @@
 import { values } from '../columns/column.ts';
-import { BatchError } from '../errors.ts';
+import { BatchError, hadRows } from '../errors.ts';
 import { Blocks } from './blocks.ts';
 import { Deadlines } from './deadlines.ts';
-import { load } from './load.ts';
 import { answerOf } from './ops.ts';
 import type {
   OpOutcome,
@@ -23,7 +22,7 @@ import { Partition } from './partition.ts';
 import { hasRoom, isAdding, isEnoughFor, leave, mustFit, reserve, takeFrom, tooLarge } from './room.ts';
 import type { Adding } from './room.ts';
 import { append, countOf, eachOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
-import { snapshotOf } from './snapshot.ts';
+import { restoreInto, snapshotOf, type StoredCatalog } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
 import {
@@ -583,4 +582,33 @@ function statusOf(state: CatalogState, now: number): CatalogStatus {
   const checkpoint = state.saved && { name: state.saved.name, age: Math.max(0, now - state.saved.at) };
   const [puts, garbage] = [state.puts.size, state.garbage.size];
   return { partitions: Object.fromEntries(partitions), puts, garbage, ...(checkpoint && { checkpoint }) };
+}
+
+/** Takes a piece of a checkpoint's state, and with the last one the state itself. */
+function load(state: CatalogState, { piece, isLast, from, born }: Extract<Change, { op: 'load' }>): null {
+  if (born === state.born) return null; // The answer to the last piece was lost.
+  if ([...state.partitions.values()].some(({ next }) => next > 0) || state.nextBlock > 1) throw hadRows();
+  const before = from === 0 ? [] : state.loading;
+  const size = before.reduce((sum, { length }) => sum + length, 0);
+  if (from !== undefined && from > 0 && from + piece.length === size && !isLast) return null;
+  if (from !== undefined && from !== size) throw new BatchError('bad_request', 'another restore is under way');
+  state.loading = [...before, piece];
+  if (!isLast) return null;
+  const stored = unpacked(state.loading);
+  const { storage, units, copies, mark, now } = state;
+  state.partitions.clear();
+  state.rooms.clear();
+  // Blocks that nobody needs were not copied.
+  restoreInto(state, { ...stored, storage, units, copies, mark, loading: [], garbage: [] });
+  state.now = Math.max(now, state.now);
+  return null;
+}
+
+/** @throws BatchError `bad_request` if the pieces are of two states */
+function unpacked(pieces: readonly Uint8Array[]): StoredCatalog {
+  try {
+    return values.unpack(Buffer.concat(pieces)) as StoredCatalog;
+  } catch (cause) {
+    throw new BatchError('bad_request', 'another restore is under way', { cause });
+  }
 }

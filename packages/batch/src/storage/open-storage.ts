@@ -1,4 +1,4 @@
-import { anything, checkOptions, ClusterError, isObject, shown } from '@muster/base';
+import { anything, badOptions, checkOptions, isObject, shown } from '@muster/base';
 import { openConnector } from '@muster/store';
 import type { BlockStore } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
@@ -20,18 +20,15 @@ const kinds = new Map<string, OpenStorage>([['spread', openSpread]]);
  */
 export function registerStorage(kind: string, open: OpenStorage): void {
   if (typeof kind !== 'string' || typeof open !== 'function')
-    throw new ClusterError(
-      'bad_options',
-      `registerStorage needs a kind and a function; got ${shown(kind)} and ${shown(open)}.`,
-    );
-  if (kinds.has(kind)) throw new ClusterError('bad_options', `The kind of storage "${kind}" is registered already.`);
+    throw badOptions(`registerStorage needs a kind and a function; got ${shown(kind)} and ${shown(open)}.`);
+  if (kinds.has(kind)) throw badOptions(`The kind of storage "${kind}" is registered already.`);
   kinds.set(kind, open);
 }
 
 /** @throws ClusterError `bad_options` for an unknown kind; errors of the storage */
 export async function openStorage(config: StorageConfig): Promise<BlockStore> {
   if (!isObject(config) || typeof config.kind !== 'string')
-    throw new ClusterError('bad_options', `storage must be an object with a kind; got ${shown(config)}.`);
+    throw badOptions(`storage must be an object with a kind; got ${shown(config)}.`);
   const open = kinds.get(config.kind);
   if (open !== undefined) return open(config);
   return connectorBlocks(await openConnector({ name: config.kind, ...config }));
@@ -45,7 +42,7 @@ async function openSpread(options: StorageConfig): Promise<BlockStore> {
     { of: 'a spread storage' },
   );
   const { units, copies } = options;
-  if (!isObject(units)) throw new ClusterError('bad_options', `units must be an object; got ${shown(units)}.`);
+  if (!isObject(units)) throw badOptions(`units must be an object; got ${shown(units)}.`);
   const opened: Record<string, BlockStore> = {};
   const configs = Object.entries(units).map(
     ([name, config]) => [name, isObject(config) ? { ...config } : config] as const,

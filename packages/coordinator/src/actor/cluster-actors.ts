@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
@@ -162,10 +162,7 @@ export class ClusterActors {
   /** @throws ClusterError `bad_options` */
   #link(name: ActorName, other: ActorName | undefined): ActorLink {
     if (other === undefined || (other.kind === name.kind && other.key === name.key))
-      throw new ClusterError(
-        'bad_options',
-        'Pass another actor of the same cluster to link(): cluster.actor(KIND, KEY).',
-      );
+      throw badOptions('Pass another actor of the same cluster to link(): cluster.actor(KIND, KEY).');
     return linkOf(this.#linkEnd(name), this.#linkEnd(other));
   }
 

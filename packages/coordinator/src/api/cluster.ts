@@ -1,4 +1,4 @@
-import { ClusterError, warnOfUnknown } from '@muster/base';
+import { badOptions, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import { Queues } from '@muster/queue/client';
@@ -52,7 +52,6 @@ import { whenUp } from '../hub/when-up.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import { followShards } from '../move/follow.ts';
 import { moveShards } from '../move/move.ts';
 import type { MoveOptions, MoveResult } from '../move/options.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
@@ -205,7 +204,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     const coordinator = this.#coordinator;
     const { version } = coordinator.placement.map;
     if (!(next.version > version))
-      throw new ClusterError('bad_options', `The shard map has version ${next.version}; there is ${version} already.`);
+      throw badOptions(`The shard map has version ${next.version}; there is ${version} already.`);
     coordinator.placement = coordinator.placementOf(next);
   }
 
@@ -451,15 +450,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    */
   async whenSurelyDead(ref: string | undefined): Promise<void> {
     if (ref === undefined)
-      throw new ClusterError(
-        'bad_options',
-        'A reference is missing. Errors about several parts have one for each, in `parts`.',
-      );
+      throw badOptions('A reference is missing. Errors about several parts have one for each, in `parts`.');
     const { incarnation, counter } = parseRef(ref);
     const current = this.#coordinator.current();
     if (incarnation !== current.id) {
       const text = `${ref} is no reference of this coordinator's incarnation, ${current.id}.`;
-      throw new ClusterError('bad_options', text);
+      throw badOptions(text);
     }
     await this.#coordinator.keepAlive(() => current.whenSurelyDead(counter));
   }
@@ -488,8 +484,18 @@ const events: Readonly<Record<keyof ClusterEvents, true>> = { node: true, troubl
 /** @throws ClusterError `bad_options` for an unknown event name, which is probably a typo */
 function checkEvent(event: unknown): void {
   if (others.has(event) || Object.hasOwn(events, event as string)) return;
-  throw new ClusterError(
-    'bad_options',
-    `Unknown event "${String(event)}"; known events: ${Object.keys(events).join(', ')}.`,
-  );
+  throw badOptions(`Unknown event "${String(event)}"; known events: ${Object.keys(events).join(', ')}.`);
+}
+
+/** Without any map, a scatter would ask each node instead of each shard. So that is an error. */
+async function followShards(coordinator: Coordinator): Promise<ShardMap> {
+  coordinator.current();
+  await coordinator.keepAlive(() => coordinator.follower.read());
+  const map = coordinator.follower.map ?? coordinator.placement.map;
+  if (map.shards.length === 0) {
+    const text = 'No node that is up has a stored shard map; pass `shards` to connect until moveShards has stored one.';
+    throw badOptions(text);
+  }
+  coordinator.follower.follow();
+  return map;
 }

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, type ClusterError } from '@muster/base';
 import type { ChildRequest } from './child-request.ts';
 import type { Parent, Parents } from './parents.ts';
 import { nameOf } from './parents.ts';
@@ -94,11 +94,10 @@ function errorFor(last: Step, before: readonly Step[]): ClusterError {
   const advice = isMoving
     ? 'One of these actors is moving, and then even its concurrent messages wait; try again, or pass the data in the arguments.'
     : 'An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".';
-  return new ClusterError(
-    'bad_options',
-    `Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. ${advice}`,
-    { job: `${actor?.kind}.${job}`, detail: 'cycle' },
-  );
+  return badOptions(`Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. ${advice}`, {
+    job: `${actor?.kind}.${job}`,
+    detail: 'cycle',
+  });
 }
 
 function calledBy({ target: { job, actor } }: ChildRequest): string {

@@ -4,8 +4,8 @@ import {
   anything,
   aSwitch,
   aText,
+  badOptions,
   checkOptions,
-  ClusterError,
   isInteger,
   isLoopback,
   shown,
@@ -160,7 +160,7 @@ export function checkConnect(options: ConnectOptions): ConnectOptions {
 function checkAccept(given: AcceptOptions, isSecure: boolean): void {
   checkOptions(given, accept, { of: 'connect', within: 'accept.' });
   if (isSecure || given.plaintext === true || isLoopback(given.listen.toLowerCase())) return;
-  throw bad(
+  throw badOptions(
     `accept.listen ${given.listen} can be reached from other machines without encryption; give tls, listen on 127.0.0.1, or set accept.plaintext if the network is trusted.`,
   );
 }
@@ -185,12 +185,12 @@ export function certificates({ nodes, tls: given }: Pick<ConnectOptions, 'nodes'
 export function checkCertificates(nodes: unknown): void {
   const [secure] = Array.isArray(nodes) ? nodes.flat().filter((address) => /^wss:/i.test(String(address))) : [];
   if (secure !== undefined)
-    throw bad(`${secure} needs certificates; give tls: { ca, cert, key } (muster certs creates them).`);
+    throw badOptions(`${secure} needs certificates; give tls: { ca, cert, key } (muster certs creates them).`);
 }
 
 function absolute({ ca, cert, key, pins }: TlsOptions): TlsOptions {
   const missing = Object.entries({ ca, cert, key }).find(([, value]) => (value as string | undefined) === undefined);
-  if (missing) throw bad(`tls.${missing[0]} is missing; TLS needs ca, cert and key, each a path or PEM text.`);
+  if (missing) throw badOptions(`tls.${missing[0]} is missing; TLS needs ca, cert and key, each a path or PEM text.`);
   const at = (given: string): string => (given.includes('-----BEGIN ') ? given : resolve(given));
   return { ca: at(ca), cert: at(cert), key: at(key), ...(pins && { pins }) };
 }
@@ -198,13 +198,13 @@ function absolute({ ca, cert, key, pins }: TlsOptions): TlsOptions {
 /** @throws ClusterError `bad_options` for a missing or short secret. */
 export function secretBytes(secret: string | Uint8Array | undefined): Uint8Array {
   if (typeof secret !== 'string' && !(secret instanceof Uint8Array)) {
-    throw bad(`secret must be the secret of the cluster's nodes, as a string or bytes; got ${shown(secret)}.`);
+    throw badOptions(`secret must be the secret of the cluster's nodes, as a string or bytes; got ${shown(secret)}.`);
   }
   if (looksLikeRoleKey(Buffer.from(secret).toString('latin1')))
-    throw bad('This is the key of a role, for operators; connect needs the secret of the cluster.');
+    throw badOptions('This is the key of a role, for operators; connect needs the secret of the cluster.');
   const bytes = typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
   if (bytes.length < minSecret)
-    throw bad(`The cluster secret must have at least ${minSecret} bytes; got ${bytes.length}.`);
+    throw badOptions(`The cluster secret must have at least ${minSecret} bytes; got ${bytes.length}.`);
   return bytes;
 }
 
@@ -215,20 +215,24 @@ export function secretBytes(secret: string | Uint8Array | undefined): Uint8Array
 export function checkNodes(nodes: unknown): readonly (readonly string[])[] {
   const given: unknown = nodes ?? [];
   if (!Array.isArray(given))
-    throw bad(
+    throw badOptions(
       `nodes must be a list of addresses, e.g. ["ws://127.0.0.1:7101"], or a source of lists; got ${shown(given)}.`,
     );
-  if (given.length === 0) throw bad('nodes must contain at least one node, e.g. nodes: ["ws://127.0.0.1:7101"].');
+  if (given.length === 0)
+    throw badOptions('nodes must contain at least one node, e.g. nodes: ["ws://127.0.0.1:7101"].');
   const all = Array.from(given as readonly (string | readonly string[])[], (node): readonly string[] =>
     Array.isArray(node) ? Array.from(node as readonly string[]) : [node as string],
   );
-  if (all.some(({ length }) => length === 0)) throw bad('Each node needs at least one address; got an empty list.');
+  if (all.some(({ length }) => length === 0))
+    throw badOptions('Each node needs at least one address; got an empty list.');
   const spelt = new Map<string, string>();
   for (const address of all.flat()) {
     const authority = dialled(address);
     const twice = spelt.get(authority);
     if (twice !== undefined) {
-      throw bad(`The node ${address} is listed twice${twice === address ? '' : `: ${twice} is the same address`}.`);
+      throw badOptions(
+        `The node ${address} is listed twice${twice === address ? '' : `: ${twice} is the same address`}.`,
+      );
     }
     spelt.set(authority, address);
   }
@@ -243,7 +247,7 @@ function dialled(address: unknown): string {
   } catch {
     // Reported below.
   }
-  throw bad(
+  throw badOptions(
     `${shown(address)} is not the address of a node; use e.g. "ws://127.0.0.1:7101" or "wss://node-a:7101", with the port.`,
   );
 }
@@ -255,10 +259,6 @@ export function shardMap(shards: ShardMap | readonly Shard[] | undefined): Shard
   if (shards === undefined) return { version: 0, shards: [] };
   const map = Array.isArray(shards) ? { version: 1, shards: shards as readonly Shard[] } : (shards as ShardMap);
   return checkedMapOf(map);
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }
 
 /** After how many ms without use a session ends. */

@@ -1,5 +1,5 @@
 import type { Rules } from '@muster/base';
-import { anInteger, aSwitch, checkOptions, ClusterError, systemClock } from '@muster/base';
+import { anInteger, aSwitch, badOptions, checkOptions, ClusterError, systemClock } from '@muster/base';
 import { promises } from 'node:dns';
 import { isIPv6 } from 'node:net';
 import type { NodeSource } from './node-source.ts';
@@ -40,11 +40,12 @@ const noRecords: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
  */
 export function nodesFromDns(name: string, options: DnsSourceOptions = {}): NodeSource {
   checkOptions(options, rules, { of: 'nodesFromDns' });
-  if (typeof name !== 'string' || name === '') throw bad('nodesFromDns needs a name, e.g. "_muster._tcp.example.org".');
+  if (typeof name !== 'string' || name === '')
+    throw badOptions('nodesFromDns needs a name, e.g. "_muster._tcp.example.org".');
   const { every = defaultInterval, secure = true, port, servers } = options;
   const hasPorts = name.startsWith('_');
   if (!hasPorts && port === undefined)
-    throw bad(
+    throw badOptions(
       `${name} has no SRV records, because it does not start with "_"; give the port of the nodes as \`port\`.`,
     );
   const resolver = new promises.Resolver({ timeout: 2_000, tries: 2 });
@@ -93,7 +94,9 @@ function useServers(resolver: promises.Resolver, servers: readonly string[]): vo
   try {
     resolver.setServers(servers);
   } catch (error) {
-    throw bad(`servers must contain addresses of name servers, e.g. "127.0.0.1:8600": ${(error as Error).message}.`);
+    throw badOptions(
+      `servers must contain addresses of name servers, e.g. "127.0.0.1:8600": ${(error as Error).message}.`,
+    );
   }
 }
 
@@ -101,8 +104,4 @@ function failed(name: string, cause?: unknown): ClusterError {
   const why = cause === undefined ? 'it has no such records' : (cause as Error).message;
   const text = `DNS has no list of nodes for ${name}: ${why}. Use the full name; search domains are not applied.`;
   return new ClusterError('unreachable', text, { cause });
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
 }

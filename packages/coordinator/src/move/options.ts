@@ -1,5 +1,5 @@
 import type { Rules } from '@muster/base';
-import { aFunction, anInteger, aText, checkOptions, ClusterError, isObject } from '@muster/base';
+import { aFunction, anInteger, aText, badOptions, checkOptions, ClusterError, isObject } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { mostListed, shardPartOf } from '@muster/rexi';
 import { packMap } from '../hub/map-follower.ts';
@@ -60,27 +60,24 @@ const maxKey = 1_024;
 export function checkMove(plan: MovePlan, options: MoveOptions, codec: ValueCodec): Pick<MovePlan, 'from' | 'map'> {
   checkOptions(options, rules, { of: 'moveShards' });
   const lacking = (['export', 'import', 'drop'] as const).find((name) => options[name] === undefined);
-  if (lacking !== undefined) throw bad(`moveShards needs the option ${lacking}: the name of a job.`);
+  if (lacking !== undefined) throw badOptions(`moveShards needs the option ${lacking}: the name of a job.`);
   if (!isObject(plan) || !isObject(plan.from) || !isObject(plan.map))
-    throw bad('moveShards needs a plan with the maps `from` and `map`, as rebalance returns it.');
+    throw badOptions('moveShards needs a plan with the maps `from` and `map`, as rebalance returns it.');
   const [from, map] = [movable(plan.from), movable(plan.map)];
   const keys = map.shards.map(keyOf);
   if (from.shards.map(keyOf).sort().join() !== keys.toSorted().join())
-    throw bad('Both maps of a plan must have the same shards; split shards before you plan.');
+    throw badOptions('Both maps of a plan must have the same shards; split shards before you plan.');
   const unknown = options.loaded?.find((id) => !map.shards.some((shard) => shard.id === id));
-  if (unknown !== undefined) throw bad(`loaded names the unknown shard ${unknown}.`);
+  if (unknown !== undefined) throw badOptions(`loaded names the unknown shard ${unknown}.`);
   const odd = map.shards.find(
     ({ id }, i) => shardPartOf(codec.pack({ id }))?.key !== keys[i] || String(keys[i]).length > maxKey,
   );
-  if (odd !== undefined) throw bad(`The id of shard ${keyOf(odd).slice(0, 60)} is too long, or no well-formed text.`);
+  if (odd !== undefined)
+    throw badOptions(`The id of shard ${keyOf(odd).slice(0, 60)} is too long, or no well-formed text.`);
   const bytes = Math.max(packMap(map, codec).length, codec.pack(keys).length);
   if (keys.length > mostListed || bytes > maxBytes) {
     const text = `Nodes keep a map of at most ${mostListed} shards and ${maxBytes} bytes; got ${keys.length} and ${bytes}.`;
     throw new ClusterError('limit', text);
   }
   return { from, map };
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }

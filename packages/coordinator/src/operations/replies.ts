@@ -1,5 +1,5 @@
 import type { ErrorContext, Trace } from '@muster/base';
-import { ClusterError, isObject } from '@muster/base';
+import { badOptions, ClusterError, isObject } from '@muster/base';
 import { checkRequest } from '../contract/check-options.ts';
 import type { AllOptions, BroadcastOptions, QuorumOptions, RequestOptions } from '../contract/options.ts';
 import type { BroadcastResult, MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
@@ -134,20 +134,16 @@ function digestOf<Value>(job: string, digest: QuorumOptions<Value>['digest']): (
   return (value) => {
     // Empty answers may be equal. Without this check, objects that lack the field would all be equal.
     if (isObject(value) && !(digest in value))
-      throw new ClusterError(
-        'bad_options',
-        `digest must name a field of every answer, but an answer has no "${digest}".`,
-        {
-          job,
-        },
-      );
+      throw badOptions(`digest must name a field of every answer, but an answer has no "${digest}".`, {
+        job,
+      });
     return (value as Partial<Value> | null | undefined)?.[digest];
   };
 }
 
 function tooFewReplicas(job: string, read: number, parts: readonly PartSpec[]): ClusterError {
   const text = `read must not exceed the number of replicas (${parts.length}); got ${read}.`;
-  return new ClusterError('bad_options', text, { job, shard: parts[0]?.shard });
+  return badOptions(text, { job, shard: parts[0]?.shard });
 }
 
 function callBack(call: () => void, context: ErrorContext): void {

@@ -1,5 +1,5 @@
 import type { Clock, Entropy, Rules } from '@muster/base';
-import { anInteger, anObject, anything, aText, checkOptions, ClusterError, oneOf } from '@muster/base';
+import { anInteger, anObject, anything, aText, badOptions, checkOptions, oneOf } from '@muster/base';
 import type { Constants, Credential, TlsOptions, Transport } from '@muster/rexi';
 import { constants as tableOf, parseRoleKey } from '@muster/rexi';
 import { anEntrance, certificates, checkNodes, secretBytes } from '../hub/connect-options.ts';
@@ -73,7 +73,7 @@ export function resolveOptions(options: OperateOptions): ResolvedOptions {
   const { role, credential } = credentialOf(options);
   const { id = role, timeout = constants.connect, nodes, through } = options;
   if (through !== undefined && isNodeSource(nodes))
-    throw bad('through needs a list of nodes, which may be empty; a source of lists needs another handle.');
+    throw badOptions('through needs a list of nodes, which may be empty; a source of lists needs another handle.');
   const isEmpty = through !== undefined && Array.isArray(nodes) && nodes.length === 0;
   return {
     nodes: isNodeSource(nodes) ? nodes : isEmpty ? [] : firstAddresses(nodes),
@@ -94,15 +94,11 @@ export function firstAddresses(nodes: unknown): string[] {
 
 function credentialOf({ secret, roleKey, role }: OperateOptions): Pick<ResolvedOptions, 'role' | 'credential'> {
   if (roleKey === undefined) return { role: role ?? 'observer', credential: secretBytes(secret) };
-  if (secret !== undefined) throw bad('Pass either secret or roleKey, not both.');
+  if (secret !== undefined) throw badOptions('Pass either secret or roleKey, not both.');
   const key = parseRoleKey(roleKey);
   const own = key.role as OperatingRole;
   if (role !== undefined && role !== own) {
-    throw bad(`This key is for the role ${own}, not ${role}; use the key of that role.`);
+    throw badOptions(`This key is for the role ${own}, not ${role}; use the key of that role.`);
   }
   return { role: own, credential: key };
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
 }

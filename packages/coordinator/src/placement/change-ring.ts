@@ -1,4 +1,4 @@
-import { anInteger, ClusterError } from '@muster/base';
+import { anInteger, badOptions } from '@muster/base';
 import type { Ring, RingShard } from './ring.ts';
 import { idOf } from './ring.ts';
 import { checkShard } from './shard-map.ts';
@@ -13,7 +13,7 @@ export function splitShard(ring: Ring, id: string, parts = 2): Ring {
   const [first, last] = shard.range;
   const size = last - first + 1;
   if (!anInteger(2, size).holds(parts))
-    throw bad(`parts must be an integer from 2 to ${size} for shard ${id}; got ${parts}.`);
+    throw badOptions(`parts must be an integer from 2 to ${size} for shard ${id}; got ${parts}.`);
   const cut = (i: number): number => first + Math.floor((i * size) / parts);
   const pieces = Array.from({ length: parts }, (_, i): RingShard => {
     const range = [cut(i), cut(i + 1) - 1] as const;
@@ -30,14 +30,14 @@ export function splitShard(ring: Ring, id: string, parts = 2): Ring {
 export function moveCopy(ring: Ring, id: string, from: string, to: string): Ring {
   const shard = find(ring, id);
   if (!shard.nodes.includes(from))
-    throw bad(`Shard ${id} has no replica at ${from}; its nodes: ${shard.nodes.join(', ')}.`);
-  if (shard.nodes.includes(to)) throw bad(`Shard ${id} already has a replica at ${to}.`);
+    throw badOptions(`Shard ${id} has no replica at ${from}; its nodes: ${shard.nodes.join(', ')}.`);
+  if (shard.nodes.includes(to)) throw badOptions(`Shard ${id} already has a replica at ${to}.`);
   return replaced(ring, shard, [{ ...shard, nodes: shard.nodes.map((name) => (name === from ? to : name)) }]);
 }
 
 function find({ shards }: Ring, id: string): RingShard {
   const shard = shards.find((other) => other.id === id);
-  if (shard === undefined) throw bad(`Unknown shard ${id} in the ring.`);
+  if (shard === undefined) throw badOptions(`Unknown shard ${id} in the ring.`);
   return shard;
 }
 
@@ -48,8 +48,4 @@ function replaced(ring: Ring, shard: RingShard, by: readonly RingShard[]): Ring 
     version: ring.version + 1,
     shards: ring.shards.flatMap((other) => (other === shard ? by : [other])),
   };
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }

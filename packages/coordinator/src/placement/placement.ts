@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, type ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { placeOf, rendezvous, storedPart } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
@@ -157,14 +157,13 @@ export class Placement {
     }
     const ids = over === undefined || over === 'shards' ? [...this.#shards.keys()] : over;
     if (ids.length === 0 && over === 'shards') {
-      throw new ClusterError(
-        'bad_options',
+      throw badOptions(
         "There is no shard map to scatter over; pass `shards` to connect, or scatter with over: 'nodes'.",
       );
     }
     if (!ascends(ids) && new Set(ids).size < ids.length) {
       const twice = ids.find((id, i) => ids.indexOf(id) !== i);
-      throw new ClusterError('bad_options', `over names shard ${twice} twice.`);
+      throw badOptions(`over names shard ${twice} twice.`);
     }
     if (this.#overlap && ids.length === this.#shards.size) return this.overlapping(prefer);
     this.#checkApart(ids);
@@ -174,8 +173,7 @@ export class Placement {
 
   /** All shards with their ranges. Some of them will answer, so that each hash is covered once. */
   overlapping(prefer?: readonly Preference[]): PartSpec[] {
-    if (this.#shards.size === 0)
-      throw new ClusterError('bad_options', 'There is no shard map to cover; pass `shards` to connect.');
+    if (this.#shards.size === 0) throw badOptions('There is no shard map to cover; pass `shards` to connect.');
     const standings = this.#standings(prefer);
     return [...this.#shards.keys()].map((id, i) => {
       const range = this.#ring?.shards[i]?.range ?? ([i, i] as const);
@@ -190,15 +188,14 @@ export class Placement {
     );
     if (one === undefined) return;
     const text = `over names the shards ${one} and ${other}, which hold the same keys; their rows would be returned twice.`;
-    throw new ClusterError('bad_options', text);
+    throw badOptions(text);
   }
 
   /** The replicas of the key's shard. Without shards: all nodes, ordered by rendezvous hashing. */
   #ofKey(key: string | Uint8Array, standings: Standings): PartSpec {
     if (this.#ring !== undefined) return this.#ofShard(shardAt(this.#ring, placeOf(key)).id, standings);
     if (this.#shards.size > 0)
-      throw new ClusterError(
-        'bad_options',
+      throw badOptions(
         'The shard map is not a ring, so keys have no shard; name the shard, or pass connect a map that ring() made.',
       );
     return { shard: undefined, value: none, nodes: this.#nodesOfKey(key) };
@@ -207,8 +204,7 @@ export class Placement {
   /** The replicas of a shard, best first. The parts of this request count as load. */
   #ofShard(id: number | string, standings: Standings): PartSpec {
     const shard = this.#shards.get(id);
-    if (shard === undefined)
-      throw new ClusterError('bad_options', `Unknown shard ${id} in the shard map.`, { shard: id });
+    if (shard === undefined) throw badOptions(`Unknown shard ${id} in the shard map.`, { shard: id });
     return { shard: id, value: shard.value, nodes: standings.planned(shard.nodes), maps: this.#maps, map: this.map };
   }
 

@@ -1,5 +1,5 @@
 import type { Rules } from '@muster/base';
-import { aText, checkOptions, ClusterError } from '@muster/base';
+import { aText, badOptions, checkOptions, ClusterError } from '@muster/base';
 import { evenOut } from './even-out.ts';
 import type { Ring, RingNode } from './ring.ts';
 import { checkedMapOf, checkSpread, overlaps, someNodes } from './ring.ts';
@@ -76,9 +76,11 @@ export function rebalance<Given extends ShardMap>(
 /** Checks a map whose replicas are to move. @throws ClusterError `bad_options` */
 export function movable(given: ShardMap): ShardMap {
   const map = checkedMapOf(given);
-  if (map.shards.length === 0) throw bad('The shard map has no shards.');
+  if (map.shards.length === 0) throw badOptions('The shard map has no shards.');
   if (map.hash !== undefined && overlaps(map as Ring))
-    throw bad('Shards of the ring overlap, so they may share their data; finish the split before replicas move.');
+    throw badOptions(
+      'Shards of the ring overlap, so they may share their data; finish the split before replicas move.',
+    );
   return map;
 }
 
@@ -90,11 +92,13 @@ function placed(shard: Shard, chosen: readonly string[]): Shard {
 
 function check({ shards }: ShardMap, names: readonly string[], lost: readonly string[]): void {
   const twice = names.find((name, i) => name === names[i - 1]);
-  if (twice !== undefined) throw bad(`nodes lists ${twice} twice.`);
+  if (twice !== undefined) throw badOptions(`nodes lists ${twice} twice.`);
   for (const { id, nodes } of shards) {
     if (nodes.every((name) => lost.includes(name))) throw noReplica(id, `its nodes are lost: ${nodes.join(', ')}`);
     if (nodes.length > names.length)
-      throw bad(`Shard ${id} has ${nodes.length} replicas, but only ${names.length} nodes are left; add a node.`);
+      throw badOptions(
+        `Shard ${id} has ${nodes.length} replicas, but only ${names.length} nodes are left; add a node.`,
+      );
   }
   checkShard({ id: shards[0]?.id ?? 0, nodes: names });
 }
@@ -102,8 +106,4 @@ function check({ shards }: ShardMap, names: readonly string[], lost: readonly st
 export function noReplica(shard: number | string, why: string): ClusterError {
   const todo = 'Bring a node back, or load the shard again and name it in the option `loaded` of moveShards';
   return new ClusterError('incomplete', `No replica of shard ${shard} is left to copy; ${why}. ${todo}.`, { shard });
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }

@@ -4,11 +4,12 @@ import {
   anObject,
   anything,
   aText,
+  badOptions,
   checkOptions,
-  ClusterError,
   isInteger,
   isObject,
   shown,
+  type ClusterError,
 } from '@muster/base';
 import { placeOf, rendezvous, ringSize } from '@muster/rexi';
 import { fill, overlap } from '../cover/filling.ts';
@@ -85,7 +86,7 @@ export function ring(options: RingOptions): Ring {
   const ids = new Set(ranges.map(idOf));
   const stranger = Object.keys(overrides).find((id) => !ids.has(id));
   if (stranger !== undefined)
-    throw bad(`overrides names the unknown shard ${stranger}; the shards: ${[...ids].join(', ')}.`);
+    throw badOptions(`overrides names the unknown shard ${stranger}; the shards: ${[...ids].join(', ')}.`);
   const load = new Map(nodes.map(({ name }) => [name, 0]));
   const shards = ranges.map((range): RingShard => {
     const id = idOf(range);
@@ -111,7 +112,7 @@ export function shardOf({ hash: algorithm, shards }: Ring, key: string | Uint8Ar
     if (first > from || (first === from && last <= to)) found = shard;
   }
   if (found === undefined)
-    throw bad(`No shard of the map holds the hash ${hash} of this key; the map is no ring, or has a gap.`);
+    throw badOptions(`No shard of the map holds the hash ${hash} of this key; the map is no ring, or has a gap.`);
   return found;
 }
 
@@ -143,15 +144,15 @@ export function idOf([first, last]: readonly [number, number]): string {
 /** @throws ClusterError `bad_options` for an invalid map, a repeated shard, or an invalid node name. */
 export function checkedMapOf(map: ShardMap): ShardMap {
   if (!isObject(map) || !Array.isArray(map.shards))
-    throw bad('shards must be a list like [{ id: 1, nodes: ["a"] }], or { version, shards } with such a list.');
+    throw badOptions('shards must be a list like [{ id: 1, nodes: ["a"] }], or { version, shards } with such a list.');
   if (!isInteger(map.version, 0, Infinity))
-    throw bad(
+    throw badOptions(
       `The version of a shard map must be a non-negative integer, higher than that of the previous map; got ${shown(map.version)}.`,
     );
   const ids = new Set<number | string>();
   for (const shard of map.shards) {
     checkShard(shard);
-    if (ids.has(shard.id)) throw bad(`The shard map contains shard ${shard.id} twice.`);
+    if (ids.has(shard.id)) throw badOptions(`The shard map contains shard ${shard.id} twice.`);
     ids.add(shard.id);
   }
   return map.hash === undefined ? map : checkedRing(map);
@@ -163,7 +164,8 @@ export function checkedMapOf(map: ShardMap): ShardMap {
  * @throws ClusterError `bad_options` that names the gap, the overlap or the invalid range.
  */
 export function checkedRing(map: ShardMap): Ring {
-  if (map.hash !== 'sha256-32') throw bad(`The hash of a ring must be 'sha256-32'; got ${JSON.stringify(map.hash)}.`);
+  if (map.hash !== 'sha256-32')
+    throw badOptions(`The hash of a ring must be 'sha256-32'; got ${JSON.stringify(map.hash)}.`);
   const shards = map.shards.map(checkedShard).sort((a, b) => a.range[0] - b.range[0] || b.range[1] - a.range[1]);
   const pieces = shards.map(({ range }) => ({ range, cost: 1 }));
   if (fill([0, ringSize - 1], pieces).left.length > 0) throw flawIn(shards);
@@ -176,20 +178,20 @@ function flawIn(shards: readonly RingShard[]): ClusterError {
   let twice: string | undefined;
   for (const { id, range } of shards) {
     const [first, last] = range;
-    if (first > next) return bad(`The ring has a gap: no shard holds ${idOf([next, first - 1])}.`);
+    if (first > next) return badOptions(`The ring has a gap: no shard holds ${idOf([next, first - 1])}.`);
     if (first < next) twice ??= `${idOf([first, Math.min(next - 1, last)])} twice, once in shard ${id}`;
     next = Math.max(next, last + 1);
   }
-  if (next < ringSize) return bad(`The ring has a gap: no shard holds ${idOf([next, ringSize - 1])}.`);
-  return bad(`The ring holds ${twice}; shards may overlap only if some of them cover each hash exactly once.`);
+  if (next < ringSize) return badOptions(`The ring has a gap: no shard holds ${idOf([next, ringSize - 1])}.`);
+  return badOptions(`The ring holds ${twice}; shards may overlap only if some of them cover each hash exactly once.`);
 }
 
 function checkedShard(shard: Shard): RingShard {
   const { id, range } = shard;
   const [first, last] = range ?? [];
-  if (typeof id !== 'string') throw bad(`The id of a ring's shard must be a string; got ${id}.`);
+  if (typeof id !== 'string') throw badOptions(`The id of a ring's shard must be a string; got ${id}.`);
   if (isHash(first) && isHash(last) && first <= last) return { ...shard, id, range: [first, last] };
-  throw bad(
+  throw badOptions(
     `The range of shard ${id} must be its first and last hash, e.g. [0, ${ringSize - 1}]; got ${JSON.stringify(range)}.`,
   );
 }
@@ -242,11 +244,11 @@ interface Wanted {
 
 function check({ count, replicas, nodes }: Wanted): void {
   if (!anInteger(1, maxShards).holds(count))
-    throw bad(`shards must be an integer from 1 to ${maxShards}; got ${count}.`);
+    throw badOptions(`shards must be an integer from 1 to ${maxShards}; got ${count}.`);
   const twice = nodes.find(({ name }, i) => nodes.findIndex((other) => other.name === name) !== i);
-  if (twice !== undefined) throw bad(`The ring lists node ${twice.name} twice.`);
+  if (twice !== undefined) throw badOptions(`The ring lists node ${twice.name} twice.`);
   if (!anInteger(1, nodes.length).holds(replicas))
-    throw bad(`replicas must be an integer from 1 to ${nodes.length} (the number of nodes); got ${replicas}.`);
+    throw badOptions(`replicas must be an integer from 1 to ${nodes.length} (the number of nodes); got ${replicas}.`);
 }
 
 /** With an unknown label, all replicas could silently end up close to each other. */
@@ -254,7 +256,7 @@ export function checkSpread(spread: string, nodes: readonly RingNode[]): void {
   const known = [...new Set(nodes.flatMap(({ labels = {} }) => Object.keys(labels)))].sort();
   if (known.includes(spread)) return;
   const there = known.length === 0 ? 'they have no labels' : `their labels: ${known.join(', ')}`;
-  throw bad(`spread names the label "${spread}", but no node has it; ${there}.`);
+  throw badOptions(`spread names the label "${spread}", but no node has it; ${there}.`);
 }
 
 /** The i-th of `count` ranges. Their sizes differ by at most one. */
@@ -264,10 +266,6 @@ function rangeAt(i: number, count: number): readonly [number, number] {
 
 function hex(hash: number): string {
   return hash.toString(16).padStart(8, '0');
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }
 
 /** A node's share of a ring. */

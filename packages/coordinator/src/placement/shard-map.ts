@@ -1,4 +1,4 @@
-import { ClusterError, isObject, shown } from '@muster/base';
+import { badOptions, isObject, shown } from '@muster/base';
 import { isId } from '@muster/rexi';
 
 /**
@@ -27,18 +27,14 @@ export interface ShardMap {
 export function checkShard(shard: Partial<Shard>): void {
   const { id, nodes, range } = isObject(shard) ? shard : ({} as Partial<Shard>);
   if (typeof id !== 'string' && typeof id !== 'number')
-    throw bad(`The id of a shard must be a number or a string; got ${shown(id)}.`);
+    throw badOptions(`The id of a shard must be a number or a string; got ${shown(id)}.`);
   if (!Array.isArray(nodes) || nodes.length === 0)
-    throw bad(`Shard ${id} of the shard map has no nodes; list their names, e.g. nodes: ["a"].`);
+    throw badOptions(`Shard ${id} of the shard map has no nodes; list their names, e.g. nodes: ["a"].`);
   for (const [i, name] of (nodes as unknown[]).entries()) {
     if (typeof name !== 'string' || !isId(name))
-      throw bad(`Shard ${id} of the shard map has an invalid node name: ${shown(name)}.`);
-    if (nodes.indexOf(name) !== i) throw bad(`Shard ${id} of the shard map lists node ${name} twice.`);
+      throw badOptions(`Shard ${id} of the shard map has an invalid node name: ${shown(name)}.`);
+    if (nodes.indexOf(name) !== i) throw badOptions(`Shard ${id} of the shard map lists node ${name} twice.`);
   }
   if (range !== undefined && !(Array.isArray(range) && range.length === 2))
-    throw bad(`The range of shard ${id} must be a pair like [0, 9], first and last; got ${shown(range)}.`);
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
+    throw badOptions(`The range of shard ${id} must be a pair like [0, 9], first and last; got ${shown(range)}.`);
 }

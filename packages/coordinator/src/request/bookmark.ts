@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { isSameValue } from '@muster/rexi';
 import { repack } from '@muster/store';
@@ -138,8 +138,7 @@ export function positionOf(
   // Outside a ring, a range often ends with the value that the next one begins with.
   const partial = related.find((part) => isRing(spec.map) || !(part.range && adjoin(read(part.range), own)));
   if (partial === undefined) return same;
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     `\`startAfter\` is from a shard map in which shard ${partial.shard} was only a piece of the current shard ${spec.shard}; start again without \`startAfter\`.`,
     { shard: spec.shard },
   );

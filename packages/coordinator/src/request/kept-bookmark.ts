@@ -1,8 +1,7 @@
 // The forms in which callers keep a bookmark: data that survives JSON, and a page token.
-import { ClusterError, isObject, shown } from '@muster/base';
+import { ClusterError, isObject, shown, survivesJson } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Bookmark, Position } from '../contract/results.ts';
 
@@ -23,14 +22,6 @@ export function keepable(position: Position, codec: ValueCodec): Position {
   const kept = { shard, packed: codec.pack(rest, 'the bookmark').toString('base64url') };
   for (const [name, value] of Object.entries(rest)) Object.defineProperty(kept, name, { value });
   return kept as object as Position;
-}
-
-function survivesJson(value: unknown): boolean {
-  try {
-    return isDeepStrictEqual(JSON.parse(JSON.stringify(value)), value);
-  } catch {
-    return false; // It has a bigint.
-  }
 }
 
 /** The bookmark in a checked `startAfter`. @throws ClusterError `bad_options` if it was changed */

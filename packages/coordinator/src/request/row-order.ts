@@ -1,4 +1,4 @@
-import { CallerContext, ClusterError, shown } from '@muster/base';
+import { badOptions, CallerContext, shown, type ClusterError } from '@muster/base';
 import type { Collation, SortField } from '@muster/rexi';
 import { comparatorOf, hasNullsFirst, isOrdered, kindOf, listComparatorOf, numberIn, plainCopy } from '@muster/rexi';
 import type { Compare, MergeBy } from '../contract/options.ts';
@@ -87,8 +87,7 @@ export class RowOrder<T> implements KeyOrder<unknown> {
       ({ field, direction }) =>
         `in ${direction === 'desc' ? 'descending' : 'ascending'} order${field === undefined ? '' : ` of "${field}"`}`,
     );
-    return new ClusterError(
-      'bad_options',
+    return badOptions(
       `merge needs the rows of each part ${orders.join(', then ')}, but ${found}. Sort them in the job, or merge by the field that they are sorted by.`,
       {
         job: this.#job,
@@ -171,7 +170,7 @@ function checked<T>(compare: Compare<T>): Compare<T> {
     const order: unknown = compare(a, b);
     if (typeof order === 'number' && !Number.isNaN(order)) return order;
     const text = `merge.compare must return a number (negative if a comes first, positive if b does); got ${shown(order)}.`;
-    throw new ClusterError('bad_options', text);
+    throw badOptions(text);
   };
 }
 

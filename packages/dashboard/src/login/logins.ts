@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- secrets must never follow from a seed
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 import type { Person, Role } from '../options.ts';
 
 /** Cost of a guess: 32 MiB and some 100 ms. */
@@ -16,14 +16,11 @@ interface Login {
 
 /** The line of somebody in the file of logins. The password cannot be read from it. */
 export async function loginLine(name: string, role: Role, password: string): Promise<string> {
-  if (password.length < 8) throw new ClusterError('bad_options', 'A password must have at least 8 characters.');
+  if (password.length < 8) throw badOptions('A password must have at least 8 characters.');
   const salt = randomBytes(16);
   const made = `${name} ${role} ${salt.toString('base64url')} ${(await hashOf(password, salt)).toString('base64url')}`;
   if (line.test(made)) return made;
-  throw new ClusterError(
-    'bad_options',
-    `A name must have 1 to 64 characters of A-Z a-z 0-9 . _ @ -; got ${JSON.stringify(name)}.`,
-  );
+  throw badOptions(`A name must have 1 to 64 characters of A-Z a-z 0-9 . _ @ -; got ${JSON.stringify(name)}.`);
 }
 
 /** People who may log in. */
@@ -39,17 +36,14 @@ export class Logins {
       if (one.trim() === '' || one.startsWith('#')) continue;
       const [, name = '', role = '', salt = '', hash = ''] = line.exec(one.trim()) ?? [];
       if (name === '')
-        throw new ClusterError(
-          'bad_options',
-          `Line ${at + 1} of the logins is invalid; make one with "muster dashboard login NAME".`,
-        );
+        throw badOptions(`Line ${at + 1} of the logins is invalid; make one with "muster dashboard login NAME".`);
       this.#all.set(name, {
         role: role as Role,
         salt: Buffer.from(salt, 'base64url'),
         hash: Buffer.from(hash, 'base64url'),
       });
     }
-    if (this.#all.size === 0) throw new ClusterError('bad_options', 'The file of logins is empty.');
+    if (this.#all.size === 0) throw badOptions('The file of logins is empty.');
   }
 
   /** Undefined: the name or the password is wrong. `busy`: too many others try, and nothing was checked. */

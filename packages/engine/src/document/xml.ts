@@ -2,6 +2,7 @@
  * Trees as XML. An element is a node: its tag is the type, `name` the name, its text the field `text`, and all other attributes are
  * fields. Fields that are no texts have an element of their own, `<_field name="disks">2</_field>`, with JSON.
  */
+import { survivesJson } from '@muster/base';
 import { isDeepStrictEqual } from 'node:util';
 import type { Element } from 'slimdom';
 import { EngineError } from '../errors.ts';
@@ -100,21 +101,12 @@ function fieldElement(field: string, value: unknown): string {
   const form = tagged(value, () => {
     throw new EngineError('bad_options', { detail: `the field "${field}" has a value that XML cannot hold` });
   });
-  const isJson = fitsJson(value);
+  const isJson = survivesJson(value);
   const json = JSON.stringify(isJson ? value : form).replaceAll(
     illegal,
     (char) => `\\u${char.charCodeAt(0).toString(16)}`,
   );
   return `<${fieldTag}${attribute('name', field)}${isJson ? '' : ' as="tagged"'}>${content(json)}</${fieldTag}>`;
-}
-
-function fitsJson(value: unknown): boolean {
-  try {
-    return isDeepStrictEqual(JSON.parse(JSON.stringify(value)), value);
-  } catch {
-    // A bigint, for example.
-    return false;
-  }
 }
 
 const escapes: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };

@@ -4,7 +4,7 @@
  *
  * The first line of the file names its writer. The others are numbered by their place, since two threads append them.
  */
-import { isObject, pause, systemClock, wallClock } from '@muster/base';
+import { isObject, orUndefined, pause, systemClock, wallClock } from '@muster/base';
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -143,9 +143,9 @@ export class Spool {
     this.#isOver = true;
     const file = this.#file;
     if (file !== undefined) {
-      quietly(() => fs.writeFileSync(file, `${ended}\n`));
-      quietly(() => fs.closeSync(file));
-      if (!isNeeded && (last[0]?.number ?? 1) === 1) quietly(() => fs.rmSync(this.path));
+      orUndefined(() => fs.writeFileSync(file, `${ended}\n`));
+      orUndefined(() => fs.closeSync(file));
+      if (!isNeeded && (last[0]?.number ?? 1) === 1) orUndefined(() => fs.rmSync(this.path));
     }
     const message = `${this.#lost} lines are missing, since the node cannot write ${this.path}. Is its disk full?`;
     if (this.#lost > 0) this.#unwritten.push({ time: wallClock(), level: 'warn', message });
@@ -158,17 +158,17 @@ export class Spool {
     const { run, id, fence } = this.#attempt;
     const dir = dirname(this.path);
     if (!fs.existsSync(dir)) return;
-    for (const name of quietly(() => fs.readdirSync(dir)) ?? []) {
+    for (const name of orUndefined(() => fs.readdirSync(dir)) ?? []) {
       const found = join(dir, name);
       const header = name.startsWith(hashOf(run)) ? headerOf(found) : undefined;
       if (header === undefined || (id !== undefined && header.id !== undefined && header.id !== id)) {
-        quietly(() => sweep(found));
+        orUndefined(() => sweep(found));
         continue;
       }
       if (header.fence >= fence || name.endsWith(`.${fence}`)) continue;
       // Of several checkpoints that begin together, one gets the file.
       const path = join(dir, `${name.split('.')[0]}.${fence}`);
-      if (quietly(() => (fs.renameSync(found, path), true)) === undefined) continue;
+      if (orUndefined(() => (fs.renameSync(found, path), true)) === undefined) continue;
       const { checkpoint, attempt, isDryRun } = header;
       for (let cursor: Cursor = { after: 0 }, lines; (lines = await readRest(path, cursor)).length > 0;) {
         for (const { number, offset: _, ...line } of lines)
@@ -188,7 +188,7 @@ export class Spool {
   #append(line: Omit<SpooledLine, 'number'>): void {
     if (this.#isOver) return;
     const text = `${JSON.stringify(line)}\n`;
-    if (this.#unwrittenBytes === 0 && quietly(() => (fs.writeFileSync(this.open(), text), true))) return;
+    if (this.#unwrittenBytes === 0 && orUndefined(() => (fs.writeFileSync(this.open(), text), true))) return;
     this.#unwrittenBytes += text.length;
     if (this.#unwrittenBytes <= pageBytes.carried) this.#unwritten.push(line);
     else this.#lost += 1;
@@ -233,7 +233,7 @@ async function readRest(path: string, cursor: Cursor): Promise<readonly SpooledL
     if (isDead || hasEnded) break;
     await pause(50, { clock: systemClock });
   }
-  quietly(() => fs.rmSync(path));
+  orUndefined(() => fs.rmSync(path));
   return [];
 }
 
@@ -255,7 +255,7 @@ function readPage(path: string, { after, offset }: Cursor, bytes: number): { lin
     end += text.length + 1;
     if (number <= after) continue;
     size += text.length;
-    const line = quietly(() => JSON.parse(text.toString()) as JobLine);
+    const line = orUndefined(() => JSON.parse(text.toString()) as JobLine);
     lines.push({ ...(line ?? { time: wallClock(), level: 'warn', message: text.toString() }), number });
   }
   const last = lines.pop();
@@ -264,13 +264,13 @@ function readPage(path: string, { after, offset }: Cursor, bytes: number): { lin
 
 /** Whole lines only: the last one may be cut. */
 function* textsOf(path: string, offset: number): Generator<Buffer> {
-  const file = quietly(() => fs.openSync(path, 'r'));
+  const file = orUndefined(() => fs.openSync(path, 'r'));
   if (file === undefined) return;
   try {
     const begun: Buffer[] = [];
     for (let at = offset; ;) {
       const room = Buffer.allocUnsafe(2 ** 16);
-      let chunk = room.subarray(0, quietly(() => fs.readSync(file, room, 0, room.length, at)) ?? 0);
+      let chunk = room.subarray(0, orUndefined(() => fs.readSync(file, room, 0, room.length, at)) ?? 0);
       if (chunk.length === 0) return;
       at += chunk.length;
       for (let end; (end = chunk.indexOf(10)) >= 0; chunk = chunk.subarray(end + 1))
@@ -286,7 +286,7 @@ function headerOf(path: string): Header | undefined {
   // A pipe whose maker was killed would block its reader.
   if (path.endsWith('-pipe')) return undefined;
   const [text] = textsOf(path, 0);
-  const header = quietly((): unknown => JSON.parse(String(text)));
+  const header = orUndefined((): unknown => JSON.parse(String(text)));
   return isObject(header) ? (header as Header) : undefined;
 }
 
@@ -297,14 +297,6 @@ function sweep(path: string): void {
 /** In another container, another process may have the writer's id. Without /proc, a reused id costs a reader `dyingMs`. */
 function isAlive(writer: Header | undefined): boolean {
   return writer?.start !== undefined && startMarkOf(writer.pid) === writer.start;
-}
-
-function quietly<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
 }
 
 function pathOf(dataDir: string, { run, id = '', checkpoint, fence, attempt }: Attempt): string {
@@ -324,7 +316,7 @@ function plain(fields: unknown, forms: readonly string[]): Readonly<Record<strin
     return isSimple && text === shown(value) ? value : text;
   };
   const isRecord = isObject(fields) && !(fields instanceof Error) && !ArrayBuffer.isView(fields);
-  const names = isRecord ? quietly(() => Object.keys(fields)) : undefined;
+  const names = isRecord ? orUndefined(() => Object.keys(fields)) : undefined;
   // A Map or a Date has no keys.
   if (names === undefined || (names.length === 0 && !isPlain(fields))) return { value: simple(fields) };
   // No value with this key can travel.

@@ -1,4 +1,5 @@
 /** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
+import { orUndefined } from '@muster/base';
 import {
   badUsage,
   certificatesOf,
@@ -129,11 +130,7 @@ function certificates(args: Reach, roles: string): TlsOptions | undefined {
 
 /** Whose certificate it is: who shows it cannot be anybody else. Undefined for a file that TLS will complain of. */
 function nameIn(cert: string): string | undefined {
-  try {
-    return /^CN=(.+)$/m.exec(new X509Certificate(readGiven(cert)).subject)?.[1];
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => /^CN=(.+)$/m.exec(new X509Certificate(readGiven(cert)).subject)?.[1]);
 }
 
 type Proof = Pick<OperateOptions, 'secret' | 'roleKey' | 'role'>;

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage } from 'node:http';
 import type { Http2ServerRequest } from 'node:http2';
@@ -49,8 +49,7 @@ function rawOf(request: HttpRequest): NodeRequest | WebRequest {
     return request as NodeRequest | WebRequest;
   if (typeof shape?.raw === 'object') return rawOf(shape.raw as HttpRequest);
   if (typeof shape?.req === 'object') return rawOf(shape.req as HttpRequest);
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     "fromRequest takes a request: node:http's, Express's or Fastify's, a Request of the fetch standard, or Hono's context.",
   );
 }

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 
 /** Rows to be sent: a stream of a cluster, or anything that can be looped over. */
 export interface Rows<Row> extends AsyncIterable<Row> {
@@ -11,8 +11,7 @@ export interface Rows<Row> extends AsyncIterable<Row> {
 /** @throws ClusterError `bad_options` for what cannot be looped over: the promise of a value, say. */
 export function checkRows(rows: unknown): void {
   if (typeof rows === 'object' && rows !== null && Symbol.asyncIterator in rows) return;
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     'Rows are what stream(), scatter() or merge() give, or an async generator; a value is answered as it is.',
   );
 }

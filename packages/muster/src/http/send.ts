@@ -1,4 +1,4 @@
-import { ClusterError, systemClock, warnOfUnknown } from '@muster/base';
+import { badOptions, systemClock, warnOfUnknown } from '@muster/base';
 import type { ServerResponse } from 'node:http';
 import type { Http2ServerResponse } from 'node:http2';
 import { Body } from './body.ts';
@@ -47,8 +47,7 @@ async function send<Row>(to: HttpResponse, rows: Rows<Row>, format: Format<Row>)
   checkRows(rows);
   if (!isResponse(to)) {
     await rows.return?.(); // Nobody else would end their jobs.
-    throw new ClusterError(
-      'bad_options',
+    throw badOptions(
       "Rows are sent to a response of node:http, node:http2 or Express, or to Fastify's reply; for Hono and the fetch standard there are ndjsonResponse and sseResponse.",
     );
   }

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -28,8 +28,7 @@ export async function keptDirectory(
   const needed = await neededNodes(path);
   if (needed <= count) return path;
   const last = join(path, `n${needed}`);
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     `${last} has logs of durable actors, so ${option} must be at least ${needed}; got ${count}. To go on with fewer, run ` +
       `"muster actors move ${join(last, 'logs')} ${join(path, 'n1', 'logs')}", and remove ${last}.`,
   );

@@ -1,4 +1,4 @@
-import { isDoneWithin, messageOf, systemClock, warnOfUnknown, within } from '@muster/base';
+import { isDoneWithin, messageOf, orUndefined, systemClock, warnOfUnknown, within } from '@muster/base';
 import { ownFile, warnOnce } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -276,9 +276,5 @@ interface LogLine {
 
 /** The last line of a node that was killed may be incomplete. */
 function parsed(line: string): HistoryLine | LogLine | undefined {
-  try {
-    return JSON.parse(line) as HistoryLine | LogLine;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => JSON.parse(line) as HistoryLine | LogLine);
 }

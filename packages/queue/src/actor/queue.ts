@@ -1,4 +1,4 @@
-import { ClusterError, shown } from '@muster/base';
+import { badOptions, shown } from '@muster/base';
 import { ownActor } from '@muster/own-actor';
 import { actorKey, workHandler, type Handlers } from '../protocol.ts';
 import type { Fact } from '../state/facts.ts';
@@ -22,8 +22,7 @@ class State {
   #isReplayed = false;
 
   constructor(declared: Declared, ctx: ActorContext) {
-    if (ctx.key !== actorKey)
-      throw new ClusterError('bad_options', `"${declared.name}" is a queue; use cluster.queue('${declared.name}').`);
+    if (ctx.key !== actorKey) throw badOptions(`"${declared.name}" is a queue; use cluster.queue('${declared.name}').`);
     this.table = new Table(declared.settings);
     this.#declared = declared;
     this.#ctx = ctx;
@@ -106,8 +105,7 @@ function place(declared: Declared, name: string, jobs: readonly string[]): void 
   Object.assign(declared, { name, jobs });
   for (const [schedule, { job }] of declared.settings.schedules)
     if (!jobs.includes(job.job))
-      throw new ClusterError(
-        'bad_options',
+      throw badOptions(
         `The schedule "${schedule}" of the queue "${name}" names the job ${shown(job.job)}, which the module does not export.`,
       );
 }

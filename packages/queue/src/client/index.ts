@@ -1,5 +1,3 @@
 // For coordinators and executors, which make the handles. It is small, since each of them loads it.
-export type { Queued } from '../protocol.ts';
-export type { QueueHost } from './link.ts';
 export { Queues, queuesAt } from './queues.ts';
 export type { Queue, QueuedJob, QueueHandleOptions } from './queue.ts';

@@ -1,7 +1,6 @@
 import type { Retrying } from '../protocol.ts';
-import type { Fact } from './facts.ts';
+import type { Fact, Value } from './facts.ts';
 import { isStored, kept, valueOf, type Job, type Life } from './job.ts';
-import type { Value } from './facts.ts';
 import { newerLog, type Table } from './table.ts';
 
 type StoredLife = Omit<Life, 'result'> & { readonly result: Value | undefined };

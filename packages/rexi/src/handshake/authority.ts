@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 
 /** The transport of a link: plain, or with TLS. */
 export type Scheme = 'ws' | 'wss';
@@ -25,8 +25,7 @@ export function authorityOf(address: string): string {
   const [, scheme = '', host] = /^(wss?):\/\/([^/]+)\/?$/i.exec(address) ?? [];
   const authority = normalAuthority(host, scheme.toLowerCase() as Scheme);
   if (authority === undefined) {
-    throw new ClusterError(
-      'bad_options',
+    throw badOptions(
       `Invalid address ${JSON.stringify(address)}; expected "wss://host:port", "ws://host:port" or "unix:name".`,
     );
   }

@@ -1,3 +1,5 @@
+import { orUndefined } from '@muster/base';
+
 /** The authentication scheme in `Authorization`, `WWW-Authenticate` and `Rexi-Proof`. */
 export const scheme = 'Rexi';
 
@@ -42,9 +44,5 @@ export function writeText(text: string): string {
 
 /** Decodes percent-encoded UTF-8. Undefined: it is invalid. */
 export function readText(text: string | undefined): string | undefined {
-  try {
-    return text === undefined ? undefined : decodeURIComponent(text);
-  } catch {
-    return undefined;
-  }
+  return text === undefined ? undefined : orUndefined(() => decodeURIComponent(text));
 }

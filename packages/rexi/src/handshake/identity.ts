@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 import { incarnationOf } from '../ref.ts';
 import type { Entropy, Identity, Keys, Role } from '../seams.ts';
 
@@ -18,10 +18,7 @@ const pkcs8 = Buffer.from('302e020100300506032b657004220420', 'hex');
  */
 export function newIdentity(role: Role, id: string, entropy: Entropy): Identity {
   if (!isId(id)) {
-    throw new ClusterError(
-      'bad_options',
-      `A node id must have 1 to ${idBytes} bytes of well-formed text; got ${JSON.stringify(id)}.`,
-    );
+    throw badOptions(`A node id must have 1 to ${idBytes} bytes of well-formed text; got ${JSON.stringify(id)}.`);
   }
   const seed = entropy.bytes(keyBytes);
   return { role, id, incarnation: incarnationOf(keysOf(entropy).publicKey(seed)), seed };

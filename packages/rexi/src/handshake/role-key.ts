@@ -1,5 +1,5 @@
 import { hkdfSync } from 'node:crypto';
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import type { Credential, Role, RoleKey } from '../seams.ts';
 import { readBytes, writeBytes } from './header.ts';
 import { keyBytes } from './identity.ts';
@@ -53,7 +53,7 @@ const mark = 'muster-role-key';
  */
 export function formatRoleKey(secret: Uint8Array, role: Role): string {
   if (!keyedRoles.includes(role)) {
-    throw bad(`The role "${role}" has no key of its own; available keys: ${keyedRoles.join(' and ')}.`);
+    throw badOptions(`The role "${role}" has no key of its own; available keys: ${keyedRoles.join(' and ')}.`);
   }
   return `${mark} ${role} ${writeBytes(roleKey(secret, role))}`;
 }
@@ -69,9 +69,5 @@ export function parseRoleKey(text: string): RoleKey {
   const role = keyedRoles.find((known) => known === name);
   const key = readBytes(printed, keyBytes);
   if (first === mark && role && key && rest.length === 0) return { role, key };
-  throw bad(`Invalid role key; expected the form "${mark} observer …".`);
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
+  throw badOptions(`Invalid role key; expected the form "${mark} observer …".`);
 }

@@ -1,5 +1,6 @@
+import { asBuffer } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { aligned, asBuffer, headerBytes, Tag, withHeader } from './form.ts';
+import { aligned, headerBytes, Tag, withHeader } from './form.ts';
 import { arrayFrom, arrayOf } from './arrays.ts';
 
 /** Minimum size in bytes for this format. */

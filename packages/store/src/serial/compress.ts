@@ -1,7 +1,7 @@
-import { ClusterError } from '@muster/base';
+import { asBuffer, badOptions } from '@muster/base';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { argumentOf, asBuffer, headerBytes, Tag, tagOf, withHeader } from './form.ts';
+import { argumentOf, headerBytes, Tag, tagOf, withHeader } from './form.ts';
 
 export type Algorithm = 'zstd' | 'brotli' | 'gzip';
 
@@ -35,14 +35,10 @@ const longest = 2 ** 30;
 
 /** @throws ClusterError `bad_options` */
 export function checkCompress({ above, with: name }: CompressOptions): void {
-  if (!(above >= 0))
-    throw new ClusterError('bad_options', `compress.above must be a non-negative number of bytes; got ${above}.`);
+  if (!(above >= 0)) throw badOptions(`compress.above must be a non-negative number of bytes; got ${above}.`);
   if (name === undefined || methods.get(name)?.compress) return;
   const known = [...methods].filter(([, { compress }]) => compress).map(([each]) => each);
-  throw new ClusterError(
-    'bad_options',
-    `compress.with must be one of ${known.join(', ')} on this version of Node; got "${name}".`,
-  );
+  throw badOptions(`compress.with must be one of ${known.join(', ')} on this version of Node; got "${name}".`);
 }
 
 /** Compresses the object if requested and useful. Runs outside the event loop. */

@@ -74,8 +74,3 @@ export function argumentOf(bytes: Uint8Array): number {
 export function aligned(length: number): number {
   return (length + 7) & ~7;
 }
-
-/** The same memory as a Buffer. */
-export function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, byteLength);
-}

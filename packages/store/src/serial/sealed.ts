@@ -1,6 +1,7 @@
+import { asBuffer } from '@muster/base';
 import { crc32 } from 'node:zlib';
 import { storedVersion } from '@muster/rexi';
-import { asBuffer, headerBytes, isRaw } from './form.ts';
+import { headerBytes, isRaw } from './form.ts';
 
 /*
  * The second generation of formats puts the length and checksum of an object before it, so that a store which has lost a part is found

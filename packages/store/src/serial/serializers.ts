@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions } from '@muster/base';
 
 /** Encodes and decodes one kind of value. Readers must know it by the same name. Never evaluate decoded data. */
 export interface Serializer<T = unknown> {
@@ -18,11 +18,8 @@ const nameForm = /^[A-Za-z0-9_.-]{1,64}$/;
  */
 export function registerSerializer<T>(name: string, serializer: Serializer<T>): void {
   if (!nameForm.test(name))
-    throw new ClusterError(
-      'bad_options',
-      `The name of a serializer must have 1 to 64 letters, digits, _, . and -; got "${name}".`,
-    );
-  if (byName.has(name)) throw new ClusterError('bad_options', `The serializer "${name}" is registered already.`);
+    throw badOptions(`The name of a serializer must have 1 to 64 letters, digits, _, . and -; got "${name}".`);
+  if (byName.has(name)) throw badOptions(`The serializer "${name}" is registered already.`);
   byName.set(name, serializer);
 }
 

@@ -1,8 +1,8 @@
-import { ClusterError } from '@muster/base';
+import { asBuffer, ClusterError } from '@muster/base';
 import { hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
 import { arrayFrom, arrayOf } from './arrays.ts';
 import { decodeColumns, encodeColumns } from './columns.ts';
-import { aligned, argumentOf, asBuffer, headerBytes, isRaw, NewerFormat, Tag, tagOf, withHeader } from './form.ts';
+import { aligned, argumentOf, headerBytes, isRaw, NewerFormat, Tag, tagOf, withHeader } from './form.ts';
 import { findSerializer, serializerFor } from './serializers.ts';
 
 /** Encodes values as bytes. */

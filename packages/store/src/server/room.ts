@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { badOptions } from '@muster/base';
 import { StoreError } from '../errors.ts';
 
 /** The size of an entry besides the object's bytes, so that the number of empty objects is limited too. */
@@ -28,13 +28,9 @@ export class Room {
 
   /** @throws ClusterError `bad_options` */
   constructor({ budget, whenFull }: RoomOptions) {
-    if (!(budget > 0))
-      throw new ClusterError(
-        'bad_options',
-        `The budget of a server must be a positive number of bytes; got ${budget}.`,
-      );
+    if (!(budget > 0)) throw badOptions(`The budget of a server must be a positive number of bytes; got ${budget}.`);
     if (!policies.includes(whenFull)) {
-      throw new ClusterError('bad_options', `whenFull must be one of ${policies.join(', ')}; got "${whenFull}".`);
+      throw badOptions(`whenFull must be one of ${policies.join(', ')}; got "${whenFull}".`);
     }
     this.budget = budget;
     this.whenFull = whenFull;

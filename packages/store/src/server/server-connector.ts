@@ -1,4 +1,4 @@
-import { within } from '@muster/base';
+import { orUndefined, within } from '@muster/base';
 import { shown } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
@@ -427,11 +427,7 @@ function isAbsence(code: string): boolean {
 }
 
 function parseOrNothing(key: string): ServerKey | undefined {
-  try {
-    return parseServerKey(key);
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => parseServerKey(key));
 }
 
 /** A key of the own server with another address was manipulated. */

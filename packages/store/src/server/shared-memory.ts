@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import {
   closeSync,
   constants,
@@ -38,9 +39,10 @@ const share = 4;
 /** Number of allocated blocks. */
 let made = 0;
 
+/** Some machines have no such files or no room for them, and some sandboxes forbid them, so each step may fail. */
 export const memoryOfMachine: MemorySharing = {
   make: () =>
-    unlessImpossible(() => {
+    orUndefined(() => {
       const { blocks, bsize } = statfsSync(directory);
       if (blocks > 0 && (made + 1) * size * share > blocks * bsize) return undefined; // 0: no separate limit.
       const pid = Number(readlinkSync('/proc/self')); // Read first, before anything has to be closed, because some systems have no /proc.
@@ -52,7 +54,7 @@ export const memoryOfMachine: MemorySharing = {
       return { memory, offer: { pid, descriptor, device, inode, size } };
     }),
   open: ({ pid: owner, descriptor, device, inode, size: bytes }) =>
-    unlessImpossible(() => {
+    orUndefined(() => {
       const path = `/proc/${owner}/fd/${descriptor}`;
       const isIt = ({ dev, ino }: Stats): boolean => dev === device && ino === inode;
       if (!isIt(statSync(path))) return undefined;
@@ -62,15 +64,6 @@ export const memoryOfMachine: MemorySharing = {
       return undefined;
     }),
 };
-
-/** Some machines have no such files or no room for them, and some sandboxes forbid them. */
-function unlessImpossible<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
-}
 
 function lengthOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0);
@@ -88,11 +81,11 @@ class FileMemory implements SharedMemory {
   }
 
   write(parts: readonly Uint8Array[], at: number): boolean {
-    return unlessImpossible(() => writevSync(this.#descriptor, parts, front + at)) === lengthOf(parts);
+    return orUndefined(() => writevSync(this.#descriptor, parts, front + at)) === lengthOf(parts);
   }
 
   read(parts: readonly Uint8Array[], at: number): boolean {
-    return unlessImpossible(() => readvSync(this.#descriptor, parts, front + at)) === lengthOf(parts);
+    return orUndefined(() => readvSync(this.#descriptor, parts, front + at)) === lengthOf(parts);
   }
 
   close(): void {

@@ -1,5 +1,5 @@
 import { isAnswer, stateOf } from '@muster/backends/nats';
-import { ClusterError, pause } from '@muster/base';
+import { badOptions, ClusterError, pause } from '@muster/base';
 import type { ConsumerConfig, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 import { labelled, labelOf } from './label.ts';
@@ -59,7 +59,7 @@ export class Move {
     const isOurs = stream && (labelOf(stream.config).isMoving === true || this.#isClosed(stream.config));
     if (plan && stream && !isOurs && labelOf(stream.config).isMoving === false) return this.#finish();
     if (plan && stream && !isOurs && stream.state.messages > 0)
-      throw refusal(
+      throw badOptions(
         `The topic "${this.#topic}" has got events during its move. Its earlier events are in the stream ${this.#copy}. Let its groups finish, stop all clients, and move it again.`,
       );
     if (plan === undefined && (stream === undefined || isLog(stream))) return undefined;
@@ -93,12 +93,12 @@ export class Move {
     const { config } = stream;
     const running = (await this.#places.consumers(this.#topic))?.find((one) => one.num_waiting > 0);
     if (running)
-      throw refusal(
+      throw badOptions(
         `A consumer of "${running.name}" reads the topic "${this.#topic}": stop its consumers and producers first.`,
       );
     // It would make the deleted stream anew, without the groups that it does not name.
     if (await new Producers(this.#places, this.#topic).isAnyHeard())
-      throw refusal(
+      throw badOptions(
         `A producer has the topic "${this.#topic}" open: stop its producers and consumers first. If one was killed, wait 30 s.`,
       );
     // What an earlier attempt has copied stays: the server may have dropped it from the stream in a restart since.
@@ -221,8 +221,4 @@ export class Move {
     const text = `The move of "${this.#topic}" was interrupted. Run it again before you start the topic's clients.`;
     throw new ClusterError('cancelled', text, { cause: this.#signal.reason });
   }
-}
-
-function refusal(text: string): ClusterError {
-  return new ClusterError('bad_options', text);
 }

@@ -1,4 +1,4 @@
-import { ClusterError, encodeName, systemEntropy, type Timer } from '@muster/base';
+import { asBuffer, ClusterError, encodeName, systemEntropy, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
 import { badPosition, decodeName, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
@@ -289,8 +289,4 @@ function startOf(from: From): string {
 function fenced(topic: string): ClusterError {
   const text = `Redis has lost its data, or has not heard this producer for an hour. It no longer knows the stored values of events for "${topic}": send them again.`;
   return new ClusterError('fenced', text, { detail: topic });
-}
-
-function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, byteLength);
 }

@@ -5,7 +5,6 @@ import { ClusterError } from '@muster/rexi';
 import type { ActorRole, JobEntry } from '../contract/executor.ts';
 import type { Draining, HandOver } from '../contract/hand-over.ts';
 import type { JobView } from '../contract/views.ts';
-import { withKey } from './life/keyed-turn.ts';
 import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
 import { Lives, notDurable, wakes } from './journal/lives.ts';
@@ -338,4 +337,24 @@ function roleOf({ entry }: JobView): ActorRole {
 function unusable(name: string, cause: unknown): ClusterError {
   const text = messageOf(cause);
   return new ClusterError('unavailable', `The log of actor ${name} cannot be used: ${text}`, { cause });
+}
+
+/**
+ * The listener for a message with an idempotency key. The executor finds the key in the address, and knows the replies.
+ * @throws ClusterError `bad_options` if the message cannot have a key
+ */
+function withKey({ entry, task }: JobView, told: MessageListener): MessageListener {
+  if (entry.actor?.rules.durable !== true || entry.stream) {
+    const text = `idempotencyKey needs a durable actor, and a handler that returns one value; got "${entry.name}".`;
+    throw new ClusterError('bad_options', text, { detail: 'idempotencyKey' });
+  }
+  const tooOld =
+    'The executors of the node run an older version without idempotencyKey; install the version of the node.';
+  return {
+    refuse: told.refuse,
+    turn: (turn) =>
+      turn.executor.understands?.('idempotency-keys') === false
+        ? told.refuse(new ClusterError('version_mismatch', tooOld))
+        : told.turn({ ...turn, address: task.shard }),
+  };
 }

@@ -1,4 +1,5 @@
-import { ClusterError, valueLimits, ValueCodec } from '@muster/rexi';
+import { badOptions } from '@muster/base';
+import { valueLimits, ValueCodec } from '@muster/rexi';
 
 /** The actor that a message is for, from the part of the cast. */
 export interface ActorAddress {
@@ -24,8 +25,7 @@ export function readAddress(part: Uint8Array, job: string): ActorAddress {
   if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= longestActorKey)
     return { key, ...(typeof idempotencyKey === 'string' && { isKeyed: true }), ...(joins === true && { joins }) };
   const [kind, handler] = [job.slice(0, job.indexOf('.')), job.slice(job.indexOf('.') + 1)];
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     `"${job}" is a message to an actor; name the actor: cluster.actor('${kind}', KEY).call('${handler}', …), or stream.`,
   );
 }

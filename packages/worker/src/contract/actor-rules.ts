@@ -1,4 +1,4 @@
-import { anInteger, anything, aSwitch, checkOptions, ClusterError, oneOf, type Rule, type Rules } from '@muster/base';
+import { anInteger, anything, aSwitch, badOptions, checkOptions, oneOf, type Rule, type Rules } from '@muster/base';
 import type { Isolation } from './isolation.ts';
 import type { JobLimits } from './limits.ts';
 import type { RestartPolicy } from '../supervisor/spec.ts';
@@ -211,8 +211,7 @@ export function rulesOf(
   const wrong = wrongRule(rules);
   if (wrong === undefined) return rules;
   const value = { ...rules, idleMs, snapshotMs }[wrong];
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     `The actor "${kind}": ${optionPaths[wrong] ?? wrong} must be ${checks[wrong].is}; got ${JSON.stringify(value)}.`,
     { detail: wrong },
   );

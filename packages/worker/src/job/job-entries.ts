@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { mostListed } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
 import { wrongRule } from '../contract/actor-rules.ts';
@@ -13,19 +14,11 @@ const maxNameBytes = 128;
  * @throws InvalidMessage
  */
 export function readEntries(json: string): JobEntry[] {
-  const entries = parsed(json);
+  const entries = orUndefined((): unknown => JSON.parse(json));
   if (!Array.isArray(entries) || !entries.every(isEntry)) throw new InvalidMessage('a table of jobs that is none');
   if (entries.length > mostListed)
     throw new InvalidMessage(`a table of ${entries.length} jobs; the limit is ${mostListed}`);
   return entries;
-}
-
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    return undefined;
-  }
 }
 
 function isEntry(value: unknown): value is JobEntry {

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { badOptions } from '@muster/base';
 import type { StandardSchema } from './standard-schema.ts';
 import type { ActorOptions, Handler } from './actor.ts';
 import type { ActorRules } from '../contract/actor-rules.ts';
@@ -17,7 +17,7 @@ export interface Kind {
 /** @throws ClusterError `bad_options` for an invalid definition */
 export function readKind(kind: string, options: ActorOptions<unknown, unknown, unknown>): Kind {
   // Actors are named `kind/key`, and their messages `kind.handler`.
-  if (/[./]/.test(kind)) throw bad(`Invalid actor name "${kind}": it must not contain a dot or a slash.`);
+  if (/[./]/.test(kind)) throw badOptions(`Invalid actor name "${kind}": it must not contain a dot or a slash.`);
   const {
     init,
     terminate,
@@ -33,19 +33,19 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
   } = options;
   checkHooks(kind, { init, terminate, trapExit, onReminder, apply, snapshot, restore });
   if (manner.durable !== true && (onReminder ?? manner.expireMs) !== undefined)
-    throw bad(`The actor "${kind}": ${onReminder ? 'onReminder' : 'expireMs'} requires "durable: true".`);
+    throw badOptions(`The actor "${kind}": ${onReminder ? 'onReminder' : 'expireMs'} requires "durable: true".`);
   if ((apply !== undefined) !== (manner.durable === true))
-    throw bad(`The actor "${kind}" needs both "durable: true" and "apply", or neither.`);
+    throw badOptions(`The actor "${kind}" needs both "durable: true" and "apply", or neither.`);
   const all = handlersOf(kind, handlers ?? {});
   const schemas = schemasOf(kind, args);
   const check = (names: Iterable<string>, what: string): void => {
     for (const name of names)
-      if (!all.has(name)) throw bad(`The actor "${kind}" has no handler "${name}", which cannot ${what}.`);
+      if (!all.has(name)) throw badOptions(`The actor "${kind}" has no handler "${name}", which cannot ${what}.`);
   };
   check(concurrent, 'be concurrent');
   check(schemas.keys(), 'take "args"');
   if (manner.snapshotMs !== undefined && snapshot === undefined)
-    throw bad(`The actor "${kind}": snapshotMs requires "snapshot" and "restore".`);
+    throw badOptions(`The actor "${kind}": snapshotMs requires "snapshot" and "restore".`);
   const rules = rulesOf(kind, manner, {
     keeps: snapshot !== undefined,
     traps: trapExit !== undefined,
@@ -59,27 +59,30 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
 /** The agent chooses the reminder, and passes it as the arguments. */
 function reminderHandler(kind: string, options: ActorOptions<unknown, unknown, unknown>): Handler<unknown> {
   return async (state, reminder, ctx) => {
-    if (options.onReminder === undefined) throw bad(`The actor "${kind}" has a due reminder, but no "onReminder".`);
+    if (options.onReminder === undefined)
+      throw badOptions(`The actor "${kind}" has a due reminder, but no "onReminder".`);
     await options.onReminder(state, reminder, ctx);
   };
 }
 
 function checkHooks(kind: string, { init, ...hooks }: Readonly<Record<string, unknown>>): void {
-  if (typeof init !== 'function') throw bad(`The actor "${kind}" has no function "init".`);
+  if (typeof init !== 'function') throw badOptions(`The actor "${kind}" has no function "init".`);
   for (const [name, hook] of Object.entries(hooks)) {
     if (hook !== undefined && typeof hook !== 'function')
-      throw bad(`The actor "${kind}": ${name} must be a function; got ${typeof hook}.`);
+      throw badOptions(`The actor "${kind}": ${name} must be a function; got ${typeof hook}.`);
   }
   if ((hooks['snapshot'] === undefined) !== (hooks['restore'] === undefined))
-    throw bad(`The actor "${kind}" needs both "snapshot" and "restore", or neither.`);
+    throw badOptions(`The actor "${kind}" needs both "snapshot" and "restore", or neither.`);
 }
 
 function handlersOf(kind: string, handlers: object): ReadonlyMap<string, Handler<unknown>> {
   const all = new Map<string, unknown>(Object.entries(handlers));
-  if (all.size === 0) throw bad(`The actor "${kind}" has no handlers; define some by name in "handlers".`);
+  if (all.size === 0) throw badOptions(`The actor "${kind}" has no handlers; define some by name in "handlers".`);
   for (const [name, handler] of all) {
-    if (name.startsWith('$')) throw bad(`The actor "${kind}": the handler name "${name}" must not start with $.`);
-    if (typeof handler !== 'function') throw bad(`The actor "${kind}": the handler "${name}" must be a function.`);
+    if (name.startsWith('$'))
+      throw badOptions(`The actor "${kind}": the handler name "${name}" must not start with $.`);
+    if (typeof handler !== 'function')
+      throw badOptions(`The actor "${kind}": the handler "${name}" must be a function.`);
   }
   return all as Map<string, Handler<unknown>>;
 }
@@ -89,11 +92,7 @@ function schemasOf(kind: string, args: object): ReadonlyMap<string, StandardSche
   for (const [name, schema] of all) {
     // Schemas of some libraries are functions.
     if (!(schema instanceof Object && '~standard' in schema))
-      throw bad(`The actor "${kind}": the args of "${name}" must be a Standard Schema.`);
+      throw badOptions(`The actor "${kind}": the args of "${name}" must be a Standard Schema.`);
   }
   return all as Map<string, StandardSchema>;
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }

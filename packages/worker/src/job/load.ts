@@ -1,4 +1,5 @@
-import { ClusterError, isReservedName, rowsName } from '@muster/rexi';
+import { badOptions } from '@muster/base';
+import { isReservedName, rowsName } from '@muster/rexi';
 import { resolveRefs } from '@muster/store';
 import type { Actor, Handler } from './actor.ts';
 import { actorMark } from './actor.ts';
@@ -53,17 +54,19 @@ export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap
     if (!isQueue(exported)) continue;
     const [first] = exports.find(([, other]) => other === exported) ?? [];
     if (first !== name)
-      throw bad(`"${first}" and "${name}" are the same queue, which can have only one name; call queue() for each.`);
+      throw badOptions(
+        `"${first}" and "${name}" are the same queue, which can have only one name; call queue() for each.`,
+      );
     exported[queueMark](name, namesOfJobs(exports));
   }
   for (const [name, exported] of exports) {
     for (const described of describe(name, exported, files)) {
-      if (table.has(described.name)) throw bad(`Two jobs have the name "${described.name}"; rename one.`);
+      if (table.has(described.name)) throw badOptions(`Two jobs have the name "${described.name}"; rename one.`);
       table.set(described.name, described);
     }
   }
   if (table.size === 0)
-    throw bad('The jobs module exports no jobs; export async functions or async generators by name.');
+    throw badOptions('The jobs module exports no jobs; export async functions or async generators by name.');
   return table;
 }
 
@@ -87,7 +90,7 @@ function exportsOf(namespace: object): [string, unknown][] {
   const isModule = typeof whole === 'object' && whole !== null && !(jobMark in whole || actorMark in whole);
   // If it was compiled from an ES module, `default` is that module's default export.
   if (!isModule || ('default' in whole && whole.default !== whole))
-    throw bad('The jobs module has a default export; export jobs by name.');
+    throw badOptions('The jobs module has a default export; export jobs by name.');
   const { default: _itself, __esModule: _mark, ...all } = { ...whole, ...named } as Record<string, unknown>;
   return Object.entries(all);
 }
@@ -108,7 +111,7 @@ function placed(job: Partial<Job> & Placed, place: Place): LoadedJob[] {
   const { run, about } = job[placeMark](place);
   const own = entry(place.name, { ...job, run });
   if (Buffer.byteLength(about.name) > maxNameBytes)
-    throw bad(`The name of the job "${place.name}" is too long; shorten it.`);
+    throw badOptions(`The name of the job "${place.name}" is too long; shorten it.`);
   return [own, { ...own, ...about }];
 }
 
@@ -136,16 +139,16 @@ function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): Loaded
   const { run, args, isolation, lane, limits, idempotent, resumable, ranged } = described;
   checkName(name);
   checkOptions(name, described);
-  if (typeof run !== 'function') throw bad(`The job "${name}" has no function "run".`);
+  if (typeof run !== 'function') throw badOptions(`The job "${name}" has no function "run".`);
   if (isolation !== undefined && !isIsolation(isolation))
-    throw bad(
+    throw badOptions(
       `The job "${name}" has the unknown isolation "${String(isolation)}"; use "shared", "exclusive" or "inline".`,
     );
   const alone = limits !== undefined && limitsProcess(name, limits, isolation);
   const [stream, streamed] = streamOf(name, described);
   const refs = refArgs(name, args);
   if (resumable === true && !stream)
-    throw bad(`The job "${name}" is a function and has no rows; only a generator can be resumable.`);
+    throw badOptions(`The job "${name}" is a function and has no rows; only a generator can be resumable.`);
   return {
     name,
     stream,
@@ -165,20 +168,22 @@ function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): Loaded
 function checkOptions(name: string, described: Partial<Job>): void {
   const unknownOption = Object.keys(described).find((option) => !options.includes(option));
   if (unknownOption !== undefined)
-    throw bad(`The job "${name}" has the unknown option "${unknownOption}"; known options: ${options.join(', ')}.`);
+    throw badOptions(
+      `The job "${name}" has the unknown option "${unknownOption}"; known options: ${options.join(', ')}.`,
+    );
   const { lane, idempotent, resumable, ranged, stream } = described as Readonly<Record<string, unknown>>;
   if (lane !== undefined && (typeof lane !== 'string' || lane === ''))
-    throw bad(`The job "${name}": lane must be the name of a lane; got ${JSON.stringify(lane)}.`);
+    throw badOptions(`The job "${name}": lane must be the name of a lane; got ${JSON.stringify(lane)}.`);
   for (const [option, value] of Object.entries({ idempotent, resumable, ranged, stream })) {
     if (value !== undefined && typeof value !== 'boolean')
-      throw bad(`The job "${name}": ${option} must be true or false; got ${JSON.stringify(value)}.`);
+      throw badOptions(`The job "${name}": ${option} must be true or false; got ${JSON.stringify(value)}.`);
   }
 }
 
 function refArgs(name: string, args: Job['args']): RefArgs {
   if (typeof args !== 'string') return 'refs';
   if (args === 'refs' || args === 'lazy' || args === 'values') return args;
-  throw bad(`The job "${name}" has invalid args "${String(args)}"; use "refs", "lazy", "values" or a schema.`);
+  throw badOptions(`The job "${name}" has invalid args "${String(args)}"; use "refs", "lazy", "values" or a schema.`);
 }
 
 /** The contexts of jobs that never began, since a value of their arguments could not be fetched. */
@@ -202,7 +207,7 @@ function limitsProcess(name: string, limits: JobLimits, isolation: Isolation | u
   checkLimits(limits, `The job "${name}"`);
   const found = ofProcesses.find((limit) => limits[limit] !== undefined);
   if (found !== undefined && isolation !== undefined && isolation !== 'exclusive')
-    throw bad(
+    throw badOptions(
       `The job "${name}" is "${isolation}" and limits ${found}, which applies to a whole process; make it "exclusive", or limit its lane at the node.`,
     );
   return found !== undefined;
@@ -219,7 +224,9 @@ function withLimits(kind: string, { options: said }: Actor, message: LoadedJob):
   const { limits } = said as { readonly limits?: JobLimits };
   if (limits === undefined) return message;
   if (limits.heap !== undefined)
-    throw bad(`The actor "${kind}" limits heap, which is fixed when a process starts; limit its memory instead.`);
+    throw badOptions(
+      `The actor "${kind}" limits heap, which is fixed when a process starts; limit its memory instead.`,
+    );
   limitsProcess(message.name, limits, message.isolation);
   return { ...message, limits };
 }
@@ -230,11 +237,11 @@ function defaultIsolation(stream: boolean): Isolation {
 
 function checkName(name: string): void {
   if (isReservedName(name))
-    throw bad(
+    throw badOptions(
       `"${name}" cannot be the name of a job, because JavaScript reads this property of every value; rename it, or do not export it.`,
     );
   if (name === '' || Buffer.byteLength(name) > maxNameBytes) {
-    throw bad(`Invalid job name "${name.slice(0, maxNameBytes)}"; use 1 to ${maxNameBytes} bytes.`);
+    throw badOptions(`Invalid job name "${name.slice(0, maxNameBytes)}"; use 1 to ${maxNameBytes} bytes.`);
   }
 }
 
@@ -244,9 +251,9 @@ function streamOf(
   { run, stream, resumable }: Partial<Job> & Pick<Job, 'run'>,
 ): [boolean, LoadedJob['run']] {
   const kind = kindOf(run);
-  if (kind === 'plain rows') throw bad(`The job "${name}" is a synchronous generator; use "async function*".`);
+  if (kind === 'plain rows') throw badOptions(`The job "${name}" is a synchronous generator; use "async function*".`);
   if (kind === 'rows' && stream === false)
-    throw bad(`The job "${name}" is an async generator and cannot have stream: false.`);
+    throw badOptions(`The job "${name}" is an async generator and cannot have stream: false.`);
   const isStream = stream ?? (kind === 'rows' || (kind === 'either' && resumable === true));
   const own = run as LoadedJob['run'];
   return [isStream, isStream && kind !== 'rows' ? runForRows(name, own) : own];
@@ -262,8 +269,4 @@ function isJob(value: unknown): value is Job {
 
 function isClass(value: object): boolean {
   return /^class\b/.test(Function.prototype.toString.call(value));
-}
-
-function bad(what: string): ClusterError {
-  return new ClusterError('bad_options', what);
 }

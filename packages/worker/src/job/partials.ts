@@ -1,4 +1,5 @@
-import { ClusterError, systemClock } from '@muster/rexi';
+import { badOptions } from '@muster/base';
+import { systemClock } from '@muster/rexi';
 import type { GroupKey, Grouping, GroupPart } from '@muster/rexi/reduction';
 import { GroupTable } from '@muster/rexi/reduction';
 import type { JobContext } from './context.ts';
@@ -35,8 +36,7 @@ export async function* partials<Row, const Key extends GroupKey, Results>(
   grouping: Grouping<Row, Key, Results>,
 ): AsyncGenerator<GroupPart<Key, Results>, void, undefined> {
   if (startAfter !== undefined)
-    throw new ClusterError(
-      'bad_options',
+    throw badOptions(
       'A job with partials cannot be resumable, because it starts from the beginning, and rows that were already sent would count twice.',
     );
   const table = new GroupTable(grouping, groupLevel);

@@ -1,3 +1,4 @@
+import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
 import { Escort, escortOf, handOver, takeBack } from '@muster/store';
@@ -71,7 +72,7 @@ export class ChildCall {
   async begin(args: unknown, options: Options): Promise<ChildReply> {
     const { signal, explain, onProgress, onLog } = this.#callbacks;
     if (signal !== undefined && !(isObject(signal) && 'addEventListener' in signal))
-      throw new ClusterError('bad_options', `signal must be an AbortSignal; got ${shown(signal)}.`, { job: this.job });
+      throw badOptions(`signal must be an AbortSignal; got ${shown(signal)}.`, { job: this.job });
     if (signal?.aborted === true) throw this.#cancelled(signal);
     const news = { progress: onProgress !== undefined, log: onLog !== undefined };
     const { trace, timeout } = this.#port.inherited();
@@ -252,8 +253,7 @@ function plainOptions(job: string, options: Options, within = ''): Options {
   );
   for (const [name, value] of entries) {
     if (typeof value === 'function')
-      throw new ClusterError(
-        'bad_options',
+      throw badOptions(
         `${within}${name} is a function, which the coordinator cannot call from inside a job; use the name of a field, or process the rows in the job.`,
         { job },
       );

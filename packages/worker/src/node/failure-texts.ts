@@ -1,4 +1,5 @@
 /** What a job has thrown, logged and got, as short texts. All of it comes from user code, which must not keep the node busy or fill it. */
+import { orUndefined } from '@muster/base';
 import { unescape } from 'node:querystring';
 import { inspect } from 'node:util';
 import type { FailureFacts } from '@muster/rexi';
@@ -15,11 +16,7 @@ export function clipped(text: string, max: number): string {
 
 /** Undefined: there is none, or it has too many entries to be read here. */
 export function decoded(packed: Uint8Array | undefined): unknown {
-  try {
-    return packed === undefined || packed.length === 0 ? undefined : lineCodec.unpack(packed);
-  } catch {
-    return undefined;
-  }
+  return packed === undefined || packed.length === 0 ? undefined : orUndefined(() => lineCodec.unpack(packed));
 }
 
 /** `showsData`: causes that are no errors may be shown, although they are values of the job. */

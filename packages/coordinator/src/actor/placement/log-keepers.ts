@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
 import type { ActorName } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
@@ -62,16 +62,13 @@ export class LogKeepers {
       const own = keepers.filter(({ node }) => node === name);
       const missing = own.filter(({ state }) => state === 'missing');
       const said = heard.find(({ node }) => node.name === name)?.cause;
-      if (said !== undefined) throw new ClusterError('bad_options', `Node ${name} runs, and says: ${said}`);
+      if (said !== undefined) throw badOptions(`Node ${name} runs, and says: ${said}`);
       if (missing.length > 0 || (own.length > 0 && own.every(({ state }) => state !== 'present'))) return missing;
       if (own.length > 0)
-        throw new ClusterError(
-          'bad_options',
-          `Node ${name} answers, and has its logs. To move them, run: muster drain ${name}`,
-        );
+        throw badOptions(`Node ${name} answers, and has its logs. To move them, run: muster drain ${name}`);
       const known = [...new Set(keepers.filter(({ kinds }) => kinds.length > 0).map(({ node }) => node))];
       const text = `No node remembers that ${name} holds logs; these do: ${known.join(', ') || 'none'}. Remove it from the list of nodes.`;
-      throw new ClusterError('bad_options', text);
+      throw badOptions(text);
     });
     for (const keeper of lost) this.#rosters.giveUp(keeper);
     await this.#tell(heard);
@@ -85,10 +82,7 @@ export class LogKeepers {
     const heard = await this.#askAll();
     const node = this.#rosters.nodes.find((each) => each.name === name || each.address === name);
     if (node === undefined)
-      throw new ClusterError(
-        'bad_options',
-        `Unknown node ${name}; known nodes: ${heard.map((each) => each.node.name).join(', ')}.`,
-      );
+      throw badOptions(`Unknown node ${name}; known nodes: ${heard.map((each) => each.node.name).join(', ')}.`);
     if (node.state === 'up' && !knowsRosters(node))
       throw new ClusterError('version_mismatch', `Node ${name} is of an earlier build, which accepts every store.`);
     const { reason, cause = 'It does not answer.' } = await this.#rosters.ask('roster', noActor, node, {

@@ -6,7 +6,7 @@
  *     "Bnsibm9kZSI6…"                          one entry of its log, in base64
  *     {"sha256":"…"}
  */
-import { ClusterError } from '@muster/base';
+import { ClusterError, orUndefined } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
 import { createHash } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
@@ -69,7 +69,7 @@ export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
   const hash = createHash('sha256');
   let [log, state]: [ActorLog | undefined, 'new' | 'open' | 'whole'] = [undefined, 'new'];
   for await (const line of linesOf(file.createReadStream({ autoClose: false, encoding: 'utf8' }))) {
-    const value = parsed(line);
+    const value = orUndefined((): unknown => JSON.parse(line));
     if (state === 'new') checkHead(path, value);
     else if (state === 'whole') throw damaged;
     else if (typeof value === 'string' && log !== undefined) log.entries.push(Buffer.from(value, 'base64'));
@@ -104,12 +104,4 @@ function checkHead(path: string, value: unknown): void {
   if (head.format !== format) throw badUsage(`${path} is not a file of muster actors export.`);
   if (head.version !== version)
     throw new ClusterError('version_mismatch', `A later version of Muster has written ${path}. Upgrade this one.`);
-}
-
-function parsed(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
-  }
 }

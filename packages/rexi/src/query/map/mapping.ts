@@ -4,8 +4,6 @@ import type { RowSource } from '../../row-reader.ts';
 import { Items } from './items.ts';
 import { Line } from './line.ts';
 import type { MapManner } from './map-options.ts';
-import type { Retries } from './retries.ts';
-import { retriesOf } from './retries.ts';
 
 // A map from top to bottom:
 //
@@ -337,4 +335,28 @@ function errorOfItem(error: ClusterError, index: number, item: unknown): Cluster
   const told = code === 'job_failed' ? new JobError(text, known) : new ClusterError(code, text, known);
   // Not enumerable: an item may be large or secret, and errors are logged.
   return Object.defineProperties(told, { index: { value: index, enumerable: true }, item: { value: item } });
+}
+
+type Retries = { readonly [Code in ErrorCode]?: number };
+
+/** Who does the retries that a map was asked for. */
+interface Shares {
+  /** The map repeats an item whose job has thrown. A call would ask every node for each retry. */
+  readonly thrown: number;
+  readonly ofCall: Retries | undefined;
+  /** A batch only goes to another node if its own is lost or does not take it. */
+  readonly ofBatch: Retries;
+}
+
+function retriesOf(retry: Retries = {}): Shares {
+  const { job_failed: thrown = 0, ...others } = retry;
+  // No attempt ends with `closed`. It only makes the call refuse a job that is not idempotent, before anything runs.
+  const check = Object.values(retry).some((times) => times > 0) ? { closed: 1 } : {};
+  const never = Object.fromEntries(Object.entries(others).filter(([, times]) => times === 0));
+  const ofCall = { ...others, ...check };
+  return {
+    thrown,
+    ofCall: Object.keys(ofCall).length === 0 ? undefined : ofCall,
+    ofBatch: { ...never, executor_lost: 0, timeout: 0, ...check },
+  };
 }

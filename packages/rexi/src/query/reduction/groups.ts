@@ -1,11 +1,10 @@
-import { ClusterError, shown, warnOfUnknown } from '@muster/base';
+import { badOptions, shown, warnOfUnknown } from '@muster/base';
 import type { Tally } from './frequent.ts';
 import { piecesOfTally } from './frequent.ts';
 import { plainCopy } from './keep.ts';
-import type { Measure, Partial } from './measures.ts';
+import type { Measure, MeasureKind, Partial, States } from './measures.ts';
 import type { KeyPart } from './order.ts';
-import { isOrdered, textOfValue } from './order.ts';
-import { partialOf } from './sent.ts';
+import { hasReleasedOrder, isOrdered, textOfValue } from './order.ts';
 import type { Best } from './top.ts';
 import { piecesOf, rowWeight, settled } from './top.ts';
 
@@ -31,8 +30,7 @@ export function textOf(key: GroupKey): string {
   if (Array.isArray(key) && key.every(isJson)) return JSON.stringify(key);
   const at = Array.isArray(key) ? key.findIndex((part) => part === undefined || !isOrdered(part)) : undefined;
   if (at === -1) return textOfValue(key);
-  throw new ClusterError(
-    'bad_options',
+  throw badOptions(
     `The key of a group must be a list of values that can travel, without undefined, NaN, invalid dates and instances of classes, e.g. [city.country, city.region ?? null]; got ${at === undefined ? shown(key) : `${shown(key[at])} at index ${at}`}.`,
   );
 }
@@ -124,4 +122,19 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
     });
     return { key, of } as GroupPart<Key, Results>;
   }
+}
+
+/** Whether released coordinators read a state correctly, for the kinds that they know and whose states have grown since. */
+const isReleased: { readonly [Kind in MeasureKind]?: (state: States[Kind]) => boolean } = {
+  sum: Array.isArray,
+  stats: ({ sum }) => Array.isArray(sum),
+  min: hasReleasedOrder,
+  max: hasReleasedOrder,
+  top: ({ compare, entries }) => compare === undefined && entries.every(({ by }) => hasReleasedOrder(by)),
+};
+
+/** A state as it is sent. */
+function partialOf(is: MeasureKind, state: unknown): Partial {
+  const isKnown = isReleased[is] as ((state: unknown) => boolean) | undefined;
+  return { is: isKnown?.(state) === false ? `${is}+` : is, state };
 }

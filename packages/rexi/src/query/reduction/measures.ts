@@ -1,4 +1,4 @@
-import { ClusterError, isInteger, shown, warnOfUnknown } from '@muster/base';
+import { badOptions, isInteger, shown, warnOfUnknown, type ClusterError } from '@muster/base';
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
@@ -321,7 +321,7 @@ export function top<Row>(
   order: 'asc' | 'desc' | (Comparing & { readonly direction?: 'asc' | 'desc' }) = 'desc',
 ): Measure<Row, Row[]> {
   if (!isInteger(rows, 1, 10_000))
-    throw new ClusterError('bad_options', `top() needs a number of rows from 1 to 10,000; got ${String(rows)}.`);
+    throw badOptions(`top() needs a number of rows from 1 to 10,000; got ${String(rows)}.`);
   const options = typeof order === 'object' && order !== null ? order : { direction: order };
   const direction = directionOf(options);
   const isNumber = comparesNumbers(options, 'top');
@@ -384,8 +384,4 @@ function orderedOf(value: unknown, measure: string, isNumber = false): Ordered |
   throw badOptions(
     `${measure} needs values that can travel, without NaN and invalid dates; a row returned ${shown(value)}. Turn an instance of a class into a text or a number.`,
   );
-}
-
-function badOptions(text: string): ClusterError {
-  return new ClusterError('bad_options', text);
 }

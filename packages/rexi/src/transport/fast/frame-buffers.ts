@@ -1,4 +1,5 @@
 import { defaults } from '../../constants.ts';
+import { sizeOf } from '../frame-pieces.ts';
 
 /** Parts of at least this size are sent without copying. A copy would cost more than a second write. */
 const minSeparate = defaults.frame / 4;
@@ -85,12 +86,6 @@ export class FrameBuffers {
     }
     return piece;
   }
-}
-
-function sizeOf(parts: readonly Uint8Array[]): number {
-  let size = 0;
-  for (const part of parts) size += part.length;
-  return size;
 }
 
 /** The first byte of an unfragmented binary WebSocket frame (RFC 6455, section 5.2). */

@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- a hash, not randomness
 import { createHash } from 'node:crypto';
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
@@ -32,7 +32,7 @@ const maxAtOnce = 16;
 export async function moveLogs(sources: readonly Place[], target: Place): Promise<number> {
   const gone = await sealOf(target.store);
   if (gone !== undefined)
-    throw bad(`The logs of ${target.label} were moved to ${gone}, and are outdated. Name another store.`);
+    throw badOptions(`The logs of ${target.label} were moved to ${gone}, and are outdated. Name another store.`);
   await expectOthers(sources, target);
   for (const { store } of sources) await expectFinished(store);
   // Nothing has changed yet if two logs of one actor differ.
@@ -65,7 +65,7 @@ async function expectOthers(sources: readonly Place[], { store, label }: Place):
   const ends = await Promise.all(sources.map((source) => withLog(source.store, probe, (log) => log.end())));
   await store.remove(probe);
   const same = sources.find((_, at) => ends[at] !== 0);
-  if (same !== undefined) throw bad(`${same.label} and ${label} are the same store.`);
+  if (same !== undefined) throw badOptions(`${same.label} and ${label} are the same store.`);
 }
 
 /** One log for each actor. */
@@ -74,7 +74,7 @@ async function find(sources: readonly Place[], target: Place): Promise<Found[]> 
   const found = new Map<string, Found>();
   for (const from of sources) {
     const names = await from.store.list?.('');
-    if (names === undefined) throw bad(`The store ${from.label} cannot list its logs.`);
+    if (names === undefined) throw badOptions(`The store ${from.label} cannot list its logs.`);
     await each(
       names.filter((name) => name.indexOf('/') > 0),
       async (actor) => {
@@ -149,8 +149,4 @@ function logsOf({ store }: Place): GivenLogs {
 function differ(actor: string, one: Place, other: Place): ClusterError {
   const text = `${one.label} and ${other.label} have different logs of actor ${actor}. Nothing was moved. Remove the one that does not count.`;
   return new ClusterError('unavailable', text);
-}
-
-function bad(text: string): ClusterError {
-  return new ClusterError('bad_options', text);
 }

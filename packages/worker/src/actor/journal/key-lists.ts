@@ -1,6 +1,6 @@
+import { badOptions } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { Clock, Timer } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
 import { blankEndOf } from './blank-logs.ts';
 import { withLog } from './whole-log.ts';
 
@@ -65,10 +65,7 @@ export class KeyLists {
 
 async function keysOf(store: LogStore, kind: string): Promise<string[]> {
   if (store.list === undefined)
-    throw new ClusterError(
-      'bad_options',
-      `The log store "${store.name}" cannot list actors; it needs the method "list".`,
-    );
+    throw badOptions(`The log store "${store.name}" cannot list actors; it needs the method "list".`);
   return (await store.list(`${kind}/`)).map((name) => name.slice(kind.length + 1)).sort();
 }
 

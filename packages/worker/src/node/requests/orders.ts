@@ -1,9 +1,9 @@
-import { within } from '@muster/base';
+import { badOptions, within } from '@muster/base';
 /** The changes that operators can make to a node. The node's history records each with the operator. */
 import type { OperationAnswers, Peer } from '@muster/rexi';
 import { logLevels, mostListed, parseRef, shownJobs } from '@muster/rexi';
 import type { Job, Reason } from '../jobs/job.ts';
-import { aText, bad, fieldsOf, oneOf, texts, whole } from './question.ts';
+import { aText, fieldsOf, oneOf, texts, whole } from './question.ts';
 import type { RequestedNode } from './requested-node.ts';
 
 /** The longest timer that Node supports, in ms. It fires longer ones at once. */
@@ -27,7 +27,7 @@ function selectJobs(
   coordinator: string | undefined,
 ): { found: Job[]; unknown: string[] } {
   if ((refs === undefined) === (coordinator === undefined)) {
-    throw bad('A kill needs either refs or coordinator, for all of its jobs.');
+    throw badOptions('A kill needs either refs or coordinator, for all of its jobs.');
   }
   if (coordinator !== undefined) return { found: agent.jobs.table.of(coordinator), unknown: [] };
   const found = new Set<Job>();
@@ -66,7 +66,7 @@ export async function reload(
 
 export function logLevel({ shell, note }: RequestedNode, { id }: Peer, value: unknown): OperationAnswers['log-level'] {
   const { level } = fieldsOf(value, { level: oneOf(...logLevels) });
-  if (level === undefined) throw bad(`The field "level" is missing; it must be ${logLevels.join(', ')}.`);
+  if (level === undefined) throw badOptions(`The field "level" is missing; it must be ${logLevels.join(', ')}.`);
   const before = shell.log.level;
   note('operator', { by: id, did: 'log-level', level });
   shell.log.level = level;

@@ -1,4 +1,4 @@
-import { ClusterError, isInteger } from '@muster/base';
+import { badOptions, isInteger } from '@muster/base';
 import { mostListed } from '@muster/rexi';
 
 /** The type of a field, as a test and as text. */
@@ -47,16 +47,13 @@ export function fieldsOf<Fields extends Readonly<Record<string, FieldType<unknow
   if (value === undefined) return {};
   const known = Object.keys(fields).join(', ');
   if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) {
-    throw bad(`This request takes an object with the fields ${known}.`);
+    throw badOptions(`This request takes an object with the fields ${known}.`);
   }
   for (const [name, given] of Object.entries(value)) {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
-    if (field === undefined) throw bad(`Unknown field ${JSON.stringify(name.slice(0, 64))}; known fields: ${known}.`);
-    if (given !== undefined && !field.matches(given)) throw bad(`The field "${name}" must be ${field.is}.`);
+    if (field === undefined)
+      throw badOptions(`Unknown field ${JSON.stringify(name.slice(0, 64))}; known fields: ${known}.`);
+    if (given !== undefined && !field.matches(given)) throw badOptions(`The field "${name}" must be ${field.is}.`);
   }
   return value;
-}
-
-export function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
 }

@@ -1,3 +1,4 @@
+import { badOptions } from '@muster/base';
 import type { OperationName, Peer, Request, Response } from '@muster/rexi';
 import { ClusterError, mayAsk, mostListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
 import { drain, kill, logLevel, reload } from './orders.ts';
@@ -112,8 +113,5 @@ function valueOf({ name, value }: Request): unknown {
 function notAllowed({ role }: Peer, name: string): ClusterError {
   const known = operationsOf(role).join(', ');
   const whose = mayAsk('operator', name) && role === 'observer' ? ': it is only for operators' : '';
-  return new ClusterError(
-    'bad_options',
-    `The role "${role}" may not send the request "${name}"${whose}; allowed requests: ${known}.`,
-  );
+  return badOptions(`The role "${role}" may not send the request "${name}"${whose}; allowed requests: ${known}.`);
 }

@@ -1,6 +1,7 @@
+import { badOptions } from '@muster/base';
 import type { Peer, ShardOrder } from '@muster/rexi';
 import type { FieldType } from './question.ts';
-import { bad, fieldsOf, oneOf, texts, whole } from './question.ts';
+import { fieldsOf, oneOf, texts, whole } from './question.ts';
 import type { RequestedNode } from './requested-node.ts';
 
 const aTerm = whole(0, Number.MAX_SAFE_INTEGER);
@@ -27,7 +28,7 @@ export async function shardOrder(
     map,
   } = fieldsOf(question, { do: anOrder, term: aTerm, shards: texts, map: someBytes });
   if (what === undefined || !term || (what === 'store' && map === undefined))
-    throw bad('An order needs the fields "do" and "term", and "store" needs "map".');
+    throw badOptions('An order needs the fields "do" and "term", and "store" needs "map".');
   const session = sessions.open(incarnation);
   const isThere = (): boolean => session !== undefined && sessions.open(incarnation) === session;
   // The bytes of a message are used again.
