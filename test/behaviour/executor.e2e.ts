@@ -4,6 +4,7 @@ import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { groupOf, parentOfGroups, parentOfMemoryGroups } from '../../packages/worker/dist/reaper/group-parents.js';
+import { capacity } from '../../packages/worker/src/pool/capacity.ts';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
 import { codec, DataDir, eventually, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
 import { skipsFor } from '../harness/skips.ts';
@@ -38,16 +39,15 @@ describe('an executor', () => {
     expect(run.taken).toBe(1);
   });
 
-  it('starts as quickly as its agent, and stands back when it runs jobs', async () => {
-    await using rig = await Rig.start();
-    const value = [getPriority(), Math.min(19, Math.max(0, getPriority()) + 10)];
-    expect(await (await rig.run('priorities')).end()).toMatchObject({ type: 'reply', value });
-  });
-
-  it("does not stand back for Muster's own actors", async () => {
-    await using rig = await Rig.start();
+  it("gets a lower priority after its start if each processor has a job, but not for Muster's own actors", async () => {
+    await using rig = await Rig.start({ limits: { executors: capacity.shared + 2 } });
+    const [normal, lower] = [getPriority(), Math.min(19, Math.max(0, getPriority()) + 10)];
+    for (let job = 0; job <= capacity.shared; job += 1) {
+      const run = new Run(await rig.pool.acquire('shared', `client ${job}`), 'priorities');
+      expect(await run.end()).toMatchObject({ value: [normal, job < capacity.shared ? normal : lower] });
+    }
     const { pid } = await rig.pool.acquire('shared', 'actors uploads', { aside: true, fresh: true });
-    expect(getPriority(pid ?? -1)).toBe(getPriority());
+    expect(getPriority(pid ?? -1)).toBe(normal);
   });
 
   it('tells the pool which jobs there are', async () => {

@@ -101,7 +101,9 @@ export class Lab {
       `${name}=${value}`,
     ]);
     const advertise = proxy === undefined ? [] : ['--advertise', proxy.authority];
-    const all = [...this.#args, ...args, ...settings, ...advertise];
+    // Beside other tests, an executor with a lower priority would starve. Released builds lack the flag.
+    const niceness = given.command === undefined && !args.includes('--niceness') ? ['--niceness', '0'] : [];
+    const all = [...this.#args, ...niceness, ...args, ...settings, ...advertise];
     const { secretFile, env } = this;
     const worker = new Worker({ id, secretFile, dataDir, env, args: all, ...given });
     this.workers.push(worker);

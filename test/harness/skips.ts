@@ -40,6 +40,7 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ['worker/src/reaper/groups.test', '', both, cgroups],
   ['worker/src/reaper/group-parents.test', '', windows, cgroups],
   ['worker/src/reaper/memory-group.test', '', windows, cgroups],
+  ['worker/src/pool/socket-pairs', 'last words', both, 'only Linux sends jobs ahead'],
   ['worker/src/pool/resources.test', 'cgroup', windows, cgroups],
   ['store/src/server/shared-memory.test', '', both, 'only Linux has /dev/shm'],
   ['store/src/server/object-server.full.test', 'shares memory', both, 'only Linux has /dev/shm'],

@@ -181,3 +181,24 @@ describe.skipIf(skipped)('In the model of the lease of a queue', () => {
     expect(holds('queue-lease', claim, switches.split(' '))).toBe(false);
   });
 });
+
+describe.skipIf(skipped)('In the model of jobs that are sent ahead', () => {
+  const without: readonly Trial[] = [
+    ['once', 'NO_DRAIN'],
+    ['once', 'HOLD_UNSENT'],
+    ['once', 'NO_POLL'],
+    ['once', 'FIT_UNSENT'],
+    ['once', 'GOES_ON'],
+    ['once', 'LOSES_WORDS'],
+    ['alone', 'KILLS_ANYWAY'],
+    ['begins', 'DROPS_ALL'],
+  ];
+
+  it.each(['once', 'alone', 'begins'])('%s holds, whenever they are recalled and whatever a job does', (claim) => {
+    expect(holds('recall', claim, [])).toBe(true);
+  });
+
+  it.each(titled(without))('%s fails with %s', (claim, switches) => {
+    expect(holds('recall', claim, switches.split(' '))).toBe(false);
+  });
+});

@@ -32,7 +32,7 @@ export interface JobsBenchOptions {
 
 /** The job table of a node with scripted executors and, in place of a link, an ear for what would be sent. */
 export class JobsBench {
-  readonly clock: VirtualClock = virtualClock(1_000);
+  readonly clock: VirtualClock;
   readonly constants: Constants;
   readonly executors: ScriptedExecutors;
   readonly lanes: Lanes;
@@ -51,8 +51,11 @@ export class JobsBench {
   /** Bytes of a value that a message can carry. */
   largest = Infinity;
 
-  constructor({ scripts, lanes, limits, room, executors, constants = {}, use, snapshots, logs }: JobsBenchOptions) {
-    const { clock } = this;
+  constructor(
+    { scripts, lanes, limits, room, executors, constants = {}, use, snapshots, logs }: JobsBenchOptions,
+    clock: VirtualClock = virtualClock(1_000),
+  ) {
+    this.clock = clock;
     this.constants = tableOf(constants);
     this.executors = new ScriptedExecutors({ clock, scripts, ...executors });
     this.lanes = new Lanes(lanes);

@@ -205,6 +205,7 @@ export class PoolBench {
         node: 'n',
         limits: { executors: 4, shared: 2 },
         spares: 1,
+        processors: 2,
         loadTimeout: 30_000,
         clock,
         warn: (line) => void this.warnings.push(line),

@@ -97,6 +97,11 @@ const flags = {
       whole(1),
     ),
     spares: option('N', 'idle executors that are kept ready (default 2)', whole(0)),
+    niceness: option(
+      'N',
+      'how much lower the priority of executors is, 0 to 19; one for each processor keeps the normal one (default 10)',
+      whole(0, 19),
+    ),
     inline: toggle("runs inline jobs in the node's own process, where nothing can end them (default: in executors)"),
     'no-polling': toggle('always sleeps between messages (default: polls for up to 0.3 ms between short jobs)'),
     env: option('NAME,…|none', "environment variables that jobs see (default: all but Muster's secrets)", variables),
@@ -179,7 +184,7 @@ function nodeOptions(values: Values): NodeOptions {
     ...(dial.length > 0 && { dial }),
     pool: {
       ...(executors !== undefined && { limits: { executors } }),
-      ...defined({ spares, env, loadTimeout: values['load-timeout'] }),
+      ...defined({ spares, niceness: values.niceness, env, loadTimeout: values['load-timeout'] }),
       execArgv: values['node-options'].flat(),
     },
   };

@@ -9,9 +9,9 @@ export type TaskMessage = Exclude<
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 
 /** The message that starts a task. `alone`: no other task is in its executor. */
-export function runOf(task: Task, alone: boolean): RunMessage {
+export function runOf(task: Task, alone: boolean, ahead?: true): RunMessage {
   const { id, job, ref, args, shard, timeLeft = -1, inlineUpTo, trace, actor, ofQueue } = task;
-  return { type: 'run', task: id, alone, inlineUpTo, trace, actor, timeLeft, job, ref, shard, ofQueue, args };
+  return { type: 'run', task: id, alone, inlineUpTo, trace, actor, timeLeft, job, ref, shard, ofQueue, ahead, args };
 }
 
 /** Whether this is the last message about the task. */

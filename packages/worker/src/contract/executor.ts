@@ -190,7 +190,7 @@ export interface Executor {
   resume(): void;
   /**
    * Kills the whole process group. Resolves when it and its descendants have ended. May be called twice. The agent,
-   * which runs inline jobs, abandons `task` instead.
+   * which runs inline jobs, abandons `task` instead. An executor that turns out to have gone on from `task` to another one is spared.
    */
   kill(why: string, task?: number): Promise<void>;
   /** Its current resource usage. Undefined: unknown. */
@@ -217,6 +217,31 @@ export interface AcquireOptions {
   readonly leavesRoom?: boolean;
   /** The required start options. Default: the usual ones. */
   readonly make?: Make | undefined;
+}
+
+/** A function that needs an executor of its own. It is either `granted` one or `refused`, once, and perhaps before `request` returns. */
+export interface Applicant {
+  /** The name of its job. */
+  readonly name: string;
+  readonly incarnation: string;
+  readonly lane: string;
+  readonly priority: number;
+  readonly make: Make | undefined;
+  /** Whether its process is measured for it. Then it is not sent ahead, and no job waits behind it. */
+  readonly isMetered: boolean;
+  /** Its task, to be sent ahead. Undefined: it must not begin before `granted` has looked at it. */
+  task(executor: Executor): Task | undefined;
+  /** `wasSent`: the task was sent ahead and may have begun, so `run` must follow at once, even after a withdrawal. */
+  granted(executor: Executor, wasSent: boolean): void;
+  refused(error: Error): void;
+}
+
+/** A place in a line. */
+export interface Ticket {
+  /** Whether the task was sent ahead. After `abort`, its applicant then still hears whether it has begun. */
+  readonly isSent?: boolean;
+  /** Leaves the line. */
+  abort(): void;
 }
 
 /** A job waits for jobs that it requested. */
@@ -253,6 +278,8 @@ export interface Executors {
    * none can be started; the signal's reason after an abort.
    */
   acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor>;
+  /** Like `acquire` for an exclusive task that never parks, but short jobs share a few executors in turn. Absent: use `acquire`. */
+  readonly request?: ((applicant: Applicant) => Ticket) | undefined;
   /**
    * The task has ended, or was never started. An exclusive executor that still has open resources, and an unused shared
    * one whose incarnation has ended, are replaced.

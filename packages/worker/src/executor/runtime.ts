@@ -167,7 +167,7 @@ export class Runtime implements Host, Tenants, Crowd {
     else this.transmit(message);
   }
 
-  handle(message: Exclude<ToExecutor, { readonly type: 'init' }>): void {
+  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'hold' | 'drop' }>): void {
     switch (message.type) {
       case 'run':
         return this.#run(message);

@@ -7,7 +7,9 @@ import { importJobs, loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
 import { outsideWaits } from './tasks/outside-waits.ts';
-import { trackMicrotasks, asNoJob, currentHolder, stopTracking } from './job-contexts.ts';
+import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from './job-contexts.ts';
+import { addon } from '../native/load-addon.ts';
+import { Backlog } from './backlog.ts';
 import { DirectSink } from './direct-sink.ts';
 import { described } from './tasks/failure.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
@@ -58,12 +60,23 @@ const leftovers = new LeftoverCheck({
   clock: systemClock,
   turn,
   isWriting: () => socket.writableLength > 0,
-  surroundings: new Surroundings(),
+  surroundings: new Surroundings(addon.hasEnvironmentChanged),
   tenants: () => runtime,
   descendants: (view) => view.membersOf(tree),
   detached: (pid, hasEnded) => processes.detached(tree, pid, hasEnded),
   found: (why) => runtime?.spoil(why),
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
+});
+const backlog = new Backlog({
+  clock: systemClock,
+  turn,
+  // The turn that begins a task may have the async context of the job before it.
+  handle: (message) =>
+    message.type === 'run' && message.ahead === true
+      ? outside(() => runtime?.handle(message))
+      : runtime?.handle(message),
+  send,
+  isWriting,
 });
 trackMicrotasks();
 let runtime: Runtime | undefined;
@@ -85,6 +98,12 @@ function send(message: FromExecutor): void {
 function congested(again: () => void): boolean {
   if (socket.writableLength < maxUnsentBytes) return false;
   waiting.push(again);
+  return true;
+}
+
+function isWriting(again: () => void): boolean {
+  if (socket.writableLength === 0) return false;
+  socket.write('', again);
   return true;
 }
 
@@ -157,7 +176,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
         const { user, system } = process.cpuUsage();
         return (user + system) / 1_000;
       },
-      send,
+      send: (message) => backlog.send(message),
       flush: () => outbox.flush(),
       congested,
     });
@@ -220,7 +239,7 @@ function uncaught(error: unknown): void {
 export function serve({ watching, killProcess }: Watchdog): void {
   const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
-    if (message.type !== 'init') return runtime?.handle(message);
+    if (message.type !== 'init') return backlog.handle(message);
     codecs = codecsFor(message.understands);
     void load(message, watching);
   };

@@ -12,6 +12,8 @@ const stepsPerReading = 4;
  * written to the socket at once, then paused tasks continue in the next turn.
  */
 export class Turn {
+  /** Number of turns that have ended. */
+  count = 0;
   readonly #clock: Clock;
   #began = 0;
   #steps = 0;
@@ -20,6 +22,7 @@ export class Turn {
   #ending = false;
   #ends: (() => void)[] = [];
   #flush: (() => void) | undefined;
+  #afterOutput: (() => void) | undefined;
   #nexts: (() => void)[] = [];
 
   constructor(clock: Clock) {
@@ -51,6 +54,12 @@ export class Turn {
     this.#schedule();
   };
 
+  /** Calls `run` once after the output of this turn. The event loop looks at its sockets before anything that `run` schedules. */
+  afterOutput(run: () => void): void {
+    this.#afterOutput = run;
+    this.#schedule();
+  }
+
   /** Calls `run` once in the next turn. */
   next(run: () => void): void {
     this.#nexts.push(run);
@@ -76,6 +85,10 @@ export class Turn {
     flush?.();
     this.#isScheduled = false;
     this.#ending = false;
+    this.count += 1;
+    const after = this.#afterOutput;
+    this.#afterOutput = undefined;
+    after?.();
     for (const run of nexts) run();
     // These callbacks may have added others.
     if (this.#ends.length + this.#nexts.length > 0) this.#schedule();

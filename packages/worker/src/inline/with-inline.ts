@@ -7,6 +7,7 @@ import type { InlineExecutor } from './inline-executor.ts';
  * process cannot unload a module.
  */
 export class WithInline implements Executors {
+  readonly request: Executors['request'];
   readonly #others: Executors;
   readonly #inline: InlineExecutor;
   readonly #outdated: () => void;
@@ -15,6 +16,7 @@ export class WithInline implements Executors {
 
   /** `outdated` is called at the first reload, and `closed` when the agent has stopped running jobs. */
   constructor(others: Executors, inline: InlineExecutor, outdated: () => void, closed: () => void = () => undefined) {
+    this.request = others.request?.bind(others);
     this.#others = others;
     this.#inline = inline;
     this.#outdated = outdated;

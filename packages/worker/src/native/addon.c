@@ -1,15 +1,22 @@
 /*
- * What an executor needs and Node does not offer. Loading the addon does all of it.
+ * What an executor needs and Node does not offer. Loading the addon widens its socket and starts its watchdog.
  *
  * It is linked with no library, and finds its functions in the process that loads it. So one file serves glibc, musl and every version
  * of Node. scripts/native.mjs compiles it into addons.ts.
  */
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 
 /* Of Node-API. */
 int napi_throw_error(void *node, const char *code, const char *message);
+int napi_create_function(void *node, const char *name, size_t length, void *(*call)(void *, void *), void *data, void **result);
+int napi_set_named_property(void *node, void *object, const char *name, void *value);
+int napi_get_boolean(void *node, bool value, void **result);
+
+extern char **environ;
 
 /* Of watchdog.c. */
 __attribute__((visibility("hidden"))) bool start_watchdog(void);
@@ -25,7 +32,45 @@ static void widen_socket(void) {
   setsockopt(agent_socket, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
 }
 
+/* The entries of the environment at the last look, each with its NUL. NULL: there is no copy. */
+static char *copy;
+static size_t copy_size;
+
+static bool equals_copy(void) {
+  if (copy == NULL) return false;
+  size_t at = 0;
+  for (char **entry = environ; entry != NULL && *entry != NULL; entry += 1) {
+    if (at == copy_size || strcmp(*entry, copy + at) != 0) return false;
+    at += strlen(copy + at) + 1;
+  }
+  return at == copy_size;
+}
+
+static void take_copy(void) {
+  copy_size = 0;
+  for (char **entry = environ; entry != NULL && *entry != NULL; entry += 1) {
+    const size_t size = strlen(*entry) + 1;
+    char *larger = realloc(copy, copy_size + size);
+    if (larger == NULL) free(copy);
+    if ((copy = larger) == NULL) return;
+    memcpy(copy + copy_size, *entry, size);
+    copy_size += size;
+  }
+}
+
+/* Whether the environment may differ from that at the last call. To read it through `process.env` takes longer than a short job. */
+static void *has_environment_changed(void *node, __attribute__((unused)) void *call) {
+  const bool has_changed = !equals_copy();
+  if (has_changed) take_copy();
+  void *result = NULL;
+  napi_get_boolean(node, has_changed, &result);
+  return result;
+}
+
 void *napi_register_module_v1(void *node, void *exports) {
+  void *function;
+  if (napi_create_function(node, NULL, 0, has_environment_changed, NULL, &function) == 0)
+    napi_set_named_property(node, exports, "hasEnvironmentChanged", function);
   widen_socket();
   if (!start_watchdog()) napi_throw_error(node, NULL, "The thread of the watchdog cannot be started.");
   return exports;

@@ -1,5 +1,8 @@
 import { processes } from '../reaper/processes.ts';
 
+/** The functions of addon.c. Absent: it is not loaded, or an earlier agent has written it. */
+export const addon: { readonly hasEnvironmentChanged?: () => boolean } = {};
+
 /**
  * Loads the addon of an executor from this path: addon.c, which starts its watchdog, or job-objects.c.
  * Returns false if that fails, as on a file
@@ -8,7 +11,7 @@ import { processes } from '../reaper/processes.ts';
 export function loadAddon(path: string): boolean {
   if (processes.useAddon !== undefined) return processes.useAddon(path);
   try {
-    process.dlopen({ exports: {} }, path);
+    process.dlopen({ exports: addon }, path);
     return true;
   } catch {
     return false;

@@ -61,6 +61,10 @@ class Rig {
       loaded: (jobs) => void (this.loaded = jobs),
       broken: () => undefined,
       fit: (_verdict, why) => void this.fits.push(why),
+      timed: () => undefined,
+      delayed: () => undefined,
+      returned: () => undefined,
+      lost: () => undefined,
       ending: () => undefined,
       gone: (cause) => void (this.gone = cause),
     };

@@ -2,28 +2,28 @@ import type { PoolSlot } from './pool-slot.ts';
 import { isUsedSpare } from './pool-slot.ts';
 import type { Make } from '../contract/executor.ts';
 import type { PoolSettings } from './pool-options.ts';
-import type { Waiters } from './waiters.ts';
-import { executorsFor, roomOf } from './slots.ts';
+import type { HotExecutors } from './hot-executors.ts';
+import { countNormal, executorsFor, roomOf } from './slots.ts';
 
 /** How many free executors a pool needs, for each set of start options. */
 export class Demand {
   readonly defaultMake: string;
   readonly #settings: PoolSettings;
   readonly #slots: ReadonlySet<PoolSlot>;
-  readonly #waiters: Waiters;
+  readonly #hot: HotExecutors;
   /** Other start options in use. One spare executor is kept for each. */
   readonly #makes: Set<string> = new Set();
 
-  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>, waiters: Waiters) {
+  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>, hot: HotExecutors) {
     this.defaultMake = keyOf(settings.make ?? {});
     this.#settings = settings;
     this.#slots = slots;
-    this.#waiters = waiters;
+    this.#hot = hot;
   }
 
   /** Whether a job waits for an executor that could be started. */
   get isUrgent(): boolean {
-    return this.#waiters.size > 0 && (roomOf(this.#slots, this.#settings.limits) > 0 || this.#makes.size > 0);
+    return this.#hot.isContended && (roomOf(this.#slots, this.#settings.limits) > 0 || this.#makes.size > 0);
   }
 
   /** A job has asked for these start options. */
@@ -37,19 +37,27 @@ export class Demand {
 
   /** Number of executors per start options, beginning with those that jobs wait for. */
   wanted(): ReadonlyMap<string, number> {
-    const { wishes } = this.#waiters;
+    const wishes = this.#hot.unserved;
     const makes = [...new Set([...wishes.map(({ make }) => make), this.defaultMake, ...this.#makes])];
     const count = (make: string): number => {
       const own = wishes.filter((wish) => wish.make === make);
       const used = own.some(({ fresh }) => fresh) ? [...this.#slots].filter(isUsedSpare).length : 0;
-      return Math.max(used, this.sparesOf(make)) + executorsFor(own);
+      return Math.max(used, this.#sparesNow(make)) + executorsFor(own);
     };
     return new Map(makes.map((make) => [make, count(make)]));
   }
 
+  /** Spares with a lower priority do not count while there are too few with the normal one, as after kills. */
+  #sparesNow(make: string): number {
+    const spares = this.#hot.sparesOf(make, this.sparesOf(make));
+    const normal = Math.min(spares, this.#settings.processors - countNormal(this.#slots, 'exclusive'));
+    const lowered = [...this.#slots].filter((slot) => slot.make === make && slot.isLowered && isUsedSpare(slot));
+    return Math.max(spares, lowered.length + normal);
+  }
+
   /** Returns a spare with other start options that must end for waiting jobs. Without one, it asks idle users to give back theirs. */
   makeRoom(make: string): PoolSlot | undefined {
-    const { wishes } = this.#waiters;
+    const wishes = this.#hot.unserved;
     const waited = new Set(wishes.map((wish) => wish.make));
     const slots = [...this.#slots];
     const comes = ({ state, make: its, returning }: PoolSlot): boolean =>

@@ -14,13 +14,15 @@ import type { Sink } from '../wire/outbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { heapBreach } from '../contract/heap-report.ts';
 import type { ExecutorListener, PooledExecutor } from './pool-slot.ts';
+import { SentAhead } from './sent-ahead.ts';
+import type { Waiter } from './waiters.ts';
 import type { Spawned } from './spawn.ts';
 import type { TaskMessage } from '../contract/dispatch.ts';
 import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
 import { announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { readEntries } from '../job/job-entries.ts';
-import type { Broken, Capability, FromExecutor, Init, Loaded, ToExecutor, Verdict } from '../wire/messages.ts';
+import type { Broken, Capability, Fit, FromExecutor, Init, Loaded, ToExecutor } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType } from '../wire/message-codec.ts';
 
@@ -32,7 +34,7 @@ export interface ExecutorProcessOptions {
   readonly treeKiller: TreeKiller;
   readonly keeper: ExecutorListener;
   /** Lowers its priority. */
-  readonly standBack?: () => void;
+  readonly lower?: (() => void) | undefined;
 }
 
 /** After its exit, the rest of an executor's output is read for at most this time in ms, because others may hold the socket. */
@@ -58,6 +60,8 @@ export class ExecutorProcess implements PooledExecutor {
   steps = 0;
   progress = 0;
   lastRef = '';
+  ahead: SentAhead<Waiter> | undefined;
+  readonly lower: (() => void) | undefined;
   #tree: ProcessTree;
   /** Undefined: only regular checks enforce its memory limit. */
   #memory: MemoryGroup | undefined;
@@ -88,10 +92,9 @@ export class ExecutorProcess implements PooledExecutor {
   #checksStray = false;
   /** It has sent an invalid message, so the rest is ignored. */
   #isIgnored = false;
-  /** Undefined: it does already. */
-  #standBack: (() => void) | undefined;
+  #lastTask: number | undefined;
 
-  constructor({ id, make, spawned, clock, treeKiller, keeper, standBack }: ExecutorProcessOptions) {
+  constructor({ id, make, spawned, clock, treeKiller, keeper, lower }: ExecutorProcessOptions) {
     this.id = id;
     this.#tree = spawned.prey;
     this.#make = make;
@@ -100,7 +103,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#clock = clock;
     this.#treeKiller = treeKiller;
     this.#keeper = keeper;
-    this.#standBack = standBack;
+    this.lower = lower;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the turn.
     this.#outbox = new Outbox(sinkOf(spawned.socket), (flush) =>
@@ -129,13 +132,9 @@ export class ExecutorProcess implements PooledExecutor {
     return this.#killing !== undefined;
   }
 
-  lend(isolation: Isolation, isOwn = false): void {
+  lend(isolation: Isolation): void {
     this.isolation = isolation;
     this.used = false;
-    // All nodes wait for Muster's own actors. Only root could raise a priority again, so it is not lowered before this is known.
-    if (isOwn) return;
-    this.#standBack?.();
-    this.#standBack = undefined;
   }
 
   init(message: Omit<Init, 'type' | 'understands'>): void {
@@ -149,7 +148,9 @@ export class ExecutorProcess implements PooledExecutor {
   run(task: Task, events: ExecutorEvents): void {
     this.used = true;
     this.lastRef = task.ref;
+    this.#lastTask = task.id;
     this.#events.set(task.id, events);
+    if (this.ahead?.runs(task) === true) return;
     this.#limitMemory(task);
     const alone = this.isolation === 'exclusive';
     this.#send(runOf(task, alone));
@@ -167,6 +168,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   abort(task: number, reason: string): void {
     this.#aborted.add(task);
+    this.#keeper.delayed('interrupted');
     this.#send({ type: 'abort', task, reason });
   }
 
@@ -196,14 +198,19 @@ export class ExecutorProcess implements PooledExecutor {
 
   pause(): void {
     this.#spawned.socket.pause();
+    this.#keeper.delayed('interrupted');
   }
 
   resume(): void {
     this.#spawned.socket.resume();
   }
 
-  kill(why: string): Promise<void> {
-    if (this.#killing === undefined) {
+  kill(why: string, task?: number): Promise<void> {
+    if (task !== undefined && this.ahead !== undefined && this.ahead.size > 0) {
+      // The task may have ended long ago, and one of those behind it may be running.
+      this.#keeper.delayed('interrupted');
+      this.ahead.recall(() => void (this.#lastTask === task && this.kill(why)));
+    } else if (this.#killing === undefined) {
       this.#fault = 'killed';
       this.#why = why;
       // The remaining output is read, so that a job that has ended is not reported as lost.
@@ -296,12 +303,20 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   #end(cause: string): void {
+    if (this.ahead !== undefined && this.ahead.size > 0) {
+      if (this.#drain()) this.#keeper.returned(this.ahead.clear());
+      else this.#keeper.lost(this.ahead.clear(), cause);
+    }
     const listeners = [...this.#events.values()];
     this.#events.clear();
     // With several jobs, the one that has exceeded the limit is unknown.
     const fault = listeners.length > 1 && typeof this.#fault === 'object' ? 'died' : this.#fault;
     for (const events of listeners) events.exited(cause, fault);
     this.#keeper.gone(cause);
+  }
+
+  #drain(): boolean {
+    return this.#spawned.drain?.() === true && !this.#isIgnored;
   }
 
   /** User code can write to the socket too. An invalid message ends the executor, but does not affect others. */
@@ -318,10 +333,12 @@ export class ExecutorProcess implements PooledExecutor {
 
   #handle(message: FromExecutor): void {
     if (message.type === 'loaded' || message.type === 'broken') return this.#handleLoaded(message);
-    if (message.type === 'fit') return this.#handleFit(message.verdict, message.why);
+    if (message.type === 'fit') return this.#handleFit(message);
     if (message.type === 'counted') return this.#keeper.counted?.(message.growth);
     if (message.type === 'busy') return this.#handleBusy(message.progress);
     if (message.type === 'stray') return this.#handleStray(message.runs);
+    // Its answer may fill the socket, so a recall must come first.
+    if (message.type === 'request') this.#keeper.delayed('asks');
     const events = this.#events.get(message.task);
     if (events !== undefined) return this.#dispatch(events, message);
     // Code that a job has left behind may still send requests for it.
@@ -334,7 +351,19 @@ export class ExecutorProcess implements PooledExecutor {
     this.#hasReported = true;
     if (message.type === 'broken') return this.#keeper.broken(message.message, message.stack);
     this.#codecs = codecsFor(message.understands);
+    if (this.#spawned.drain !== undefined && this.understands('ahead')) this.ahead = this.#newAhead();
     this.#keeper.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
+  }
+
+  #newAhead(): SentAhead<Waiter> {
+    const { socket } = this.#spawned;
+    return new SentAhead({
+      clock: this.#clock,
+      send: (message) => this.#send(message),
+      flush: () => (this.#outbox.flush(), socket.writable && socket.writableLength === 0),
+      drain: () => this.#drain(),
+      returned: (waiters) => this.#keeper.returned(waiters),
+    });
   }
 
   #handleBusy(progress: boolean): void {
@@ -356,18 +385,23 @@ export class ExecutorProcess implements PooledExecutor {
       this.#strayFor = this.#spawned.socket.isPaused() ? 0 : this.#strayFor + 1;
       if (this.#strayFor < strayChecks.count) return this.#checkStrayLater();
       const why = 'a timer of an ended job blocks its event loop';
-      this.#handleFit('spoiled', why);
+      this.#handleFit({ type: 'fit', verdict: 'spoiled', why });
       void this.kill(why);
     });
   }
 
-  #handleFit(verdict: Verdict, why: string): void {
+  #handleFit(fit: Fit): void {
+    const { verdict, why } = fit;
     if (this.#spoiled) return;
+    if (verdict !== 'spoiled' && this.#events.size > 0 && (this.ahead?.size ?? 0) > 0)
+      throw new InvalidMessage('a verdict on a job that has not ended');
     this.#spoiled = verdict === 'spoiled';
     const short = why.slice(0, 256);
     // The text after the colon may be about another job, and the other jobs get this reason too.
     if (this.#spoiled) this.#why ||= short.split(':', 1).join();
-    this.#keeper.fit(verdict, short);
+    this.#keeper.timed(fit);
+    if (verdict !== 'clean') this.#keeper.delayed('interrupted');
+    this.#keeper.fit(verdict, short, this.ahead?.next(verdict));
   }
 
   /** If the end of a job is invalid, the job is reported as lost with its executor instead. */

@@ -34,7 +34,7 @@ export interface LaunchOptions {
   readonly env?: readonly string[];
   /** Variables with one of these values are hidden from jobs, unless `env` names them. */
   readonly secrets?: readonly string[];
-  /** The niceness of executors in addition to that of their agent, 0 to 19, once they run code of users. Default: 10. */
+  /** The niceness that executors add to that of their agent, 0 to 19, except for one for each processor. Default: 10. */
   readonly niceness?: number;
   /** The lease in ms. If an agent is silent for this time, the reaper ends its executors. Default: 5,000. */
   readonly lease?: number;
@@ -124,9 +124,14 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       make,
     });
     if (id === 1) this.#options.meanwhile?.();
-    // So that the agent hears a kill while jobs spin. A start does not stand back: beside them it would take much longer.
-    const standBack = (): void => processes.renice(spawned.prey.pid, nicenessBehind(getPriority(), niceness), niceness);
-    const around = { clock: this.#around.clock, treeKiller: this.#treeKiller, keeper, standBack };
+    if (getPriority() < 0) processes.renice(spawned.prey.pid, 0);
+    const lower = (): void => processes.renice(spawned.prey.pid, nicenessBehind(getPriority(), niceness), niceness);
+    const around = {
+      clock: this.#around.clock,
+      treeKiller: this.#treeKiller,
+      keeper,
+      lower: niceness > 0 ? lower : undefined,
+    };
     return new ExecutorProcess({ id, make, spawned, ...around });
   }
 

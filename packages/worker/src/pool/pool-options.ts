@@ -7,8 +7,8 @@ import type { Limits } from './slots.ts';
 
 export interface PoolOptions extends LaunchOptions {
   /**
-   * Maximum number of executors, and of shared ones per client. Default: one per available processor, if memory and processes
-   * permit, and at most 64.
+   * Maximum number of executors, and of shared ones per client. Default: 64 if memory and processes permit, and one
+   * shared one for each processor.
    */
   readonly limits?: Partial<Limits>;
   /** Spare executors for the next jobs. Default: 2. Additional ones end after 30 s without use. */
@@ -30,6 +30,8 @@ export interface PoolSettings {
   readonly node: string;
   readonly limits: Limits;
   readonly spares: number;
+  /** So many executors run short jobs, and keep the normal priority. */
+  readonly processors: number;
   readonly make?: Make;
   readonly loadTimeout: number;
   readonly clock: Clock;

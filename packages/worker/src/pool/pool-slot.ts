@@ -1,6 +1,8 @@
 import type { Executor, Isolation, JobEntry, Make, ExecutorProcess } from '../contract/executor.ts';
 import type { Slot } from './slots.ts';
-import type { Verdict } from '../wire/messages.ts';
+import type { SentAhead } from './sent-ahead.ts';
+import type { Waiter } from './waiters.ts';
+import type { Fit, Verdict } from '../wire/messages.ts';
 import type { ExecutorState } from '@muster/rexi';
 import { tasksOf } from './slots.ts';
 
@@ -12,8 +14,11 @@ export interface PooledExecutor extends Executor {
   readonly aborted: number;
   /** Whether it has tasks, and all of them were aborted. */
   readonly leaving: boolean;
-  /** `isOwn`: to Muster's own actors. Default: no. */
-  lend(isolation: Isolation, isOwn?: boolean): void;
+  /** The jobs that wait inside it. Undefined: it takes none ahead. */
+  readonly ahead?: Pick<SentAhead<Waiter>, 'size' | 'add' | 'recall'> | undefined;
+  lend(isolation: Isolation): void;
+  /** Lowers its priority for good. Undefined: all executors keep theirs. */
+  readonly lower?: (() => void) | undefined;
   /** Asks for what it counts, from now on. Absent: it counts nothing. */
   count?(): void;
 }
@@ -23,7 +28,16 @@ export interface ExecutorListener {
   /** `unkept`: why the module's files could not be copied, if that was requested. */
   loaded(jobs: readonly JobEntry[], unkept?: string): void;
   broken(message: string, stack: string): void;
-  fit(verdict: Verdict, why: string): void;
+  /** `next`: the job that was sent ahead, and whose turn has come with this verdict. */
+  fit(verdict: Verdict, why: string, next?: Waiter): void;
+  /** How long its job took. This comes before `fit`. */
+  timed(fit: Fit): void;
+  /** No job should wait for this executor now: its job `asks` the agent for something, or the agent has `interrupted` it. */
+  delayed(why: 'asks' | 'interrupted'): void;
+  /** These jobs were sent ahead, and will never begin there. */
+  returned(waiters: readonly Waiter[]): void;
+  /** These jobs were sent ahead. The executor is gone, and its output does not tell whether they have run. */
+  lost(waiters: readonly Waiter[], cause: string): void;
   /** Stores, logs and streams of its jobs have counted something. Code of users may have sent this. */
   counted?(growth: string): void;
   /** The executor accepts no more tasks, because it was killed or died. Called once. */
@@ -64,6 +78,9 @@ export class PoolSlot implements Slot {
   /** It is to be replaced as soon as fewer others are. */
   awaitsReplacement = false;
   hasRunJobs = false;
+  isLowered = false;
+  /** The name of the function that it was lent to. Undefined: its user is something else. */
+  job: string | undefined;
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;

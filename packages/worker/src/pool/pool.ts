@@ -1,7 +1,19 @@
+import { onAbort } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
-import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../contract/executor.ts';
+import type {
+  Applicant,
+  Ticket,
+  Executor,
+  Executors,
+  Isolation,
+  JobEntry,
+  Suspension,
+  AcquireOptions,
+} from '../contract/executor.ts';
 import { Demand, keyOf } from './demand.ts';
+import { capacity } from './capacity.ts';
+import { HotExecutors } from './hot-executors.ts';
 import { Launcher } from './launcher.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf } from './pool-slot.ts';
@@ -13,10 +25,10 @@ import { poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { choose, willBeFree, isIdle, findSlot, roomOf, tasksOf } from './slots.ts';
+import { choose, countNormal, willBeFree, isIdle, findSlot, roomOf, tasksOf } from './slots.ts';
 import { Suspensions } from './suspensions.ts';
 import { Trim } from './trim.ts';
-import { Waiters } from './waiters.ts';
+import { Waiter, Waiters } from './waiters.ts';
 import type { Verdict } from '../wire/messages.ts';
 
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
@@ -34,7 +46,8 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
   const tell = options.warn ?? toErrorStream();
   const warn = (line: string): void => tell(oneLine(line));
   const launcher = await Launcher.open(options, { clock, warn });
-  const pool = new Pool({ jobs, node, limits, spares, make, loadTimeout, clock, warn, metrics }, launcher);
+  const processors = capacity.shared;
+  const pool = new Pool({ jobs, node, limits, spares, processors, make, loadTimeout, clock, warn, metrics }, launcher);
   try {
     await pool.open();
     return pool;
@@ -56,6 +69,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #suspensions: Suspensions;
   readonly #trim: Trim;
   readonly #metrics: PoolMetrics;
+  readonly #hot: HotExecutors;
   readonly #demand: Demand;
   #closing: Promise<void> | undefined;
   /** A suspended executor resumed, so there may be too many. */
@@ -67,7 +81,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#settings = settings;
     this.#launcher = launcher;
     this.#metrics = new PoolMetrics(settings.clock, this.#slots, settings.metrics);
-    this.#demand = new Demand(settings, this.#slots, this.#waiters);
+    this.#hot = new HotExecutors({
+      ...settings,
+      waiters: this.#waiters,
+      isCrowded: () => this.#mayExceed || !this.#suspensions.isEmpty,
+      changed: () => this.#serveSoon(),
+    });
+    this.#demand = new Demand(settings, this.#slots, this.#hot);
     this.#trim = new Trim({
       ...settings,
       spares: (make) => this.#demand.sparesOf(make),
@@ -134,29 +154,93 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       leavesRoom,
       make: make === undefined ? this.#demand.defaultMake : keyOf(make),
     };
-    this.#demand.note(wish.make);
-    if (this.#closing !== undefined) return Promise.reject(this.#starts.unavailable('The node is closing.'));
-    if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
-    const { limits } = this.#settings;
-    if (aside && !this.#own.admits(incarnation, this.#waiters.wishes, limits)) {
-      const text = `Runs and catalogs have ${maxBusy(limits)} busy processes on this node. Raise --executors, or add nodes.`;
-      return Promise.reject(this.#overloaded(text));
-    }
-    const choice = choose(this.#slots, () => this.#waiters.wishes, wish, limits);
-    if (choice.do === 'refuse') return Promise.reject(this.#overloaded());
-    if (choice.do === 'take' && !(this.#serving && choice.slot.state.is === 'spare')) {
+    const found = this.#admit(wish) ?? this.#find(wish);
+    if (found instanceof Error) return Promise.reject(found);
+    if (found !== undefined) {
+      const wasSpare = found.state.is === 'spare';
       this.#waiters.served(wish);
-      const wasSpare = choice.slot.state.is === 'spare';
-      const taken = this.#take(choice.slot, wish);
+      const taken = this.#take(found, wish);
       if (wasSpare) this.#fill();
       return taken;
     }
+    const signal = left?.();
+    if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
+    return new Promise((resolve, reject) => {
+      const unlisten = signal && onAbort(signal, () => (waiter.abort(), reject(signal.reason as Error)));
+      const granted = (executor: Executor): void => (unlisten?.(), resolve(executor));
+      const waiter = new Waiter(wish, { granted, refused: (error) => (unlisten?.(), reject(error)) }, this.#withdraw);
+      this.#wait(waiter);
+    });
+  }
+
+  request(applicant: Applicant): Ticket {
+    const { incarnation } = applicant;
+    const make = applicant.make === undefined ? this.#demand.defaultMake : keyOf(applicant.make);
+    const waiter = new Waiter({ isolation: 'exclusive', incarnation, parks: false, make }, applicant, this.#withdraw);
+    this.#hot.classify(waiter);
+    const found = this.#admit(waiter.wish) ?? (this.#hot.holdsBack(waiter) ? undefined : this.#find(waiter.wish));
+    if (found instanceof Error) applicant.refused(found);
+    else if (found !== undefined) {
+      this.#grant(found, waiter);
+      this.#fill();
+    } else if (!this.#hot.sendAhead(waiter)) this.#wait(waiter);
+    return waiter;
+  }
+
+  /** Returns the reason if the request cannot even wait. */
+  #admit({ make, aside, incarnation }: ExecutorRequest): Error | undefined {
+    const { limits } = this.#settings;
+    this.#demand.note(make);
+    if (this.#closing !== undefined) return this.#starts.unavailable('The node is closing.');
+    if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
+    if (aside !== true || this.#own.admits(incarnation, this.#waiters.wishes, limits)) return undefined;
+    const text = `Runs and catalogs have ${maxBusy(limits)} busy processes on this node. Raise --executors, or add nodes.`;
+    return this.#overloaded(text);
+  }
+
+  /** The executor to take now, or why none will come. Undefined: the request has to wait. */
+  #find(wish: ExecutorRequest): PoolSlot | Error | undefined {
+    const choice = choose(this.#slots, () => this.#waiters.wishes, wish, this.#settings.limits);
+    if (choice.do === 'refuse') return this.#overloaded();
+    const isPromised = this.#serving && this.#waiters.size > 0;
+    if (choice.do === 'take' && !(isPromised && choice.slot.state.is === 'spare')) return choice.slot;
     if (choice.do === 'evict') this.#starts.end(choice.slot, 'its slot is needed');
-    if (this.#starts.hopeless) return Promise.reject(this.#starts.unavailable('No executor can be started.'));
-    const executor = this.#waiters.add(wish, left?.());
-    this.#makeRoomForFresh(wish);
+    return this.#starts.hopeless ? this.#starts.unavailable('No executor can be started.') : undefined;
+  }
+
+  #wait(waiter: Waiter): void {
+    this.#waiters.add(waiter);
+    this.#makeRoomForFresh(waiter.wish);
+    this.#hot.feed();
     this.#fill();
-    return executor;
+  }
+
+  readonly #withdraw = (waiter: Waiter): void => {
+    const slot = waiter.sentTo && this.#bySlot.get(waiter.sentTo);
+    if (slot === undefined) this.#waiters.remove(waiter);
+    else this.#hot.cool(slot);
+  };
+
+  /** Jobs that were sent ahead wait here again, before the later ones of their flow. */
+  #returned(waiters: readonly Waiter[]): void {
+    const later = [...(this.#waiters.flows.get(waiters[0]?.flow ?? '') ?? [])];
+    for (const waiter of later) this.#waiters.remove(waiter);
+    for (const waiter of [...waiters, ...later]) {
+      waiter.sentTo = undefined;
+      this.#hot.classify(waiter);
+      if (waiter.isWithdrawn) waiter.applicant.refused(new ClusterError('cancelled', 'The job no longer waits.'));
+      else if (this.#closing === undefined) this.#waiters.add(waiter);
+      else waiter.applicant.refused(this.#starts.unavailable('The node is closing.'));
+    }
+    this.#serveSoon();
+  }
+
+  #lost(waiters: readonly Waiter[], cause: string): void {
+    const error = new ClusterError('executor_lost', `The job's executor died: ${cause}.`, { detail: cause });
+    for (const waiter of waiters) {
+      waiter.sentTo = undefined;
+      waiter.applicant.refused(error);
+    }
   }
 
   release(executor: Executor): void {
@@ -249,8 +333,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #take(slot: PoolSlot, { isolation, incarnation, parks, aside }: ExecutorRequest): Executor {
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
-    if (state.is === 'spare') executor.lend(isolation, aside);
-    slot.verdict = undefined;
+    // A job that was sent ahead may have begun just before its executor died.
+    if (state.is === 'ending') return executor;
+    if (state.is !== 'shared') executor.lend(isolation);
+    // All nodes wait for Muster's own actors, so those keep their priority.
+    if (state.is === 'spare' && aside !== true) this.#prioritise(slot, isolation);
+    slot.verdict = slot.job = undefined;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
@@ -258,23 +346,53 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return executor;
   }
 
+  /**
+   * One executor for each processor keeps the normal priority, so that jobs get their share of a busy machine. Further ones get a lower one,
+   * so that the agent hears a kill while many jobs compute.
+   */
+  #prioritise(slot: PoolSlot, isolation: Isolation): void {
+    const lower = slot.isLowered ? undefined : slot.executor?.lower;
+    if (lower === undefined || countNormal(this.#slots, isolation) < this.#settings.processors) return;
+    slot.isLowered = true;
+    lower();
+  }
+
+  /** Gives the executor to a job without a turn in the line. */
+  #grant(slot: PoolSlot, waiter: Waiter): void {
+    const { wish, applicant, isSent } = waiter;
+    this.#waiters.remove(waiter);
+    this.#waiters.served(wish);
+    const executor = this.#take(slot, wish);
+    this.#hot.began(slot, waiter);
+    waiter.sentTo = undefined;
+    applicant.granted(executor, isSent);
+    this.#hot.feed();
+  }
+
   /** Gives free executors to waiting jobs, in order. */
   #serve(): void {
     this.#suspensions.serve();
-    this.#waiters.serve((wish) => this.#executorFor(wish));
+    this.#waiters.serve((waiter) => (this.#hot.holdsBack(waiter) ? undefined : this.#executorFor(waiter)));
+    this.#hot.feed();
     this.#refuseHopeless();
     this.#fill();
   }
 
   /** Before other jobs: a steady load of them would use every new executor first. */
   #serveFresh(): void {
-    this.#waiters.serve((wish) => (wish.fresh === true ? this.#executorFor(wish) : undefined));
+    this.#waiters.serve((waiter) => (waiter.wish.fresh === true ? this.#executorFor(waiter) : undefined));
   }
 
-  #executorFor(wish: ExecutorRequest): Executor | undefined {
+  #executorFor(waiter: Waiter): Executor | undefined {
+    const { wish } = waiter;
     const slot = findSlot([...this.#slots], wish, this.#settings.limits);
-    if (slot === undefined) this.#makeRoomForFresh(wish);
-    return slot && this.#take(slot, wish);
+    if (slot === undefined) {
+      this.#makeRoomForFresh(wish);
+      return undefined;
+    }
+    const executor = this.#take(slot, wish);
+    this.#hot.began(slot, waiter);
+    return executor;
   }
 
   /** On a full node, a used spare gives its place to a new one. */
@@ -317,10 +435,15 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return {
       loaded: (table, unkept) => this.#loaded(slot, table, unkept),
       broken: (message, stack) => this.#starts.broken(slot, message, stack),
-      fit: (verdict, why) => this.#fit(slot, verdict, why),
+      fit: (verdict, why, next) => (next === undefined ? this.#fit(slot, verdict, why) : this.#goOn(slot, next)),
+      timed: (fit) => this.#hot.timed(slot, fit),
+      delayed: (why) => (why === 'asks' ? this.#hot.stuck(slot) : this.#hot.cool(slot)),
+      returned: (waiters) => this.#returned(waiters),
+      lost: (waiters, cause) => this.#lost(waiters, cause),
       counted: (growth) => this.#metrics.counted(slot, growth),
       ending: (cause, killed) => {
         this.#metrics.ended(slot, killed);
+        this.#hot.cool(slot);
         this.#starts.ending(slot, cause, killed);
       },
       gone: () => this.#gone(slot),
@@ -330,6 +453,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string = ''): void {
     if (slot.state.is !== 'starting') return;
     this.#bySlot.set(slot.executor as E, slot);
+    if (slot.anew) this.#hot.reset(slot);
     const isReload = this.#starts.loaded(slot, entries, unkept);
     // Executors with the old module end after their running jobs. So do those that were started before the outcome was known.
     if (isReload) this.#spoil([...this.#slots].filter((other) => other !== slot));
@@ -348,8 +472,15 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #spoil(slots: readonly PoolSlot[]): void {
     for (const slot of slots) {
       slot.spoiled = true;
+      this.#hot.cool(slot);
       this.#endIfDone(slot);
     }
+  }
+
+  /** Its job has left nothing behind, and the one that was sent behind it has its turn. */
+  #goOn(slot: PoolSlot, next: Waiter): void {
+    this.#cleaned(slot);
+    this.#grant(slot, next);
   }
 
   #fit(slot: PoolSlot, verdict: Verdict, why: string): void {
@@ -382,7 +513,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Its job has ended. It is reused if the job left nothing behind. */
   #settle(slot: PoolSlot): void {
     slot.state = { is: 'settling' };
-    if (slot.verdict !== undefined || slot.spoiled) return this.#settled(slot);
+    // Even in a spoiled executor, a job that was sent ahead may have begun.
+    const isDecided = slot.verdict !== undefined || (slot.spoiled && (slot.executor?.ahead?.size ?? 0) === 0);
+    if (isDecided) return this.#settled(slot);
     const isWatched = slot.settlesBy !== undefined;
     slot.settlesBy = this.#settings.clock.now() + settleTimeoutMs;
     if (!isWatched) this.#watchSettling(slot, settleTimeoutMs);
@@ -395,7 +528,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       const left = (slot.settlesBy ?? 0) - clock.now();
       if (slot.state.is === 'settling' && left > 0) return this.#watchSettling(slot, left);
       slot.settlesBy = undefined;
-      if (slot.state.is === 'settling') this.#starts.end(slot, 'it was still busy after its job');
+      if (slot.state.is !== 'settling') return;
+      // After a stall of the agent, the verdict may be unread, and the next job running.
+      if ((slot.executor?.ahead?.size ?? 0) > 0) this.#settle(slot);
+      else this.#starts.end(slot, 'it was still busy after its job');
     });
   }
 
@@ -405,12 +541,15 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E))
       return this.#starts.end(slot, 'a job has left processes behind');
     this.#cleaned(slot);
-    this.#makeSpare(slot);
+    const next = this.#hot.successor(slot);
+    if (next === undefined) this.#makeSpare(slot);
+    else this.#grant(slot, next);
   }
 
   /** The executor is free for any job. */
   #makeSpare(slot: PoolSlot): void {
     slot.state = { is: 'spare' };
+    this.#hot.remove(slot);
     this.#mayExceed ||= slot.isAside;
     this.#own.remove(slot);
     this.#trim.idle(slot);
@@ -420,6 +559,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#serveFresh();
     // The end of a job also frees a slot in its lane. The next job there may need this executor, and may come before
     // those that wait here.
+    this.#serveSoon();
+  }
+
+  #serveSoon(): void {
     if (this.#serving) return;
     this.#serving = true;
     this.#settings.clock.soon(() => {

@@ -30,6 +30,8 @@ export interface Slot {
   readonly isAside?: boolean;
   /** Default: no. */
   readonly hasRunJobs?: boolean;
+  /** It has a lower priority, which only root could raise again. Default: no. */
+  readonly isLowered?: boolean;
   /** Number of aborted jobs that still run. If one does not end, the whole executor is killed. */
   readonly aborted: number;
   /** All jobs in it were asked to end. */
@@ -108,15 +110,7 @@ export function choose<S extends Slot>(
  * additional ones stay idle; otherwise the next mass abort would affect them all.
  */
 export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorRequest, limits: Limits): S | undefined {
-  const spare = (): S | undefined =>
-    all.find(
-      (slot) =>
-        slot.state.is === 'spare' &&
-        !slot.spoiled &&
-        slot.make === wish.make &&
-        !(wish.fresh === true && slot.hasRunJobs === true),
-    );
-  if (wish.isolation === 'exclusive') return spare();
+  if (wish.isolation === 'exclusive') return findSpare(all, wish);
   let idle: S | undefined;
   let least: S | undefined;
   let busy = 0;
@@ -127,7 +121,27 @@ export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorReques
     else busy += 1;
     if (tasks > 0 && (least === undefined || tasks < tasksOf(least))) least = slot;
   }
-  return busy >= mostShared(wish, limits) ? least : (idle ?? spare() ?? least);
+  return busy >= mostShared(wish, limits) ? least : (idle ?? findSpare(all, wish) ?? least);
+}
+
+/** The oldest spare that fits, if possible one with the normal priority. */
+function findSpare<S extends Slot>(all: readonly S[], { make, fresh }: ExecutorRequest): S | undefined {
+  let lowered: S | undefined;
+  for (const slot of all) {
+    if (slot.state.is !== 'spare' || slot.spoiled || slot.make !== make || (fresh === true && slot.hasRunJobs === true))
+      continue;
+    if (slot.isLowered !== true) return slot;
+    lowered ??= slot;
+  }
+  return lowered;
+}
+
+/** Number of executors that run code of users at the normal priority. Shared ones count apart, since they stay while they are idle. */
+export function countNormal(slots: Iterable<Slot>, isolation: Isolation): number {
+  let count = 0;
+  for (const { state, isLowered, isAside } of slots)
+    if (state.is === isolation && isLowered !== true && isAside !== true) count += 1;
+  return count;
 }
 
 function mostShared({ aside, leavesRoom }: ExecutorRequest, { shared, executors }: Limits): number {
@@ -148,6 +162,8 @@ export function unneeded<S extends Slot>(slots: Iterable<S>, spares: (make: stri
   });
   const idle = [...makes].flatMap((make) => {
     const spare = all.filter((slot) => slot.state.is === 'spare' && slot.make === make);
+    // Those with the normal priority stay.
+    spare.sort((a, b) => Number(b.isLowered === true) - Number(a.isLowered === true));
     return spare.slice(0, Math.max(0, spare.length - spares(make)));
   });
   return [...idle, ...beyond];

@@ -26,3 +26,16 @@ it('A pair of sockets delivers every byte in a process that survives an uncaught
   expect(Math.max(...chunks.map(({ length }) => length))).toBeGreaterThan(131_072);
   expect(Buffer.concat(chunks).equals(sent)).toBe(true);
 });
+
+it('A pair of sockets delivers the last words of one end, although a write to that has failed', async () => {
+  const pairs = new SocketPairs();
+  onTestFinished(() => pairs.close());
+  const pair = await pairs.open();
+  let heard = '';
+  pair.take = (chunk) => void (heard += String(chunk));
+  pair.far.write('last words');
+  pair.far.destroy();
+  pair.near.write('too late');
+  await once(pair.near, 'error');
+  expect([heard, pair.drain()]).toEqual(['last words', true]);
+});

@@ -1,5 +1,5 @@
-import type { Socket } from 'node:net';
-import { connect, createServer } from 'node:net';
+import { readSync } from 'node:fs';
+import { createServer, Socket } from 'node:net';
 import { readMemory } from '@muster/base';
 import { os, type HeldName } from '@muster/base/os';
 import { spoil, systemEntropy } from '@muster/rexi';
@@ -12,7 +12,39 @@ export interface SocketPair {
   readonly far: Socket;
   /** Gets what arrives at the near end, and must copy what it keeps. It must not throw. */
   take: (bytes: Buffer) => void;
+  /** Passes all that has arrived to `take` now, even if the socket is paused. False: some of it may be missing. */
+  readonly drain: () => boolean;
 }
+
+/** Node destroys a socket when a write fails, with all that is unread. But the last words of an executor say which jobs have begun. */
+class DrainingSocket extends Socket {
+  receive: (bytes: Buffer) => void = () => undefined;
+  #wasDrained = false;
+
+  drain(): boolean {
+    const { fd } = (this as { readonly _handle?: { readonly fd?: number } | null })._handle ?? {};
+    if (fd === undefined) return this.#wasDrained;
+    const memory = Buffer.allocUnsafeSlow(65_536);
+    try {
+      for (let reads = 0; reads < maxDrainReads; reads += 1) {
+        const size = readSync(fd, memory);
+        if (size === 0) return true;
+        this.receive(memory.subarray(0, size));
+      }
+      return false;
+    } catch (error) {
+      return ['EAGAIN', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '');
+    }
+  }
+
+  override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
+    this.#wasDrained = this.drain();
+    super._destroy(error, done);
+  }
+}
+
+/** More than a socket holds. An executor that writes without end must not block its agent. */
+const maxDrainReads = 64;
 
 const tokenSize = 16;
 
@@ -50,14 +82,16 @@ export class SocketPairs {
       return true;
     };
     const [path] = os.sockets.pathsOf(this.#name);
-    const near = connect({ path, onread: { buffer: this.#memory, callback } });
+    const options = { readable: true, onread: { buffer: this.#memory, callback } };
+    const near = new DrainingSocket(options).connect({ path });
+    near.receive = (bytes) => pair?.take(bytes);
     let pair: SocketPair | undefined;
     try {
       const far = await new Promise<Socket>((resolve, reject) => {
         this.#expected.set(key, resolve);
         near.once('error', reject).once('connect', () => near.write(token));
       });
-      return (pair = { near, far, take: () => undefined });
+      return (pair = { near, far, take: () => undefined, drain: () => near.drain() });
     } catch (error) {
       near.destroy();
       throw error;

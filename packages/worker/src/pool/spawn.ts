@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { os } from '@muster/base/os';
 import type { SocketPair } from './socket-pairs.ts';
 import type { ProcessTree } from '../reaper/processes.ts';
 import type { Make } from '../contract/executor.ts';
@@ -45,6 +46,8 @@ export interface Spawned {
   readonly socket: Socket;
   /** Receives what the executor sends, and must copy what it keeps. */
   receive(take: (bytes: Buffer) => void): void;
+  /** See `SocketPair`. Undefined: no jobs are sent ahead on this system. */
+  readonly drain: (() => boolean) | undefined;
   /** Nothing is said there: its end is the executor's, or its watchdog's. */
   readonly leash: Socket;
   /** For what the executor's main thread asks and waits for. */
@@ -97,7 +100,9 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     quiet(leash);
     try {
       const prey = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
-      resolve({ child, cwd, socket, receive, leash, aside, prey });
+      // Only Linux tells at once whether a job is stuck, or merely waits for a processor.
+      const drain = os.name === 'linux' ? pair?.drain : undefined;
+      resolve({ child, cwd, socket, receive, drain, leash, aside, prey });
     } catch (error) {
       discard(child);
       reject(error);

@@ -53,6 +53,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       ref: text,
       shard: bytes,
       ofQueue: since('queue-children', flag),
+      ahead: since('ahead', flag),
     },
     payload: 'args',
   },
@@ -62,6 +63,8 @@ export const toExecutor: Layouts<ToExecutor> = {
   answer: { fields: { request: u32, ok: flag }, payload: 'payload' },
   noted: { fields: { task: u48, taken: flag } },
   count: { since: 'counts', fields: {} },
+  hold: { since: 'ahead', fields: {} },
+  drop: { since: 'ahead', fields: { count: u32 } },
 };
 
 export const fromExecutor: Layouts<FromExecutor> = {
@@ -78,7 +81,14 @@ export const fromExecutor: Layouts<FromExecutor> = {
   notice: { fields: { task: u48, ping: flag, lines }, payload: 'value' },
   request: { fields: { task: u48, request: u32, operation: text }, payload: 'payload' },
   printed: { fields: { task: u48, lines: u32 } },
-  fit: { fields: { verdict: oneOf('clean', 'forked', 'spoiled'), why: text } },
+  fit: {
+    fields: {
+      verdict: oneOf('clean', 'forked', 'spoiled'),
+      why: text,
+      took: since('ahead', f64),
+      waited: since('ahead', flag),
+    },
+  },
   heard: { since: 'heard', fields: { task: u48 } },
   counted: { since: 'counts', fields: { growth: text } },
   busy: { since: 'busy', fields: { progress: flag } },

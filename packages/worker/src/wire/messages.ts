@@ -28,7 +28,8 @@ const capabilities: Readonly<
     | 'stray'
     | 'batches'
     | 'reports'
-    | 'queue-children',
+    | 'queue-children'
+    | 'ahead',
     string
   >
 > = {
@@ -44,6 +45,8 @@ const capabilities: Readonly<
   batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
   'queue-children': 'The executor reads `ofQueue` in `run`.',
+  ahead:
+    'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -86,6 +89,8 @@ export interface RunMessage {
   readonly shard: Uint8Array;
   /** It descends from a queued job. Absent: no. */
   readonly ofQueue?: boolean | undefined;
+  /** It begins only after a clean `fit` of the task before it. Absent: at once. */
+  readonly ahead?: boolean | undefined;
   readonly args: Uint8Array;
 }
 
@@ -128,7 +133,18 @@ export interface Count {
   readonly type: 'count';
 }
 
-export type ToExecutor = Init | RunMessage | Start | Credit | Abort | AnswerMessage | Noted | Count;
+/** The first half of a recall: no task that was sent ahead may begin until `drop`. */
+export interface Hold {
+  readonly type: 'hold';
+}
+
+/** The second half: the agent has taken back so many tasks from the end of the line. */
+export interface Drop {
+  readonly type: 'drop';
+  readonly count: number;
+}
+
+export type ToExecutor = Init | RunMessage | Start | Credit | Abort | AnswerMessage | Noted | Count | Hold | Drop;
 
 /** The jobs module was loaded. `jobs` is its list of `JobEntry` as JSON. */
 export interface Loaded {
@@ -229,6 +245,10 @@ export interface Fit {
   readonly type: 'fit';
   readonly verdict: Verdict;
   readonly why: string;
+  /** The time from the job's beginning to this verdict. Absent: it is about no job that has run. */
+  readonly took?: number | undefined;
+  /** Whether that was more than one turn of the event loop. */
+  readonly waited?: boolean | undefined;
 }
 
 export type Verdict = 'clean' | 'forked' | 'spoiled';

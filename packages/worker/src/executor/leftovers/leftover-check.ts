@@ -12,6 +12,7 @@ import type { Turn } from '../turn.ts';
 import type { Follower } from './belongings.ts';
 import { Belongings } from './belongings.ts';
 import { Connections } from './connections.ts';
+import { writeLogsAtOnce } from './log-writes.ts';
 import { followRequests } from './requests.ts';
 import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
@@ -147,6 +148,7 @@ export class LeftoverCheck {
       (holder) => this.#beforeTimer(holder),
     );
     this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
+    writeLogsAtOnce();
     syncBuiltinESMExports();
   }
 

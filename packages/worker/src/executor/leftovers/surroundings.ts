@@ -14,7 +14,8 @@ const [directoryKey, maskKey] = ['=directory', '=mask'];
  * The working directory, the environment, the user and the mode of new files, which a job may change for the next one.
  *
  * To read the whole environment takes as long as a short job. So the jobs module gets it in a proxy that notices writes, and it is only
- * read where writes may pass that proxy. A job gets the environment itself, because a proxy cannot be cloned.
+ * read where writes may pass that proxy. A job gets the environment itself, because a proxy cannot be cloned. From then on, the addon
+ * says whether there is anything new to read.
  */
 export class Surroundings {
   /** What `process.env` is. */
@@ -34,9 +35,17 @@ export class Surroundings {
   /** For each running load, what jobs have changed beside it. */
   readonly #loads: Set<Set<string>> = new Set();
   #beforeStep: State | undefined;
+  /** Undefined: there is no quick way to know. */
+  #hasNews: (() => boolean) | undefined;
+  /** The result of the last comparison. */
+  #wereEqual = false;
 
-  /** Has to be made before the jobs module is loaded, which may keep what it finds in `process.env`. */
-  constructor() {
+  /**
+   * Has to be made before the jobs module is loaded, which may keep what it finds in `process.env`. `hasNews`: whether the environment of
+   * the process has changed since the last call.
+   */
+  constructor(hasNews?: () => boolean) {
+    this.#hasNews = hasNews;
     this.#watched = this.#watch(this.#env);
     Object.defineProperty(process, 'env', {
       configurable: true,
@@ -48,6 +57,7 @@ export class Surroundings {
       },
       set: (env: NodeJS.ProcessEnv) => {
         this.#touch();
+        this.#hasNews = undefined;
         this.#env = this.#watched = env;
         this.#isExposed = true;
       },
@@ -96,6 +106,7 @@ export class Surroundings {
       else settled[name] = this.#env[name];
     }
     this.#variables = JSON.stringify(settled);
+    this.#wereEqual = false;
   }
 
   /** Somebody may be about to change something. During a load, all that changes from here to the next microtask is noted as theirs. */
@@ -122,7 +133,10 @@ export class Surroundings {
   get areChanged(): boolean {
     if (this.#isOtherUser || directory() !== this.#directory) return true;
     if (this.#isMaskWritten && process.umask() !== this.#mask) return true;
-    return (this.#isWritten || this.#isExposed) && JSON.stringify(this.#env) !== this.#variables;
+    if (!this.#isWritten && !this.#isExposed) return false;
+    if (this.#hasNews?.() !== false || !this.#wereEqual)
+      this.#wereEqual = JSON.stringify(this.#env) === this.#variables;
+    return !this.#wereEqual;
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
 import { isBatchPart, isQueuedPart, rowsName, runsAlone } from '@muster/rexi';
-import type { Executor, Isolation, JobEntry, Task, Totals } from '../../contract/executor.ts';
+import type { Executor, Isolation, JobEntry, Task, Ticket, Totals } from '../../contract/executor.ts';
 import type { JobView } from '../../contract/views.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import { limitsProcess } from '../../contract/limits.ts';
@@ -97,8 +97,8 @@ export interface Job extends JobView {
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */
   isOver: boolean;
-  /** Cancels its wait for a slot. */
-  slotWait: AbortController | undefined;
+  /** Cancels its wait for a slot or an executor. */
+  slotWait: Ticket | undefined;
   slot: Slot | undefined;
   executor: Executor | undefined;
   window: Totals;
@@ -195,6 +195,11 @@ export function hasBegun({ entry, state }: Job): boolean {
   return state !== 'dying' && !(entry.stream && (state === 'sent' || state === 'waiting'));
 }
 
+/** Whether an executor has it. One that was sent ahead may have begun before the agent hears of that. */
+export function isHandedOver({ executor, slotWait }: Job): boolean {
+  return executor !== undefined || slotWait?.isSent === true;
+}
+
 /** Its lane, client and priority. */
 export function queueKeyOf({ entry: { lane }, session, priority }: Job): QueueKey {
   return { lane, client: session.incarnation, priority };
@@ -202,8 +207,9 @@ export function queueKeyOf({ entry: { lane }, session, priority }: Job): QueueKe
 
 /** Returns the signal that cancels the job's wait for a slot. */
 export function slotSignal(job: Job): AbortSignal {
-  job.slotWait = new AbortController();
-  return job.slotWait.signal;
+  const wait = new AbortController();
+  job.slotWait = wait;
+  return wait.signal;
 }
 
 /** Releases the job's slot, or cancels its wait for a slot or an executor. */

@@ -8,7 +8,8 @@ import { Crash } from '../../actor/life/crash.ts';
 import type { Turn } from '../../actor/life/message.ts';
 import type { Snapshots } from '../../actor/snapshots/snapshots.ts';
 import { memorySnapshots } from '../../actor/snapshots/snapshots.ts';
-import type { Executor, Executors } from '../../contract/executor.ts';
+import type { Applicant, Executor, Executors } from '../../contract/executor.ts';
+import { isSampled } from '../../contract/limits.ts';
 import type { Log } from '../../log/log.ts';
 import { noLog } from '../../log/log.ts';
 import { History } from '../history/history.ts';
@@ -168,18 +169,19 @@ export class Jobs implements JobsContext {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
     if (job.timedFrom === 'cast') this.#time(job);
-    const notPlaced = (error: unknown): void => {
-      if (job.state === 'dying') return; // It was killed while it waited.
-      if (!(error instanceof ClusterError)) throw error;
-      const { code, detail = '', message, cause } = error;
-      this.termination.fail(job, { code, detail, message, ...(cause instanceof Crash && { error: cause.thrown }) });
-    };
     try {
       const waiting = this.place(job);
-      if (waiting instanceof Promise) waiting.catch(notPlaced);
+      if (waiting instanceof Promise) waiting.catch((error: unknown) => this.#notPlaced(job, error));
     } catch (error) {
-      notPlaced(error);
+      this.#notPlaced(job, error);
     }
+  }
+
+  #notPlaced(job: Job, error: unknown): void {
+    if (job.state === 'dying') return; // It was killed while it waited.
+    if (!(error instanceof ClusterError)) throw error;
+    const { code, detail = '', message, cause } = error;
+    this.termination.fail(job, { code, detail, message, ...(cause instanceof Crash && { error: cause.thrown }) });
   }
 
   /** Its timeout counts from now. */
@@ -207,7 +209,40 @@ export class Jobs implements JobsContext {
     return this.#acquire(job);
   }
 
+  /** What the pool needs to know of a function that runs alone. */
+  #applicantOf(job: Job): Applicant {
+    return {
+      name: job.entry.name,
+      incarnation: job.session.incarnation,
+      lane: job.entry.lane,
+      priority: job.priority,
+      make: this.limiter.makeFor(job),
+      isMetered: isSampled(job.limits),
+      task: (executor) =>
+        this.admission.recheck(job, executor) === undefined ? taskAt(job, this.clock.now()) : undefined,
+      granted: (executor, wasSent) => this.#granted(job, executor, wasSent),
+      refused: (error) => (job.state === 'dying' ? this.termination.finish(job) : this.#notPlaced(job, error)),
+    };
+  }
+
+  #granted(job: Job, executor: Executor, wasSent: boolean): void {
+    if (job.state === 'dying') {
+      this.table.assign(job, executor);
+      executor.run(job.task, new JobEvents(this, job));
+      return this.termination.notRecalled(job, executor);
+    }
+    const refusal = wasSent ? undefined : this.admission.recheck(job, executor);
+    if (refusal === undefined) return this.#run(job, executor);
+    this.executors.release(executor);
+    this.#notPlaced(job, refusal);
+  }
+
   #acquire(job: Job): void | Promise<void> {
+    if (job.isolation === 'exclusive' && !job.entry.stream && this.executors.request !== undefined) {
+      const ticket = this.executors.request(this.#applicantOf(job));
+      if (job.executor === undefined) job.slotWait = ticket;
+      return;
+    }
     const executor = this.executors.acquire(job.isolation, job.session.incarnation, {
       left: () => slotSignal(job),
       parks: job.entry.stream,

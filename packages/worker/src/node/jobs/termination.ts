@@ -6,7 +6,7 @@ import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Admission, AdmissionContext } from './admission.ts';
 import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
-import { hasBegun, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
+import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
 import { killExecutor, Stopping } from './stopping.ts';
 
 // How a job ends:
@@ -14,6 +14,7 @@ import { killExecutor, Stopping } from './stopping.ts';
 //   reply, fail   it has ended by itself, or with its executor
 //   end           it is killed: `cancel`, `kill`, `drain`, `endSession`, timeouts and limits all lead here
 //   Stopping      aborts it, and kills its executor if it does not end in time. `end` does so itself if it is alone and has no grace
+//   notRecalled   does the same for a job that was sent ahead, and has got its turn there after all
 //   #detach       lets a message to an actor go on without its caller instead
 //   finish        takes it out of the table, and frees what it held; every way ends here
 
@@ -38,6 +39,8 @@ export class Termination {
   readonly #stopping: Stopping;
   /** Messages that have left the job table, and keep their turn in the actor. */
   readonly #detached: Set<Job> = new Set();
+  /** Jobs that were killed while they were sent ahead, and how they must stop if they have begun. */
+  readonly #recalled: WeakMap<Job, { readonly reason: Reason | undefined; grace: number }> = new WeakMap();
   /** When the drain of the node is over. */
   #drainEnd: number | undefined;
 
@@ -116,10 +119,13 @@ export class Termination {
    */
   end(job: Job, reason?: Reason, grace: number = this.#jobs.constants.killGrace, surely: boolean = grace === 0): void {
     const jobs = this.#jobs;
+    const recalled = this.#recalled.get(job);
+    if (recalled !== undefined) return void (recalled.grace = Math.min(recalled.grace, grace));
     if (job.state === 'dying') return this.#stopping.askAgain(job, grace, surely);
     if (reason !== undefined) jobs.exits.send(job.session, job.counter, reason);
     const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
     jobs.exits.ended(job, cause ?? cancelled, cause?.code === 'maintenance');
+    const wasHandedOver = isHandedOver(job);
     this.stopWaiting(job);
     jobs.outlets.forget(job);
     const begun = hasBegun(job);
@@ -130,13 +136,22 @@ export class Termination {
     jobs.metrics.told(job, cause);
     jobs.table.open(job.session).killed += 1;
 
-    if (job.executor === undefined) return this.finish(job);
+    if (!wasHandedOver) return this.finish(job);
+    if (job.executor === undefined) return void this.#recalled.set(job, { reason, grace });
     jobs.backpressure.read(job);
     if (job.hasReturned) return this.returned(job);
     if (this.#mayDetach(job, reason)) return this.#detach(job, job.executor, reason);
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     this.#stopping.ask(job, job.executor, options, begun);
+  }
+
+  /** A dying job has got its turn in the executor to which it was sent ahead. */
+  notRecalled(job: Job, executor: Executor): void {
+    const { reason, grace = 0 } = this.#recalled.get(job) ?? {};
+    this.#recalled.delete(job);
+    if (grace === 0) killExecutor(job, 'kill');
+    else this.#stopping.ask(job, executor, { grace, reason: reason?.code ?? 'cancelled', surely: true }, true);
   }
 
   /** The coordinator is about to kill these jobs for a timeout. */
@@ -206,7 +221,7 @@ export class Termination {
   /** A lane is down: ends its jobs with this message. The detail says whether a job may have begun. */
   endLane(lane: string, message: string): void {
     for (const job of this.#jobs.table.all) {
-      const detail = job.executor === undefined ? 'lane' : 'lane-kill';
+      const detail = isHandedOver(job) ? 'lane-kill' : 'lane';
       if (job.entry.lane === lane) this.end(job, { code: 'unavailable', detail, message });
     }
   }
@@ -227,7 +242,7 @@ export class Termination {
       });
       for (const job of table.all.filter((each) => !isMove(each))) {
         // The detail tells its caller that a job may have begun.
-        const isWaiting = job.executor === undefined && job.entry.actor === undefined;
+        const isWaiting = !isHandedOver(job) && job.entry.actor === undefined;
         this.end(job, isWaiting ? { ...reason, detail: '' } : reason, 0);
       }
       this.hurry();

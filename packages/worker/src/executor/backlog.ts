@@ -1,0 +1,107 @@
+import type { Clock } from '@muster/rexi';
+import type { Fit, FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
+import type { Turn } from './turn.ts';
+
+export interface BacklogOptions {
+  readonly clock: Clock;
+  readonly turn: Turn;
+  /** Passes a message on to the runtime. */
+  readonly handle: (message: Exclude<ToExecutor, { readonly type: 'init' | 'hold' | 'drop' }>) => void;
+  readonly send: (message: FromExecutor) => void;
+  /** Whether the kernel has not taken all output yet. Then `again` is called when it has. */
+  readonly isWriting: (again: () => void) => boolean;
+}
+
+/**
+ * Keeps the tasks that the agent has sent ahead, and begins one after the other. It stands between the socket and the runtime.
+ *
+ * A task begins after three steps, in this order: the task before it is found clean, the kernel has that verdict, and a look at the socket
+ * finds no `hold`. `SentAhead` in the agent relies on that order to take tasks back while a job blocks this process.
+ */
+export class Backlog {
+  readonly #options: BacklogOptions;
+  readonly #tasks: RunMessage[] = [];
+  /** How far the latest task has come with the first two steps. */
+  #state: 'busy' | 'clean' | 'written' = 'busy';
+  #isHeld = false;
+  #isSpoiled = false;
+  /** Counts the calls of `#schedule`. Only the latest one is sure to be followed by a look at the socket. */
+  #schedules = 0;
+  #beganAt = 0;
+  #beganInTurn = 0;
+
+  constructor(options: BacklogOptions) {
+    this.#options = options;
+  }
+
+  /** A message from the agent. */
+  handle(message: Exclude<ToExecutor, { readonly type: 'init' }>): void {
+    if (message.type === 'run') return message.ahead === true ? this.#add(message) : this.#begin(message);
+    if (message.type === 'hold') return void (this.#isHeld = true);
+    if (message.type === 'drop') return this.#drop(message.count);
+    if (message.type === 'abort' && message.task === this.#tasks[0]?.task) return this.#skip(message.task);
+    this.#options.handle(message);
+  }
+
+  /** A message from the runtime. */
+  send(message: FromExecutor): void {
+    const { clock, turn, send } = this.#options;
+    if (message.type !== 'fit') return send(message);
+    const { verdict, why } = message;
+    const took = this.#state === 'busy' && verdict !== 'spoiled' ? clock.now() - this.#beganAt : undefined;
+    this.#report({ type: 'fit', verdict, why, took, waited: turn.count !== this.#beganInTurn });
+  }
+
+  #add(task: RunMessage): void {
+    if (this.#tasks.push(task) === 1) this.#schedule();
+  }
+
+  #drop(count: number): void {
+    this.#tasks.splice(-count, count);
+    this.#isHeld = false;
+    this.#schedule();
+  }
+
+  /** The agent aborts only a task whose turn has come. */
+  #skip(task: number): void {
+    this.#tasks.shift();
+    this.#state = 'busy';
+    this.#options.send({ type: 'stopped', task });
+    this.#report({ type: 'fit', verdict: 'clean', why: '' });
+  }
+
+  #report(fit: Fit): void {
+    this.#options.send(fit);
+    this.#isSpoiled ||= fit.verdict === 'spoiled';
+    if (fit.verdict !== 'clean' || this.#isSpoiled) return;
+    this.#state = 'clean';
+    this.#awaitOutput();
+  }
+
+  readonly #awaitOutput = (): void => this.#options.turn.afterOutput(this.#afterOutput);
+
+  readonly #afterOutput = (): void => {
+    if (this.#state !== 'clean' || this.#options.isWriting(this.#awaitOutput)) return;
+    this.#state = 'written';
+    this.#schedule();
+  };
+
+  #schedule(): void {
+    const serial = (this.#schedules += 1);
+    if (this.#state !== 'written' || this.#tasks.length === 0) return;
+    this.#options.clock.soon(() => {
+      if (serial === this.#schedules && this.#state === 'written' && !this.#isHeld)
+        this.#begin(this.#tasks.shift() as RunMessage);
+    });
+  }
+
+  #begin(task: RunMessage): void {
+    const { clock, turn, handle } = this.#options;
+    if (task.alone) {
+      this.#state = 'busy';
+      this.#beganAt = clock.now();
+      this.#beganInTurn = turn.count;
+    }
+    handle(task);
+  }
+}

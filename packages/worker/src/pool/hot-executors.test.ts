@@ -1,0 +1,125 @@
+import { describe, expect, it } from 'vitest';
+import { SimulatedPool } from '../../test/simulated-pool.ts';
+import { RunTimes } from './run-times.ts';
+
+function expectReplies({ bench }: SimulatedPool, jobs: readonly number[]): void {
+  expect(jobs.flatMap((job) => bench.ends(job))).toEqual(jobs.map((job) => `reply ${job}`));
+}
+
+describe('Short jobs', () => {
+  it.each(['job', 'other'])(
+    'share one executor for each processor, whether they are known or not (%s)',
+    async (job) => {
+      const node = await SimulatedPool.open();
+      const jobs = node.castMany(200, 'returns', { job });
+      await node.run(100);
+      expectReplies(node, jobs);
+      expect(node.processes).toHaveLength(2);
+      expect(node.begunAhead).toBeGreaterThan(190);
+    },
+  );
+
+  it('start no process because theirs wait for a processor', async () => {
+    const node = await SimulatedPool.open();
+    for (const process of node.processes) process.isStarved = true;
+    node.castMany(64);
+    await node.run(100);
+    expect(node.processes).toHaveLength(2);
+  });
+
+  it.each(['spins', 'sleeps', 'crashes', 'leaves'] as const)('move away from behind one that %s', async (deed) => {
+    const node = await SimulatedPool.open();
+    node.cast(deed);
+    const jobs = node.castMany(20);
+    await node.run(40);
+    expectReplies(node, jobs);
+  });
+
+  it.each(['job', 'other'])('get a process each when they turn out to wait (%s)', async (job) => {
+    const node = await SimulatedPool.open();
+    const jobs = node.castMany(10, 'sleeps', { job });
+    await node.run(20);
+    expect(jobs.filter((one) => node.begun.has(one))).toEqual(jobs);
+  });
+
+  it.each(['client', 'priority'])(
+    'let the job of another %s go first on a full node, and keep their order',
+    async (other) => {
+      const node = await SimulatedPool.open({ executors: 1 });
+      const jobs = node.castMany(50);
+      const urgent =
+        other === 'client' ? node.cast('returns', {}, node.otherClient) : node.cast('returns', { priority: 200 });
+      await node.run(60);
+      expect([...node.begun.keys()].slice(-51)).toEqual(jobs.toSpliced(1, 0, urgent));
+    },
+  );
+
+  it('leave the executors of the old module at a reload', async () => {
+    const node = await SimulatedPool.open();
+    const old = [...node.processes];
+    for (const process of old) process.isStarved = true;
+    const jobs = node.castMany(20);
+    await Promise.all([node.pool.reload(), node.run(3)]);
+    for (const process of old) process.isStarved = false;
+    await node.run(30);
+    expectReplies(node, jobs);
+    expect(jobs.filter((job) => old.some((process) => process === node.begun.get(job)))).toEqual(jobs.slice(0, 2));
+  });
+
+  it('do not begin after their timeout, or after the end of their session', async () => {
+    const node = await SimulatedPool.open({ executors: 1 });
+    const first = node.cast('sleeps');
+    const late = node.cast('returns', { timeLeft: 2 });
+    node.castMany(10);
+    await node.run(2);
+    node.bench.jobs.termination.endSession(node.bench.session, 'fenced', 'guardian');
+    await node.run(10);
+    expect(node.bench.ends(late)).toEqual(['exit deadline']);
+    expect([...node.begun.keys()].at(-1)).toBe(first);
+    expect(node.bench.gone).toHaveLength(1);
+  });
+
+  it('are not called unbegun by a drain while an executor has them', async () => {
+    const node = await SimulatedPool.open({ executors: 1 });
+    const jobs = node.castMany(34);
+    node.bench.jobs.termination.drain(0);
+    node.clock.advance(0);
+    expect(jobs.slice(-2).flatMap((job) => node.bench.ends(job))).toEqual([
+      'exit maintenance drain',
+      'exit maintenance',
+    ]);
+  });
+
+  it('are lost instead of run twice if the output of their executor cannot be read', async () => {
+    const node = await SimulatedPool.open({ executors: 1 });
+    node.cast('scribbles');
+    const behind = node.cast('returns');
+    await node.run(20);
+    expect(node.begun.has(behind)).toBe(true);
+    expect(node.bench.ends(behind)).toEqual([expect.stringContaining('exit executor_lost')]);
+  });
+});
+
+it('One executor for each processor keeps the normal priority, also after those were killed', async () => {
+  const node = await SimulatedPool.open();
+  const jobs = node.castMany(5, 'sleeps');
+  await node.run(60);
+  expect(jobs.map((job) => node.begun.get(job)?.isLowered)).toEqual([false, false, true, true, true]);
+  for (let round = 0; round < 3; round += 1) {
+    for (const job of jobs.splice(0)) node.kill(job, node.begun.get(job)?.isLowered === true ? 250 : 0);
+    await node.run(10, 25);
+    jobs.push(...node.castMany(2, 'sleeps'));
+    await node.run(1);
+    expect(jobs.map((job) => node.begun.get(job)?.isLowered)).toEqual([false, false]);
+  }
+});
+
+it('A job stays short if a busy machine stretches every fifth run, but not if it waits in those', () => {
+  const times = new RunTimes();
+  for (let run = 1; run <= 100; run += 1) {
+    const isSlow = run % 5 === 0;
+    times.ran('stretched', isSlow ? 8 : 0.1, false);
+    times.ran('waiting', isSlow ? 8 : 0.1, isSlow);
+  }
+  expect([times.paceOf('stretched'), times.paceOf('waiting')]).toEqual(['short', 'long']);
+});

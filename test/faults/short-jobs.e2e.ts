@@ -1,0 +1,63 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { rounds } from '@muster/rexi/testing';
+import { afterAll, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { until } from '../harness/wait.ts';
+
+const lab = new Lab({ spares: 0 });
+afterAll(() => lab.close());
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/short.mjs', import.meta.url));
+const deeds = ['throws', 'crashes', 'sleeps', 'blocks', 'forks', 'leaves', 'swells', 'sets', 'asks'];
+const count = 2_000 * rounds(1);
+const deedOf = (n: number): string | undefined =>
+  n % 200 === 199 ? deeds[Math.floor(n / 200) % deeds.length] : undefined;
+const isCancelled = (n: number): boolean => n % 100 === 50;
+
+/** Runs all jobs on a new node. With one call at a time, nothing is sent ahead. */
+async function life(callers: number): Promise<{ outcomes: string[]; begun: number[] }> {
+  const node = await lab.node(`with-${callers}`, { jobs, args: ['--executors', '3'] });
+  const cluster = await lab.cluster([node.address]);
+  const file = join(lab.dir, `begun-${callers}`);
+  writeFileSync(file, '');
+  const begun = (): number[] => readFileSync(file, 'utf8').trim().split('\n').map(Number);
+  const outcomes: string[] = [];
+  let next = 0;
+  const caller = async (): Promise<void> => {
+    for (let n = next++; n < count; n = next++) {
+      const [deed, stop] = [deedOf(n), new AbortController()];
+      const args = { n, deed, file, padding: 'x'.repeat(n % 97 === 0 ? 30_000 : n % 500) };
+      const outcome = cluster
+        .call<{ n: number; isAlone: boolean; value?: string }>('work', args, {
+          signal: stop.signal,
+          retry: { executor_lost: 0 },
+        })
+        .then(
+          (reply) => `${reply.n === n && reply.isAlone ? 'right' : 'wrong'} ${reply.value?.length ?? 0}`,
+          (error: { code: string }) => error.code,
+        );
+      if (deed === 'blocks') await until('the job has begun', () => begun().includes(n));
+      if (deed === 'blocks' || isCancelled(n)) setImmediate(() => stop.abort());
+      outcomes[n] = await outcome;
+    }
+  };
+  await Promise.all(Array.from({ length: callers }, caller));
+  await expect.poll(() => cluster.request(`with-${callers}`, 'stats')).toMatchObject({ jobs: 0 });
+  return { outcomes: outcomes.filter((_, n) => !isCancelled(n)), begun: begun() };
+}
+
+it('Short jobs that come together end as they do one by one, over a long life with crashes, leftovers and cancels', async () => {
+  const [plain, fast] = [await life(1), await life(48)];
+  expect(new Set(plain.outcomes)).toEqual(
+    new Set(['right 0', 'right 5', 'right 3000000', 'job_failed', 'executor_lost', 'cancelled']),
+  );
+  expect(fast.outcomes).toEqual(plain.outcomes);
+  expect(new Set(fast.begun).size).toBe(fast.begun.length);
+});
+
+it("A logger's write to standard output leaves nothing for which the next job would wait", async () => {
+  const cluster = await lab.cluster([(await lab.node('logger', { jobs })).address]);
+  expect(await cluster.call('logs')).toEqual({ isPending: false, written: 7 });
+});
