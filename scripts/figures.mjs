@@ -46,6 +46,13 @@ const first = [
 
 const further = [
   [
+    'The first 100 scatters after the start, each',
+    'scatter/64/exclusive/cold',
+    'grpc-js and processes',
+    'grpc-js with job processes',
+  ],
+  ['A job of 50 ms on a busy machine', 'executors/busy-machine', 'a plain child process', 'a plain child process'],
+  [
     'Rows of 10 KB from one node, read in batches',
     'rows/10KB/1node/by-batch',
     'ws+msgpackr loop',
@@ -115,10 +122,9 @@ ${tableOf(further)}
 - **A ratio is not the quotient of the two medians beside it.** It is the median of the ratios of the single rounds, so that a slow moment of the machine
   hits both sides alike.
 - A job runs in a process of its own, so that it can be killed. Each call pays for that hop, and its cost depends on how fast the machine wakes a process.
-- That hop bounds a map of small items and a queue of default jobs: in the map, half of the node's time is writes to sockets. Shared jobs and
-  [batches](../guides/map.md#batches) share those writes.
+- Short jobs that come together share that cost, since they [wait inside a few processes](../../ARCHITECTURE.md#executors).
 - Ending a process is mostly the kernel freeing its memory, as the bare processes show.
-- Jobs run at normal priority, as the rivals do; by default they have a lower one. Some benchmarks set how many jobs may run at a time.
+- Jobs have their default priority. Some benchmarks set how many jobs may run at a time.
 - Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
 `;
 }

@@ -5,10 +5,11 @@ import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startChild } from '../harness/child.mjs';
 import { compare, isMeasured } from '../harness/compare.mjs';
+import { repeat } from '../harness/figures.mjs';
 import { commandOf, familyOf, proportionOf } from '../harness/processes.mjs';
 import { profiled } from '../harness/profiles.mjs';
 import { progress } from '../harness/report.mjs';
-import { scratch } from '../muster/cluster.mjs';
+import { scratch, startMuster as startCluster } from '../muster/cluster.mjs';
 
 export const about =
   'what a dispatch costs, how soon a killed executor is dead and replaced, and what an idle one takes';
@@ -33,7 +34,37 @@ const besideKill = { settle: 100, busy: 300, times: 6 };
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
   const dir = scratch();
-  return [...(await dispatches(dir, rounds)), ...(await kills(dir, rounds)), ...(await idleMemory(dir))];
+  return [
+    ...(await dispatches(dir, rounds)),
+    ...(await kills(dir, rounds)),
+    ...(await idleMemory(dir)),
+    ...(await busyMachine(rounds)),
+  ];
+}
+
+/** A call that computes for 50 ms, beside a busy program for each processor. @param {number} rounds */
+async function busyMachine(rounds) {
+  const name = 'executors/busy-machine';
+  if (!isMeasured(name)) return [];
+  const module = new URL('../yardsticks/busy.mjs', import.meta.url).href;
+  const muster = await startCluster({ bench: 'call', servers: 1 });
+  const child = await startChild(module, 'program', {});
+  const busy = await Promise.all(
+    Array.from({ length: workers }, () => startChild(module, 'program', { always: true })),
+  );
+  const order = { job: 'compute', ms: 1_000, inFlight: 1, args: 50 };
+  const measure = () => repeat(order.ms, 1, () => child.ask('compute', order.args));
+  const results = await compare({
+    label: name,
+    sides: [
+      [muster, order],
+      [{ name: 'a plain child process', measure }, order],
+    ],
+    wanted: [{ name, figure: 'p50', unit: 'ms', better: 'lower' }],
+    rounds,
+  });
+  for (const one of [...busy, child, muster]) await one.close();
+  return results;
 }
 
 /** @param {string} dir @param {number} rounds */

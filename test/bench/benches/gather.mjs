@@ -110,7 +110,7 @@ async function hedging(muster, rounds, calls) {
 async function besides(rounds) {
   const label = 'gather/small-beside-huge';
   if (!isMeasured(label)) return [];
-  const options = { bench: 'gather', servers, lane: 2_048, standBack: true };
+  const options = { bench: 'gather', servers, lane: 2_048 };
   const muster = await startMuster(options);
   const other = await startMuster(options);
   const order = { task: 'beside', ms: 1_500 };

@@ -95,7 +95,7 @@ async function onPostgres(rounds) {
 async function withWaiting(count) {
   const { server: port } = await freePorts();
   const [module, secret] = [moduleOf('muster/queue'), newSecret()];
-  const serving = { dir: scratch(), secret, port, niceness: 0 };
+  const serving = { dir: scratch(), secret, port };
   const side = await startSide({ name: `with ${count} waiting`, module, servers: 1, serving, client: { secret } });
   const empty = await side.client.ask('memory');
   await side.client.ask('fill', count);

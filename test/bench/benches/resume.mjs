@@ -27,7 +27,7 @@ async function underResets(count) {
   const module = new URL('../muster/resume.mjs', import.meta.url).href;
   const proxy = await startChild(new URL('../harness/proxies.mjs', import.meta.url).href, 'proxies', { count: 1 });
   const advertise = [`127.0.0.1:${proxy.ready[0]}`];
-  const serving = { index: 0, jobs: 'rows', dir: scratch(), secret, advertise, niceness: 0 };
+  const serving = { index: 0, jobs: 'rows', dir: scratch(), secret, advertise };
   const node = await startChild(module, 'serve', serving);
   await proxy.ask('aim', [Number(new URL(node.ready).port)]);
   const client = await startChild(module, 'client', { addresses: [`ws://${advertise[0]}`], secret });

@@ -1,7 +1,8 @@
 // @ts-check
 import { availableParallelism } from 'node:os';
 import { startChild } from '../harness/child.mjs';
-import { compare } from '../harness/compare.mjs';
+import { compare, isMeasured } from '../harness/compare.mjs';
+import { commandOf, familyOf, proportionOf } from '../harness/processes.mjs';
 import { progress } from '../harness/report.mjs';
 import { startSide } from '../harness/side.mjs';
 import { startMuster } from '../muster/cluster.mjs';
@@ -21,20 +22,80 @@ const warmUp = 8;
 const processes = availableParallelism();
 
 /** @param {{ rounds: number }} options */
-export function run({ rounds }) {
-  return fanOut('scatter', rounds);
+export async function run({ rounds }) {
+  return [...(await fanOut('scatter', rounds)), ...(await defaultJobs(rounds)), ...(await coldStart(rounds))];
+}
+
+function startAlike() {
+  return startSide({
+    name: 'grpc-js and processes',
+    module: yardstick('grpc-scatter.mjs'),
+    servers,
+    serving: { processes },
+  });
+}
+
+const startDefault = () => startMuster({ bench: 'scatter', jobs: 'call', servers });
+/** A round has a number of scatters, not a time, so that a slow machine has compiled as much after the warm-up as a fast one. */
+const defaultOrder = { width: 64, times: 100, ms: 60_000, args, job: 'exclusive' };
+
+/** Default jobs, on nodes with default settings that run nothing else. @param {number} rounds */
+async function defaultJobs(rounds) {
+  const name = 'scatter/64/exclusive';
+  const label = `${name}/memory`;
+  if (!isMeasured(label)) return [];
+  const sides = [await startDefault(), await startAlike()];
+  const results = await compare({
+    label,
+    sides: sides.map((side) => [
+      { ...side, measure: async (order) => ({ ...(await side.measure(order)), memory: memoryOfJobs(side) }) },
+      defaultOrder,
+    ]),
+    wanted: [
+      { name, figure: 'p50', unit: 'ms', better: 'lower' },
+      { name: `${name}/processor`, figure: 'cpu', unit: 'ms', better: 'lower' },
+      { name: label, figure: 'memory', unit: 'MiB', better: 'lower' },
+    ],
+    rounds,
+    warmUp,
+  });
+  for (const side of sides) await side.close();
+  return results;
+}
+
+/** Of all job processes in MiB, each with its share of what several map. @param {import('../harness/side.mjs').Side} side */
+function memoryOfJobs(side) {
+  const all = side.servers.flatMap(({ pid }) => familyOf(pid));
+  const ofJobs = all.filter(({ pid }) => /executor\/main|processes-main/.test(commandOf(pid)));
+  return ofJobs.reduce((sum, { pid }) => sum + proportionOf(pid), 0);
+}
+
+/** The mean of the first 100 scatters. Each round starts all processes anew. @param {number} rounds */
+function coldStart(rounds) {
+  const name = 'scatter/64/exclusive/cold';
+  const first = (/** @type {typeof startAlike} */ start) => async (/** @type {object} */ order) => {
+    const side = await start();
+    const { rate = 0 } = await side.measure(order);
+    await side.close();
+    return { mean: 1_000 / rate };
+  };
+  return compare({
+    label: name,
+    sides: [
+      [{ name: 'Muster', measure: first(startDefault) }, defaultOrder],
+      [{ name: 'grpc-js and processes', measure: first(startAlike) }, defaultOrder],
+    ],
+    wanted: [{ name, figure: 'mean', unit: 'ms', better: 'lower' }],
+    rounds,
+    warmUp: 0,
+  });
 }
 
 /** One small reply of each of many parts, beside what else can ask for them; `name` is that of the benchmark. @param {string} of @param {number} rounds */
 export async function fanOut(of, rounds) {
   const muster = await startMuster({ bench: 'scatter', jobs: 'call', servers, lane: 128 });
   const grpc = await startSide({ name: 'grpc-js', module: yardstick('grpc-scatter.mjs'), servers });
-  const alike = await startSide({
-    name: 'grpc-js and processes',
-    module: yardstick('grpc-scatter.mjs'),
-    servers,
-    serving: { processes },
-  });
+  const alike = await startAlike();
   const floor = await startSide({ name: 'corked ws floor', module: yardstick('ws-scatter.mjs'), servers });
   const nats = await startNats();
   const results = [];
@@ -53,13 +114,6 @@ export async function fanOut(of, rounds) {
     results.push(
       ...(await compareAll(`${name}/processes`, rounds, [
         [muster, { ...order, job: 'shared' }],
-        [alike, order],
-      ])),
-    );
-    if (width !== 64 || of !== 'scatter') continue;
-    results.push(
-      ...(await compareAll(`${name}/exclusive`, rounds, [
-        [muster, { ...order, job: 'exclusive' }],
         [alike, order],
       ])),
     );

@@ -20,19 +20,20 @@ export function summary(values) {
 }
 
 /**
- * Calls `work` again and again for `ms` milliseconds, `inFlight` at a time.
+ * Calls `work` again and again for `ms` milliseconds, `inFlight` at a time, and at most `most` times.
  * @param {number} ms
  * @param {number} inFlight
  * @param {() => Promise<unknown>} work
+ * @param {number} [most]
  * @returns {Promise<{ count: number, rate: number, p50: number, p99: number }>} how many there were, per second, and milliseconds
  */
-export async function repeat(ms, inFlight, work) {
+export async function repeat(ms, inFlight, work, most = Infinity) {
   /** @type {number[]} */
   const times = [];
   const began = performance.now();
   const end = began + ms;
   const loop = async () => {
-    for (let now = performance.now(); now < end;) {
+    for (let now = performance.now(); now < end && times.length < most;) {
       await work();
       const then = performance.now();
       times.push(then - now);

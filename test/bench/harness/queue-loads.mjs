@@ -22,7 +22,7 @@ const atATime = 24;
 const now = () => performance.timeOrigin + performance.now();
 
 /** The job. It returns how long ago it was added, if it is told. @param {Args} given */
-export const work = ({ sent }) => (sent === undefined ? undefined : now() - sent);
+export const work = ({ sent }) => (sent === undefined ? process.env['BENCH_REPLY'] : now() - sent);
 
 /** @param {Driven} queue @param {number} count */
 export async function fill(queue, count) {

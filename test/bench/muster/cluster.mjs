@@ -32,30 +32,17 @@ export function newSecret() {
 }
 
 /**
- * Nodes with the jobs of `jobs/NAME.mjs`, and a coordinator with the verbs of `muster/NAME.mjs`. Their executors do not
- * stand back, as they do by default: nothing of what they are compared with does, and on a machine that others use as
- * well it is their load that would be measured. `standBack`: they do, where Muster is compared with itself.
- * @param {{ bench: string, jobs?: string, servers: number, lane?: number, executors?: number, standBack?: boolean, logs?: object, host?: string, certs?: string, places?: import('../harness/side.mjs').SideOptions['places'] }} options
+ * Nodes with the jobs of `jobs/NAME.mjs`, and a coordinator with the verbs of `muster/NAME.mjs`.
+ * @param {{ bench: string, jobs?: string, servers: number, lane?: number, executors?: number, logs?: object, host?: string, certs?: string, places?: import('../harness/side.mjs').SideOptions['places'] }} options
  */
-export function startMuster({
-  bench,
-  jobs = bench,
-  servers,
-  lane = 64,
-  executors,
-  standBack = false,
-  logs,
-  host,
-  certs,
-  places,
-}) {
+export function startMuster({ bench, jobs = bench, servers, lane = 64, executors, logs, host, certs, places }) {
   const secret = newSecret();
   const module = new URL(`${bench}.mjs`, import.meta.url).href;
   return startSide({
     name: certs === undefined ? 'Muster' : 'Muster over TLS',
     module,
     servers,
-    serving: { jobs, dir: scratch(), secret, lane, executors, logs, host, certs, ...(!standBack && { niceness: 0 }) },
+    serving: { jobs, dir: scratch(), secret, lane, executors, logs, host, certs },
     client: { secret, ...(certs !== undefined && { tls: certificateOf(certs, coordinator) }) },
     ...(places !== undefined && { places }),
   });

@@ -25,8 +25,6 @@ export async function pool({ dir, executors, spares }) {
     ...around,
     limits: { executors, shared: executors },
     spares,
-    // Nothing of what it is compared with stands back.
-    niceness: 0,
     execArgv: process.execArgv,
   });
   const pool = await openInline(processes, {

@@ -3,7 +3,7 @@ import { startNode } from '@muster/worker';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, executors?: number, niceness?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
+/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, executors?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
 
 /**
  * A worker node with the jobs of `jobs/NAME.mjs`. Its executors get the flags that it was started with itself.
@@ -17,7 +17,6 @@ export async function serve({
   secret,
   lane = 64,
   executors,
-  niceness,
   advertise,
   logs,
   host = '127.0.0.1',
@@ -37,7 +36,6 @@ export async function serve({
     lanes: { default: { concurrency: lane } },
     pool: {
       execArgv: process.execArgv,
-      ...(niceness !== undefined && { niceness }),
       ...(executors !== undefined && { limits: { executors } }),
     },
   });

@@ -6,7 +6,7 @@ import { fill, measure, workOff } from '../harness/queue-loads.mjs';
 import { connectTo } from './connect.mjs';
 
 /** One node, which has the queues and works them off. @param {import('./node.mjs').Serving & { port?: number }} options */
-export async function serve({ dir, secret, niceness, logs, port = 0 }) {
+export async function serve({ dir, secret, logs, port = 0 }) {
   const node = await startNode({
     id: 'node-1',
     listen: `ws://127.0.0.1:${port}`,
@@ -15,7 +15,7 @@ export async function serve({ dir, secret, niceness, logs, port = 0 }) {
     jobs: fileURLToPath(new URL('../jobs/queue.mjs', import.meta.url)),
     dataDir: join(dir, 'node-1'),
     ...(logs !== undefined && { logs }),
-    pool: { execArgv: process.execArgv, ...(niceness !== undefined && { niceness }) },
+    pool: { execArgv: process.execArgv },
   });
   return { ready: node.address, close: () => node.close() };
 }

@@ -17,12 +17,17 @@ export async function client({ addresses, secret }) {
 
 /**
  * @param {import('@muster/coordinator').Cluster} cluster
- * @param {{ width: number, job: string, ms: number, args: unknown }} order
+ * @param {{ width: number, job: string, ms: number, args: unknown, times?: number }} order
  */
-function measure(cluster, { width, job, ms, args }) {
+function measure(cluster, { width, job, ms, args, times }) {
   const over = Array.from({ length: width }, (_, id) => id);
-  return repeat(ms, 1, async () => {
-    const replies = await cluster.scatter(job, args, { over }).toArray();
-    if (replies.length !== width) throw new Error(`${replies.length} replies came instead of ${width}.`);
-  });
+  return repeat(
+    ms,
+    1,
+    async () => {
+      const replies = await cluster.scatter(job, args, { over }).toArray();
+      if (replies.length !== width) throw new Error(`${replies.length} replies came instead of ${width}.`);
+    },
+    times,
+  );
 }

@@ -31,9 +31,9 @@ export async function client({ addresses }) {
     });
   return {
     verbs: {
-      /** @param {{ width: number, ms: number, args: unknown }} order */
-      measure: ({ width, ms, args }) =>
-        repeat(ms, 1, () => Promise.all(Array.from({ length: width }, (_, i) => call(i, args)))),
+      /** @param {{ width: number, ms: number, args: unknown, times?: number }} order */
+      measure: ({ width, ms, args, times }) =>
+        repeat(ms, 1, () => Promise.all(Array.from({ length: width }, (_, i) => call(i, args))), times),
     },
   };
 }

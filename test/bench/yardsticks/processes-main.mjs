@@ -3,7 +3,7 @@
 
 /** @param {unknown} args */
 async function handle(args) {
-  return args;
+  return process.env['BENCH_REPLY'] ?? args;
 }
 
 process.on('message', (/** @type {import('./processes.mjs').Word} */ { id, args }) => {

@@ -4,10 +4,10 @@ import { compare } from '../../harness/compare.mjs';
 import { startSide } from '../../harness/side.mjs';
 import { startMuster } from '../../muster/cluster.mjs';
 
-/** One node beside one pool, each with a process for each processor. @param {{ rounds: number, quick: boolean }} options */
+/** One node with default settings, beside a pool with a process for each processor. @param {{ rounds: number, quick: boolean }} options */
 export async function run({ rounds, quick }) {
   const workers = Math.max(2, availableParallelism());
-  const muster = await startMuster({ bench: 'map', servers: 1, executors: workers });
+  const muster = await startMuster({ bench: 'map', servers: 1 });
   const pool = await startSide({
     name: 'p-map over tinypool processes',
     module: new URL('../../yardsticks/p-map.mjs', import.meta.url).href,
