@@ -35,6 +35,7 @@ const internal = new Set([
   './rexi/core',
   './store/core',
   './worker/core',
+  './coordinator/core',
   './rexi/certificates',
   './rexi/testing',
   './worker/testing',

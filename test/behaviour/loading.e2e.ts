@@ -14,7 +14,7 @@ const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.u
 let loaded: {
   readonly service: readonly string[];
   readonly executor: readonly string[];
-  readonly sizes: { readonly service: number; readonly executor: number };
+  readonly sizes: Readonly<Record<'imported' | 'service' | 'executor' | 'executorWithMuster', number>>;
   readonly compiled: number;
 };
 
@@ -40,11 +40,13 @@ async function bytesOf(file: string, ...args: readonly string[]): Promise<number
 describe('a process that starts', () => {
   // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
   it.each([
+    [900, 'a service that has not connected yet', () => loaded.sizes.imported],
     [1_750, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
     [1_750, 'an agent', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
     [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
     [740, 'an executor', () => loaded.sizes.executor],
+    [1_150, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
   ])('loads at most %i KiB of code if it is %s', async (bound, _, measure) => {
     const kib = (await measure()) / 1_024;
     expect(kib).toBeLessThanOrEqual(bound);

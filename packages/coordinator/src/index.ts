@@ -84,9 +84,10 @@ export { Errands, warnWithoutMap } from './children/errand.ts';
 export type { ErrandEnd } from './children/errand.ts';
 
 // For `Cluster.local`.
-export { connectWhen } from './api/connect.ts';
+export { connectWhen } from './api/open.ts';
 
 // For simulations, which put another guardian behind the same pipe.
+export { newCluster } from './api/open.ts';
 export { GuardianCore } from './guardian/guardian-core.ts';
 export type { GuardianEffect } from './guardian/guardian-core.ts';
 export type { FromGuardian, ToGuardian } from './guardian/pipe.ts';

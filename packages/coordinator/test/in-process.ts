@@ -4,7 +4,8 @@ import type { VirtualClock } from '@muster/rexi/testing';
 import { seededEntropy, Stoppable, virtualClock } from '@muster/rexi/testing';
 import type { MemoryNode, MemoryNodeOptions, Script } from '@muster/worker/testing';
 import { memoryNode } from '@muster/worker/testing';
-import { Cluster } from '../src/api/cluster.ts';
+import type { Cluster } from '../src/api/cluster.ts';
+import { newCluster } from '../src/api/open.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { SimulatedGuardians } from '../src/testing/simulated-guardians.ts';
 
@@ -92,7 +93,7 @@ export class InProcess {
         }),
     };
     const nodes = [...this.nodes.values()].map(({ address }) => address);
-    return new Cluster({ nodes, secret, constants: this.#constants, ...options }, seams, () => () => undefined);
+    return newCluster({ nodes, secret, constants: this.#constants, ...options }, seams, () => () => undefined);
   }
 
   /** Lets time pass until the promise is settled. */

@@ -157,7 +157,7 @@ export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
 export { subprotocol } from './handshake/transcript.ts';
 export { pinOf } from './handshake/certificate.ts';
-export { checkTls, loadDialling, prepareTransport, wsTransport } from './transport/ws.ts';
+export { checkTls, connectionCode, loadDialling, prepareTransport, wsTransport } from './transport/ws.ts';
 export type { TlsOptions } from './transport/tls-source.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';

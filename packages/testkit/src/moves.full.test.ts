@@ -1,5 +1,5 @@
-import type { MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
-import { Cluster, Errands, rebalance, ring, splitShard } from '@muster/coordinator';
+import type { Cluster, MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
+import { Errands, newCluster, rebalance, ring, splitShard } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import type { Holdings, Link, Transport } from '@muster/rexi';
 import { ClusterError, firstBuild, memoryNetwork, ownBuild } from '@muster/rexi';
@@ -88,7 +88,7 @@ class Stage {
     };
     const seams = { ...this.#seams, transport: { dial, listen: network.listen.bind(network) }, spawn: guardians.spawn };
     const nodes = names.map((id) => `ws://${id}.test:1`);
-    const cluster = new Cluster({ nodes, secret, ...(shards && { shards }) }, seams, () => () => undefined);
+    const cluster = newCluster({ nodes, secret, ...(shards && { shards }) }, seams, () => () => undefined);
     await this.run(cluster.whenUp(this.nodes.size));
     const crash = (): void => {
       isDead = true;

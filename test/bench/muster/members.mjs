@@ -1,5 +1,5 @@
 // @ts-check
-import { Cluster } from '@muster/coordinator';
+import { newCluster } from '@muster/coordinator';
 import { systemClock as clock, systemEntropy as entropy } from '@muster/rexi';
 import { setTimeout } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
@@ -22,7 +22,7 @@ export async function client({ nodes }) {
   const transport = simulatedNodes(clock, table);
   const seams = { clock, entropy, transport, spawn: agreeableGuardian };
   const options = { nodes: addresses, secret: 'a secret of some length', constants: table };
-  const cluster = new Cluster(options, seams, () => () => undefined);
+  const cluster = newCluster(options, seams, () => () => undefined);
   // The clock's timers keep no process alive.
   const alive = setInterval(() => undefined, 1_000);
   await cluster.whenUp(nodes);
@@ -32,7 +32,7 @@ export async function client({ nodes }) {
   };
 }
 
-/** @param {Cluster} cluster @param {number} nodes */
+/** @param {import('@muster/coordinator').Cluster} cluster @param {number} nodes */
 async function measure(cluster, nodes) {
   const before = heap();
   // Threads go on sweeping for a while after a collection, and longer the more nodes there are.

@@ -1,19 +1,15 @@
 import { badOptions, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
-import type { Queue, QueueHandleOptions } from '@muster/queue/client';
-import { Queues } from '@muster/queue/client';
+import type { Queue, QueueHandleOptions, Queues } from '@muster/queue/client';
 import type { MapStream, RowReader } from '@muster/rexi';
 import { parseRef, verbsOf } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
 import { EventEmitter } from 'node:events';
 import { checkActorOptions } from '../actor/placement/actor-place.ts';
-import { rostersOf } from '../actor/placement/log-keepers.ts';
-import { ClusterActors } from '../actor/cluster-actors.ts';
+import type { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
-import { WakeUps } from '../actor/wake-ups.ts';
-import { Children } from '../children/children.ts';
-import { coordinatorOf } from '../children/errand.ts';
+import type { WakeUps } from '../actor/wake-ups.ts';
 import { checkName, checkRequest } from '../contract/check-options.ts';
 import type {
   AllOptions,
@@ -43,25 +39,15 @@ import type {
   QuorumResult,
 } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { shardMap } from '../hub/connect-options.ts';
-import type { ClusterEvents } from '../hub/coordinator.ts';
-import { Coordinator } from '../hub/coordinator.ts';
-import { observeCluster } from '../hub/observe-cluster.ts';
-import { whenUp } from '../hub/when-up.ts';
+import type { ClusterEvents, Coordinator } from '../hub/coordinator.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
-import { isNodeSource } from '../members/node-source.ts';
-import { moveShards } from '../move/move.ts';
 import type { MoveOptions, MoveResult } from '../move/options.ts';
-import { call, callAt, hedged } from '../operations/call.ts';
-import { groups } from '../operations/groups.ts';
-import { mapItems } from '../operations/map.ts';
-import { all, broadcast, quorum } from '../operations/replies.ts';
-import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { RowStream } from '../request/row-stream.ts';
+import type { ClusterParts, Handle, Operations } from './assemble.ts';
 import type { ClusterJobs, QueuedJobs } from './typed.ts';
 
 /** What a coordinator has to do, and holds. */
@@ -89,59 +75,23 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   /** The jobs of `typeof jobs`, by name: call, stream, scatter, reduce. */
   readonly jobs: ClusterJobs<Jobs>;
   readonly #coordinator: Coordinator;
+  readonly #operations: Operations;
   readonly #actors: ClusterActors;
   readonly #wakeUps: WakeUps;
   readonly #queues: Queues;
   #closing: Promise<void> | undefined;
 
   /** Made by `connect`. */
-  constructor(options: ConnectOptions, seams: Seams, hold: () => () => void) {
+  constructor(assemble: (cluster: Handle) => ClusterParts) {
     super();
     (this as EventEmitter).on('newListener', checkEvent);
-    const coordinator = (this.#coordinator = new Coordinator(options, seams, {
-      events: this,
-      hold,
-      changed: (node) => this.#actors.changed(node),
-      jobsChanged: (node) => void (options.reminders !== false && this.#wakeUps.watch(node)),
-      asked: (node, message) => children.handle(node, message),
-    }));
-    const { giveUpActorsAfter: ms } = options;
-    this.#actors = new ClusterActors({
-      isFixed: !isNodeSource(options.nodes),
-      patience: ms === undefined ? undefined : { ms, now: () => seams.clock.now() },
-      nodes: () => coordinator.current().members,
-      codec: () => coordinator.codec,
-      journey: () => Buffer.from(seams.entropy.bytes(8)).toString('hex'),
-      value: async (...request) => callAt(coordinator, ...request),
-      stream: (...request) => streamAt(coordinator, ...request),
-    });
-    coordinatorOf.set(this, coordinator);
-    rostersOf.set(this, this.#actors.rosters);
-    this.#wakeUps = new WakeUps({
-      clock: seams.clock,
-      ask: (node) =>
-        coordinator.nodeRequests.ask(node as Parameters<Coordinator['nodeRequests']['ask']>[0], 'actors-due'),
-      revive: () => void coordinator.current(),
-      send: (name, message) => this.#actors.wake(name, message),
-    });
-    const { unread, constants } = coordinator;
-    const children = new Children({
-      caller: this,
-      isLeaving: (name, node) => this.#actors.isLeaving(name, node),
-      joining: (kind, key, node) => this.#actors.handle({ kind, key, node, joins: true }),
-      refs: unread.hook,
-      clock: seams.clock,
-      maxMessage: constants.message,
-      maps: coordinator.follower,
-    });
-    this.#queues = new Queues({
-      clock: seams.clock,
-      entropy: seams.entropy,
-      actor: (kind, key) => this.actor(kind, key),
-      unpack: (bytes) => coordinator.codec.unpack(bytes),
-    });
+    const parts = assemble(this);
+    this.#coordinator = parts.coordinator;
+    this.#operations = parts.operations;
+    this.#actors = parts.actors;
+    this.#wakeUps = parts.wakeUps;
+    this.#queues = parts.queues;
     this.jobs = verbsOf(this) as ClusterJobs<Jobs>;
-    observeCluster(coordinator);
   }
 
   /** The nodes, as they stand now. */
@@ -224,7 +174,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * @throws ClusterError `bad_options` for an outdated plan, `incomplete` for a shard without a replica; what the jobs throw
    */
   async moveShards(plan: MovePlan, options: MoveOptions): Promise<MoveResult> {
-    return moveShards(this.#coordinator, plan, options);
+    return this.#operations.moveShards(this.#coordinator, plan, options);
   }
 
   /**
@@ -235,7 +185,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    */
   call(job: string, args?: unknown, options: CallOptions = {}): Promise<unknown> {
     try {
-      return call(this.#coordinator, job, args, options);
+      return this.#operations.call(this.#coordinator, job, args, options);
     } catch (error) {
       return Promise.reject(error); // As an async function would, whose promise costs a twentieth of a call.
     }
@@ -248,7 +198,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * @throws ClusterError, JobError
    */
   async hedged(job: string, args?: unknown, options: HedgedOptions = {}): Promise<unknown> {
-    return hedged(this.#coordinator, job, args, options);
+    return this.#operations.hedged(this.#coordinator, job, args, options);
   }
 
   /**
@@ -262,7 +212,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     args?: unknown,
     options: QuorumOptions<Value> = {},
   ): Promise<QuorumResult<Value>> {
-    return quorum(this.#coordinator, job, args, options);
+    return this.#operations.quorum(this.#coordinator, job, args, options);
   }
 
   /**
@@ -278,7 +228,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   ): Promise<PartOutcome<Value>[]>;
   all<Value = unknown>(job: string, args?: unknown, options?: AllOptions): Promise<PartReply<Value>[]>;
   async all<Value>(job: string, args?: unknown, options: AllOptions = {}): Promise<PartOutcome<Value>[]> {
-    return all(this.#coordinator, job, args, options);
+    return this.#operations.all(this.#coordinator, job, args, options);
   }
 
   /**
@@ -292,7 +242,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     args?: unknown,
     options: BroadcastOptions = {},
   ): Promise<BroadcastResult<Value>> {
-    return broadcast(this.#coordinator, job, args, options);
+    return this.#operations.broadcast(this.#coordinator, job, args, options);
   }
 
   /**
@@ -311,7 +261,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     options?: MapOptions,
   ): MapStream<Value>;
   map(job: string, items: unknown, options: MapOptions = {}): MapStream<unknown> {
-    return mapItems(this.#coordinator, job, items, options);
+    return this.#operations.mapItems(this.#coordinator, job, items, options);
   }
 
   /**
@@ -320,7 +270,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * for await (const line of cluster.stream('lines', { file: 'a.log' }, { node: 'a' })) console.log(line);
    */
   stream<Row = unknown>(job: string, args?: unknown, options: StreamOptions = {}): RowStream<Row> {
-    return stream(this.#coordinator, job, args, options);
+    return this.#operations.stream(this.#coordinator, job, args, options);
   }
 
   /**
@@ -366,12 +316,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * for await (const hit of hits) console.log(hit);
    */
   scatter<Row = unknown>(job: string, args?: unknown, options: ScatterOptions<Row> = {}): RowStream<Row> {
-    return scatter(this.#coordinator, job, args, options);
+    return this.#operations.scatter(this.#coordinator, job, args, options);
   }
 
   /** Asks all replicas of a ring, and returns the rows of the first ones that are ready and together cover all keys once. */
   cover<Row = unknown>(job: string, args?: unknown, options: CoverOptions<Row> = {}): RowStream<Row> {
-    return cover(this.#coordinator, job, args, options);
+    return this.#operations.cover(this.#coordinator, job, args, options);
   }
 
   /** `scatter` with rows in one order, in which each job must yield them. */
@@ -406,7 +356,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   ): Promise<PartialResult<Group[]>>;
   reduce(job: string, args?: unknown, options?: GroupsOptions): Promise<Group[]>;
   reduce(job: string, args?: unknown, options: FoldOptions<unknown, unknown> | GroupsOptions = {}): Promise<unknown> {
-    return reduce(this.#coordinator, job, args, options);
+    return this.#operations.reduce(this.#coordinator, job, args, options);
   }
 
   /**
@@ -415,7 +365,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * for await (const { key, value } of cluster.groups('byCustomer')) console.log(key, value);
    */
   groups(job: string, args?: unknown, options: GroupStreamOptions = {}): RowReader<Group> {
-    return groups(this.#coordinator, job, args, options);
+    return this.#operations.groups(this.#coordinator, job, args, options);
   }
 
   /**
@@ -439,7 +389,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   /** Resolves when so many nodes are up. @throws ClusterError `unreachable` with each node's trouble after `connect` ms. */
   async whenUp(count: number): Promise<void> {
     const incarnation = this.#coordinator.current();
-    await this.#coordinator.keepAlive(() => whenUp(incarnation, this.#coordinator.discovery, count));
+    await this.#coordinator.keepAlive(() => this.#operations.whenUp(incarnation, this.#coordinator.discovery, count));
   }
 
   /**

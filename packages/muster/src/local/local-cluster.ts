@@ -13,9 +13,8 @@ import {
 import { expectNode } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
-import { connectWhen, LogKeepers } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import { constants as tableOf } from '@muster/rexi';
+import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
@@ -131,6 +130,8 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   const nodes = new LocalNodes(await temporaryDirectory());
   try {
     await nodes.start(count, options);
+    // The nodes load their own code meanwhile.
+    const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
     const keeps = (options.dataDir ?? options.snapshots) !== undefined;
     const others = {
       secret: nodes.secret,

@@ -31,8 +31,8 @@ export function wsTransport({ clock, entropy, limits, tls, openWaiting }: WsOpti
   return {
     async dial(address, options) {
       const name = unixName(address);
-      if (name === undefined) return (await loaded(import('./ws-dial.ts'))).wsDial(address, options, tools);
-      return (await loaded(import('./unix-dial.ts'))).unixDial(address, name, options, tools);
+      if (name === undefined) return (await connectionCode(import('./ws-dial.ts'))).wsDial(address, options, tools);
+      return (await connectionCode(import('./unix-dial.ts'))).unixDial(address, name, options, tools);
     },
     listen: async (address, options) => (await withRequire(import('./ws-listen.ts'))).wsListen(address, options, tools),
   };
@@ -54,11 +54,14 @@ function lazily(options: TlsOptions | undefined): WsTools['tls'] {
   let source: TlsSource | undefined;
   const create = ({ TlsSource: Source }: { TlsSource: typeof TlsSource }): TlsSource =>
     (source ??= new Source(options));
-  return async () => source ?? create(await loaded(import('./tls-source.ts')));
+  return async () => source ?? create(await connectionCode(import('./tls-source.ts')));
 }
 
-/** @throws ClusterError `unreachable`, so that a dial is repeated: the files may only be away for an installation. */
-async function loaded<T>(module: Promise<T>): Promise<T> {
+/**
+ * Waits for a module that is loaded with the first connection.
+ * @throws ClusterError `unreachable`, so that a dial is repeated: the files may only be away for an installation.
+ */
+export async function connectionCode<T>(module: Promise<T>): Promise<T> {
   try {
     return await withRequire(module);
   } catch (cause) {

@@ -1,5 +1,5 @@
-import type { Operator } from '@muster/coordinator';
-import { Cluster, operate } from '@muster/coordinator';
+import type { Cluster, Operator } from '@muster/coordinator';
+import { newCluster, operate } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import { memoryNetwork, systemClock } from '@muster/rexi';
 import { seededEntropy } from '@muster/rexi/testing';
@@ -38,7 +38,7 @@ export class MemoryStage implements Stage {
     const guardians = new SimulatedGuardians(common);
     const seams = { ...common, spawn: guardians.spawn.bind(guardians) };
     const addresses = nodes.map(({ address }) => address);
-    const cluster = new Cluster({ nodes: addresses, secret, shards, constants }, seams, () => () => undefined);
+    const cluster = newCluster({ nodes: addresses, secret, shards, constants }, seams, () => () => undefined);
     await cluster.whenUp(nodes.length);
     return new MemoryStage(cluster, nodes, operate({ nodes: addresses, secret, seams: common }));
   }

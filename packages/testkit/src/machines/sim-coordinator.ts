@@ -1,5 +1,5 @@
-import type { ConnectOptions, NodeSource } from '@muster/coordinator';
-import { Cluster } from '@muster/coordinator';
+import type { Cluster, ConnectOptions, NodeSource } from '@muster/coordinator';
+import { newCluster } from '@muster/coordinator';
 import type { Build } from '@muster/rexi';
 import type { Machine } from '../simulation/machine.ts';
 import { SimProcess } from '../simulation/sim-process.ts';
@@ -44,7 +44,7 @@ export class SimCoordinator {
     const build = (this.#build = surroundings.nextBuild());
     this.#note('coordinator-up', { life, announces: build.capabilities.length });
     process.whenDead(() => this.#note('coordinator-gone', { life }));
-    this.cluster = new Cluster(
+    this.cluster = newCluster(
       { ...options, nodes: typeof nodes === 'function' ? nodes(process) : nodes, secret, constants },
       {
         clock: process.clock,

@@ -1,0 +1,115 @@
+// `Cluster` gets these parts and imports only their types, so that a process loads their code when it first connects.
+import { Queues } from '@muster/queue/client';
+import type { EventEmitter } from 'node:events';
+import { rostersOf } from '../actor/placement/log-keepers.ts';
+import { ClusterActors } from '../actor/cluster-actors.ts';
+import type { PlainActor } from '../actor/typed-actor.ts';
+import { WakeUps } from '../actor/wake-ups.ts';
+import type { ChildrenOptions } from '../children/children.ts';
+import { Children } from '../children/children.ts';
+import { coordinatorOf } from '../children/errand.ts';
+import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
+import type { ClusterEvents } from '../hub/coordinator.ts';
+import { Coordinator } from '../hub/coordinator.ts';
+import { observeCluster } from '../hub/observe-cluster.ts';
+import { whenUp } from '../hub/when-up.ts';
+import { isNodeSource } from '../members/node-source.ts';
+import { moveShards } from '../move/move.ts';
+import { call, callAt, hedged } from '../operations/call.ts';
+import { groups } from '../operations/groups.ts';
+import { mapItems } from '../operations/map.ts';
+import { all, broadcast, quorum } from '../operations/replies.ts';
+import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
+
+/** What the methods of a cluster do with its coordinator. */
+export interface Operations {
+  readonly all: typeof all;
+  readonly broadcast: typeof broadcast;
+  readonly call: typeof call;
+  readonly cover: typeof cover;
+  readonly groups: typeof groups;
+  readonly hedged: typeof hedged;
+  readonly mapItems: typeof mapItems;
+  readonly moveShards: typeof moveShards;
+  readonly quorum: typeof quorum;
+  readonly reduce: typeof reduce;
+  readonly scatter: typeof scatter;
+  readonly stream: typeof stream;
+  readonly whenUp: typeof whenUp;
+}
+
+const operations: Operations = {
+  all,
+  broadcast,
+  call,
+  cover,
+  groups,
+  hedged,
+  mapItems,
+  moveShards,
+  quorum,
+  reduce,
+  scatter,
+  stream,
+  whenUp,
+};
+
+export interface ClusterParts {
+  readonly coordinator: Coordinator;
+  readonly operations: Operations;
+  readonly actors: ClusterActors;
+  readonly wakeUps: WakeUps;
+  readonly queues: Queues;
+}
+
+/** What the parts need of their cluster. */
+export type Handle = EventEmitter<ClusterEvents> &
+  ChildrenOptions['caller'] & { actor(kind: string, key: string): PlainActor };
+
+/** Creates the parts of a cluster, and connects them with each other. */
+export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams, hold: () => () => void): ClusterParts {
+  const coordinator: Coordinator = new Coordinator(options, seams, {
+    events: cluster,
+    hold,
+    changed: (node) => actors.changed(node),
+    jobsChanged: (node) => void (options.reminders !== false && wakeUps.watch(node)),
+    asked: (node, message) => children.handle(node, message),
+  });
+  const { giveUpActorsAfter: ms } = options;
+  const actors = new ClusterActors({
+    isFixed: !isNodeSource(options.nodes),
+    patience: ms === undefined ? undefined : { ms, now: () => seams.clock.now() },
+    nodes: () => coordinator.current().members,
+    codec: () => coordinator.codec,
+    journey: () => Buffer.from(seams.entropy.bytes(8)).toString('hex'),
+    value: async (...request) => callAt(coordinator, ...request),
+    stream: (...request) => streamAt(coordinator, ...request),
+  });
+  coordinatorOf.set(cluster, coordinator);
+  rostersOf.set(cluster, actors.rosters);
+  const wakeUps = new WakeUps({
+    clock: seams.clock,
+    ask: (node) =>
+      coordinator.nodeRequests.ask(node as Parameters<Coordinator['nodeRequests']['ask']>[0], 'actors-due'),
+    revive: () => void coordinator.current(),
+    send: (name, message) => actors.wake(name, message),
+  });
+  const { unread, constants } = coordinator;
+  const children = new Children({
+    caller: cluster,
+    isLeaving: (name, node) => actors.isLeaving(name, node),
+    joining: (kind, key, node) => actors.handle({ kind, key, node, joins: true }),
+    refs: unread.hook,
+    clock: seams.clock,
+    maxMessage: constants.message,
+    maps: coordinator.follower,
+  });
+  const queues = new Queues({
+    clock: seams.clock,
+    entropy: seams.entropy,
+    actor: (kind, key) => cluster.actor(kind, key),
+    unpack: (bytes) => coordinator.codec.unpack(bytes),
+  });
+  observeCluster(coordinator);
+  return { coordinator, operations, actors, wakeUps, queues };
+}

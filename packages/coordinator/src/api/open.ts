@@ -1,0 +1,116 @@
+import { holdProcess, systemClock, systemEntropy } from '@muster/base';
+import { expectNode } from '@muster/base/files';
+import { checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
+import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
+import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
+import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';
+import { AcceptedNodes } from '../members/accepted-nodes.ts';
+import { infoOfSource } from '../members/node-info.ts';
+import { isNodeSource } from '../members/node-source.ts';
+import { assemble } from './assemble.ts';
+import { Cluster } from './cluster.ts';
+
+/** A cluster that has begun to dial. `hold` keeps the process alive until its result is called. */
+export function newCluster<Jobs = Record<string, never>>(
+  options: ConnectOptions,
+  seams: Seams,
+  hold: () => () => void,
+): Cluster<Jobs> {
+  return new Cluster<Jobs>((cluster) => assemble(cluster, options, seams, hold));
+}
+
+/** Does the work of `connect`. */
+export async function open<Jobs>(options: ConnectOptions): Promise<Cluster<Jobs>> {
+  expectNode();
+  const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = checkConnect(options).seams ?? {};
+  const { id = 'coordinator' } = options;
+  const tls = certificates(options);
+  const hold = keepAlive();
+  const release = hold();
+  let accepted: AcceptedNodes | undefined;
+  try {
+    const { note, willClose, closing } = options.seams ?? {};
+    if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
+    accepted = await acceptedNodes(options, { clock, entropy });
+    const openWaiting = accepted?.open;
+    const transport = options.seams?.transport ?? wsTransport({ clock, entropy, tls, openWaiting });
+    const closed = async (): Promise<void> => {
+      accepted?.close();
+      await options.seams?.closed?.();
+    };
+    const cluster = newCluster<Jobs>(
+      { ...options, ...(tls && { tls }), ...(accepted && { nodes: accepted }) },
+      {
+        clock,
+        entropy,
+        transport,
+        spawn: (events) => spawn(events, openWaiting),
+        ...(note && { note }),
+        ...(willClose && { willClose }),
+        ...(closing && { closing }),
+        closed,
+      },
+      hold,
+    );
+    if (accepted !== undefined)
+      accepted.reportTrouble = (trouble) => void cluster.emit('trouble', infoOfSource(trouble));
+    try {
+      await cluster.whenUp(options.minNodes ?? 1);
+    } catch (error) {
+      const why = accepted?.trouble;
+      await cluster.close();
+      throw why ?? error;
+    }
+    return cluster;
+  } catch (error) {
+    accepted?.close();
+    throw error;
+  } finally {
+    release();
+  }
+}
+
+/** Like `connect`, for nodes that are still starting. The guardian starts meanwhile. */
+export async function connectWhen<Jobs>(options: Promise<ConnectOptions>): Promise<Cluster<Jobs>> {
+  const guardians = sharedProcess();
+  prepareTransport('dial');
+  try {
+    return await open(await options);
+  } finally {
+    const release = holdProcess();
+    await guardians.endIfUnused();
+    release();
+  }
+}
+
+/** Opens the port for nodes that dial this service, if there is one. */
+async function acceptedNodes(
+  { accept, nodes, secret, tls }: ConnectOptions,
+  seams: Pick<Seams, 'clock' | 'entropy'>,
+): Promise<AcceptedNodes | undefined> {
+  if (accept === undefined) return undefined;
+  if (!isNodeSource(nodes) && nodes.length > 0) checkNodes(nodes);
+  const { listen } = accept;
+  return AcceptedNodes.open({ ...seams, nodes, listen, secret: secretBytes(secret), secure: tls !== undefined });
+}
+
+/** Sockets and guardian never keep the process alive; what is under way does, until its hold is released. */
+function keepAlive(): () => () => void {
+  let holds = 0;
+  let letGo: (() => void) | undefined;
+  return () => {
+    holds += 1;
+    letGo ??= holdProcess();
+    let held = true;
+    // In a job, whose place others need meanwhile.
+    const goOn = jobWaits();
+    return () => {
+      if (held) goOn();
+      holds -= held ? 1 : 0;
+      held = false;
+      if (holds > 0) return;
+      letGo?.();
+      letGo = undefined;
+    };
+  };
+}
