@@ -82,7 +82,7 @@ async function coreWith(names, id) {
  * CommonJS packages that are reached through a small file that requires them. Node searches an imported CommonJS file for the names that
  * it exports, which takes three times as long as loading ws.
  */
-const required = { ws: ['WebSocket', 'WebSocketServer'], pino: ['pino'] };
+const required = { ws: ['WebSocket', 'WebSocketServer'] };
 
 /** Lets each import name the module that is the cheapest to load. Lines stay where they are. */
 const shortcuts = {

@@ -14,7 +14,7 @@ const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.u
 let loaded: {
   readonly service: readonly string[];
   readonly executor: readonly string[];
-  readonly sizes: Readonly<Record<'imported' | 'service' | 'executor' | 'executorWithMuster', number>>;
+  readonly sizes: Readonly<Record<'imported' | 'service' | 'agent' | 'executor' | 'executorWithMuster', number>>;
   readonly compiled: number;
 };
 
@@ -43,7 +43,8 @@ describe('a process that starts', () => {
     [900, 'a service that has not connected yet', () => loaded.sizes.imported],
     [1_750, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
-    [1_750, 'an agent', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
+    [1_350, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
+    [2_000, 'an agent that serves', () => loaded.sizes.agent],
     [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
     [740, 'an executor', () => loaded.sizes.executor],
     [1_150, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],

@@ -8,7 +8,7 @@ import type { WorkerNode } from '../node/start.ts';
 import { describeNode } from '../node/describe.ts';
 import { describeSystem } from '../node/system.ts';
 import { loadJobObjects } from '../native/write-addon.ts';
-import { startNode } from '../node/start.ts';
+import { startNodeBeside } from '../node/start.ts';
 import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';
@@ -94,7 +94,7 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
       'warn',
       'ended processes stay in the process table: start the container with an init program, such as tini',
     );
-  return startNode({
+  return startNodeBeside(log.load, {
     ...options.node,
     ...(options.snapshots !== undefined &&
       isStoreFile(options.snapshots) && { snapshots: readStoreFile('snapshots', options.snapshots) }),

@@ -1,4 +1,5 @@
-import { pino } from 'pino';
+import { createRequire } from 'node:module';
+import type * as Pino from 'pino';
 import { escaped } from './log.ts';
 import type { LogLevel } from '@muster/rexi';
 import type { Log } from './log.ts';
@@ -18,10 +19,34 @@ export interface PinoLogOptions {
   write(line: string): void;
 }
 
+interface PinoLog extends Log {
+  /** Loads pino, which takes as long as starting an empty process. Otherwise the first use of the log does that. */
+  readonly load: () => void;
+}
+
 /** A log based on pino. Each value has at most 2 KiB, no control characters and no secrets. */
-export function pinoLog({ node, level, json, now, secrets = [], write }: PinoLogOptions): Log {
+export function pinoLog(options: PinoLogOptions): PinoLog {
+  let made: Pino.Logger | undefined;
+  const logger = (): Pino.Logger => (made ??= newLogger(options));
+  return {
+    load: () => void logger(),
+    get level() {
+      return logger().level as LogLevel;
+    },
+    set level(next) {
+      logger().level = next;
+    },
+    has: (level) => logger().isLevelEnabled(level),
+    write(level, message, facts = {}) {
+      if (logger().isLevelEnabled(level)) logger()[level](tidy(facts), truncate(message));
+    },
+  };
+}
+
+function newLogger({ node, level, json, now, secrets = [], write }: PinoLogOptions): Pino.Logger {
+  const { pino } = createRequire(import.meta.url)('pino') as typeof Pino;
   const hidden = secrets.map((secret) => secret.trim()).filter((secret) => secret !== '');
-  const logger = pino(
+  return pino(
     {
       level,
       base: { node },
@@ -36,18 +61,6 @@ export function pinoLog({ node, level, json, now, secrets = [], write }: PinoLog
       },
     },
   );
-  return {
-    get level() {
-      return logger.level as LogLevel;
-    },
-    set level(next) {
-      logger.level = next;
-    },
-    has: (level) => logger.isLevelEnabled(level),
-    write(level, message, facts = {}) {
-      if (logger.isLevelEnabled(level)) logger[level](tidy(facts), truncate(message));
-    },
-  };
 }
 
 function inJson(text: string): string {

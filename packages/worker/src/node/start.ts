@@ -61,11 +61,16 @@ export interface WorkerNode {
  * @throws ClusterError `bad_options` for an invalid option, with its name as `detail`; `unavailable` if the jobs module
  * cannot be loaded.
  */
-export async function startNode(options: NodeOptions): Promise<WorkerNode> {
+export function startNode(options: NodeOptions): Promise<WorkerNode> {
+  return startNodeBeside(() => undefined, options);
+}
+
+/** Like `startNode`. It calls `work` while the node waits for its first executor, and ignores its errors. */
+export async function startNodeBeside(work: () => void, options: NodeOptions): Promise<WorkerNode> {
   expectNode();
   checkOptions(options);
   if (options.seams?.executors === undefined) ownFile(executorModule);
-  const tree = await NodeTree.start(withAbsoluteFiles(options));
+  const tree = await NodeTree.start(withAbsoluteFiles(options), work);
   const { identity, executors, listener, constants } = tree;
   return {
     id: identity.id,

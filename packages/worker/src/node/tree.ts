@@ -34,7 +34,7 @@ import { fileMemory } from '../actor/journal/store-memory.ts';
 import type { Snapshots } from '../actor/snapshots/snapshots.ts';
 import { fileSnapshots } from '../actor/snapshots/snapshots.ts';
 import { StoreSnapshots } from '../actor/snapshots/store-snapshots.ts';
-import { Agent } from './agent.ts';
+import type { Agent } from './agent.ts';
 import { ofOption, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
 import { DialledServices } from './dialled-services.ts';
 import type { Health, Phase } from './health/health.ts';
@@ -74,6 +74,7 @@ export class NodeTree {
   agent!: Agent;
   listener!: Listener;
   readonly #options: NodeOptions;
+  readonly #meanwhile: (() => void) | undefined;
   readonly #clock: Clock;
   readonly #entropy: Entropy;
   readonly #transport: Transport;
@@ -91,9 +92,10 @@ export class NodeTree {
   #isDraining = false;
   #isClosing = false;
 
-  private constructor(options: NodeOptions) {
+  private constructor(options: NodeOptions, meanwhile?: () => void) {
     const { clock = systemClock, entropy = systemEntropy, transport } = options.seams ?? {};
     this.#options = options;
+    this.#meanwhile = meanwhile;
     this.#clock = clock;
     this.#entropy = entropy;
     this.#transport = transport ?? wsTransport({ clock, entropy, tls: options.tls });
@@ -118,8 +120,8 @@ export class NodeTree {
   }
 
   /** @throws ClusterError the reason why a part could not be started */
-  static async start(options: NodeOptions): Promise<NodeTree> {
-    const tree = new NodeTree(options);
+  static async start(options: NodeOptions, meanwhile: () => void): Promise<NodeTree> {
+    const tree = new NodeTree(options, meanwhile);
     if (options.tls !== undefined) await checkTls(options.tls, tree.identity);
     await tree.#loadLogClient();
     await prepareFiles(options);
@@ -281,7 +283,7 @@ export class NodeTree {
       lease,
       clock: this.#clock,
       metrics: this.#registry,
-      meanwhile: () => prepareTransport('listen'),
+      meanwhile: () => this.#loadRest(),
     };
     const executors = seams.executors ?? (await this.#withInline(await startPool(pool), pool));
     this.executors = executors;
@@ -294,6 +296,12 @@ export class NodeTree {
     this.#warnOfLimits?.();
     const watch = new PoolWatch(this.#clock, executors);
     return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };
+  }
+
+  /** Loads the code of the later parts while the first executor starts. If that fails, its first use says so. */
+  #loadRest(): void {
+    import('./agent.ts').then(this.#meanwhile).catch(() => undefined);
+    prepareTransport('listen');
   }
 
   /** If the node allows it, the agent runs inline jobs itself. */
@@ -352,12 +360,13 @@ export class NodeTree {
 
   async #startSessions(): Promise<{ stop(): unknown }> {
     const { note, labels } = this.#options;
+    const code = await import('./agent.ts');
     const holdings = await holdingsFile(this.#options.dataDir);
     const snapshots = await this.#openSnapshots();
     const logs = this.#actorLogs();
     const descriptors = new Descriptors(this.#clock);
     const { executors, objects, constants } = this;
-    const agent = new Agent({
+    const agent = new code.Agent({
       id: this.identity.id,
       incarnation: this.identity.incarnation,
       clock: this.#clock,
