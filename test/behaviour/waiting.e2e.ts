@@ -56,10 +56,10 @@ describe('A process lives as long as it waits for something of ours, and no long
 });
 
 describe('Where there is no room for a guardian', () => {
-  it('connecting fails with an error that says why, and the process goes on', async () => {
+  it('connecting fails with an error that says why, and succeeds when there is room again', async () => {
     const child = start('no more files', [first], 'ulimit -n 256');
     expect(await child.ended).toMatchObject({ code: 0 });
-    expect(child.output).toMatch(/^ClusterError unavailable .*guardian.*EMFILE/);
+    expect(child.output).toMatch(/^(ClusterError unavailable .*guardian.*EMFILE.*\n){2}$/);
     expect(child.errors).toBe('');
   });
 });

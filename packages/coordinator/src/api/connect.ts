@@ -1,6 +1,14 @@
+import { ClusterError } from '@muster/base';
 import { connectionCode } from '@muster/rexi';
+import { closeSync, openSync } from 'node:fs';
+import { devNull } from 'node:os';
 import type { ConnectOptions } from '../hub/connect-options.ts';
 import type { Cluster } from './cluster.ts';
+
+/** The start of a guardian needs this many, and loading the coordinator fewer. */
+const neededDescriptors = 10;
+
+let isLoaded = false;
 
 /**
  * Connects to worker nodes. Resolves when `minNodes` (1) are up, and keeps dialling the others. Requests keep the process alive; an idle
@@ -17,7 +25,27 @@ import type { Cluster } from './cluster.ts';
 export async function connect<Jobs = Record<string, never>>(options: ConnectOptions): Promise<Cluster<Jobs>> {
   // The caller may change its object for the next cluster meanwhile.
   const own = options?.constructor === Object ? { ...options } : options;
+  if (!isLoaded) expectDescriptors();
   // Many jobs modules import `muster`, and few of them connect.
   const { open } = await connectionCode(import('./open.ts'));
+  isLoaded = true;
   return open(own);
+}
+
+/**
+ * Node never again loads a module whose file it could not open, so one attempt without descriptors would fail all later ones.
+ * @throws ClusterError `unavailable`
+ */
+function expectDescriptors(): void {
+  const held: number[] = [];
+  try {
+    while (held.length < neededDescriptors) held.push(openSync(devNull, 'r'));
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code !== 'EMFILE' && code !== 'ENFILE') return;
+    const text = `Too few file descriptors are left for a coordinator and its guardian (${code}). Check the limit for files (ulimit -n).`;
+    throw new ClusterError('unavailable', text, { cause });
+  } finally {
+    for (const descriptor of held) closeSync(descriptor);
+  }
 }
