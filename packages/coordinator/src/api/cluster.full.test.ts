@@ -54,7 +54,7 @@ describe('A call', () => {
       await ask(cluster);
     }
     const error = await world.run(theCaller().catch((thrown: unknown) => thrown as Error));
-    expect(error).toMatchObject({ stack: expect.stringMatching(/theCaller .*cluster\.test\.ts/) as string });
+    expect(error).toMatchObject({ stack: expect.stringMatching(/theCaller .*cluster\.full\.test\.ts/) as string });
   });
 
   it('asks another node if the first one lost its executor, and fails if all have', async () => {
