@@ -42,6 +42,7 @@ import type { RequestPlan } from '../explain/request-plan.ts';
 import { shardMap } from '../hub/connect-options.ts';
 import type { ClusterEvents, Coordinator } from '../hub/coordinator.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
+import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { infoOf } from '../members/node-info.ts';
 import type { MoveOptions, MoveResult } from '../move/options.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
@@ -49,6 +50,15 @@ import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterParts, Handle, Operations } from './assemble.ts';
 import type { ClusterJobs, QueuedJobs } from './typed.ts';
+
+type Assemble = (cluster: Handle, options: ConnectOptions, seams: Seams, hold: () => () => void) => ClusterParts;
+
+let assemble: Assemble | undefined;
+
+/** Gives `Cluster` the coordinator's code, which `connect` and `muster/coordinator` load. Its released constructor cannot wait for that. */
+export function assembleWith(loaded: Assemble): void {
+  assemble = loaded;
+}
 
 /** What a coordinator has to do, and holds. */
 export interface ClusterLoad {
@@ -82,10 +92,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   #closing: Promise<void> | undefined;
 
   /** Made by `connect`. */
-  constructor(assemble: (cluster: Handle) => ClusterParts) {
+  constructor(options: ConnectOptions, seams: Seams, hold: () => () => void) {
     super();
     (this as EventEmitter).on('newListener', checkEvent);
-    const parts = assemble(this);
+    if (assemble === undefined)
+      throw new ClusterError('bad_options', 'Make a Cluster with connect() or Cluster.local().');
+    const parts = assemble(this, options, seams, hold);
     this.#coordinator = parts.coordinator;
     this.#operations = parts.operations;
     this.#actors = parts.actors;

@@ -8,7 +8,9 @@ import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import { infoOfSource } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { assemble } from './assemble.ts';
-import { Cluster } from './cluster.ts';
+import { assembleWith, Cluster } from './cluster.ts';
+
+assembleWith(assemble);
 
 /** A cluster that has begun to dial. `hold` keeps the process alive until its result is called. */
 export function newCluster<Jobs = Record<string, never>>(
@@ -16,7 +18,7 @@ export function newCluster<Jobs = Record<string, never>>(
   seams: Seams,
   hold: () => () => void,
 ): Cluster<Jobs> {
-  return new Cluster<Jobs>((cluster) => assemble(cluster, options, seams, hold));
+  return new Cluster<Jobs>(options, seams, hold);
 }
 
 /** Does the work of `connect`. */
