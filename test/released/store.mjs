@@ -6,8 +6,8 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { S3Server } from '../../packages/store/src/testing/s3-server.ts';
-import { startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { S3Server } from '../../packages/store/test/s3-server.ts';
+import { startNats, startRedis } from '../../packages/rigs/src/servers.ts';
 import { rawNats, rawRedis } from './raw.ts';
 import { compressed, url, values } from './values.ts';
 
