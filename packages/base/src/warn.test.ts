@@ -12,3 +12,10 @@ it('An unknown option gives one warning, unless it is undefined or a property of
     'Unknown option "limit" for it; did you mean "limits"? Known options: limits. The option is ignored.',
   ]);
 });
+
+it("A job's context in the place of options gives no warning, also if it is a plain object", () => {
+  const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const context: object = { signal: new AbortController().signal, log: () => {}, node: 'n1' };
+  warnOfUnknown(context, ['signal'], 'get');
+  expect(warned).not.toHaveBeenCalled();
+});

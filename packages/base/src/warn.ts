@@ -21,12 +21,16 @@ export function warnOfUnknown<Options extends object, const Name extends string>
 ): void {
   for (const name in options) {
     if ((names as readonly string[]).includes(name)) continue;
-    // An instance of a class has other properties by right, such as a job's context that is passed for its signal.
-    if (options.constructor?.name !== 'Object' || warned.size >= mostWarned) return;
+    if (isMoreThanOptions(options) || warned.size >= mostWarned) return;
     if (options[name] === undefined || warned.has(`${of} ${name}`)) continue;
     warned.add(`${of} ${name}`);
     warn(`${unknownText(name, names, { of })} The option is ignored.`);
   }
+}
+
+/** An instance of a class has other properties by right. So has a job's context, passed for its signal, which is a plain object in tests. */
+function isMoreThanOptions(given: object): boolean {
+  return given.constructor?.name !== 'Object' || ('signal' in given && 'log' in given);
 }
 
 /** The message of anything that was thrown. */

@@ -102,7 +102,7 @@ export class Claim {
     const named = rowsIn(some);
     const { token, rows: inner } = some as { readonly token?: string; readonly rows?: SomeRows };
     for (const each of [some as SomeRows, inner]) this.#mustBeHere(each);
-    const { timeout, signal } = isOptions(some) ? boundsIn('put', some as CallBounds, 'rows') : {};
+    const { timeout, signal } = isOptions(some) ? boundsIn('put', some as CallBounds, 'rows', 'token') : {};
     const rows = named ?? [...this.meta.rows];
     const own = named && new Set(this);
     const check = (): void => {

@@ -38,7 +38,9 @@ const rules: Rules<Omit<ServerConnectorSettings, 'name' | keyof ConnectorSeams>>
  */
 export async function serverConnector(settings: ServerConnectorSettings): Promise<ServerConnector> {
   checkConnector('server', settings, rules, ['secret']);
-  const { name = 'server', timeout, clock, entropy, report, ...server } = settings;
+  // A config also has its `kind`, which is no setting of the server.
+  const given: ServerConnectorSettings & { readonly kind?: string } = settings;
+  const { kind: _, name = 'server', timeout, clock, entropy, report, ...server } = given;
   const home = await startObjectServer(server);
   const own = ownSeams(server.tls);
   const { largest } = home;

@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
-import { serverConnector } from '../connectors/server.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { openConnector } from '../connectors/open-connector.ts';
+import { objectServer, serverConnector } from '../connectors/server.ts';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
@@ -162,3 +163,13 @@ function disk() {
   const memory = new MemoryConnector({ entropy: seededEntropy(99) });
   return memory;
 }
+
+it('A server connector that is opened from its config gives no warning', async () => {
+  const settings = { server: `config-${process.pid}`, secret: 'a secret of object servers in tests' };
+  const server = await objectServer(settings);
+  onTestFinished(() => server.close());
+  const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warned.mockRestore());
+  await (await openConnector({ kind: 'server', name: 'server', ...settings })).close();
+  expect(warned).not.toHaveBeenCalled();
+});
