@@ -11,7 +11,7 @@ import { callAt } from './call.ts';
 // `Mapping` of rexi decides what is called when. Here, its items and batches become calls.
 
 /** The default of `concurrency`. A node's processes stay busy if a few calls wait for each. */
-const callsPerNode = { usual: 16, short: 64 };
+const callsPerNode = 16;
 const maxCalls = 1_024;
 
 /** Runs a job for each item. @throws ClusterError `bad_options` */
@@ -24,8 +24,6 @@ export function mapItems(
   checkRequest('map', job, options);
   const { retry: _, ...ofCalls } = options;
   const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
-  /** The options of the latest call. V8 gives each such copy a shape of its own, which makes every read of it slow. */
-  let given: MapOptions | undefined;
   const call = (
     args: unknown,
     index: number,
@@ -35,8 +33,7 @@ export function mapItems(
   ): Promise<unknown> => {
     try {
       const part = coordinator.placement.single(options);
-      if (given?.signal !== signal || given.retry !== retry || hasListeners)
-        given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
+      const given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
       return callAt(coordinator, job, args, given, { parts: [value === undefined ? part : { ...part, value }] });
     } catch (error) {
       return Promise.reject(asClusterError(error, job));
@@ -44,9 +41,9 @@ export function mapItems(
   };
   const port: MapPort = {
     clock: coordinator.current().clock,
-    concurrency: (areShort) => {
+    concurrency: () => {
       const nodes = options.node === undefined ? (coordinator.incarnation?.nodes.length ?? 1) : 1;
-      return Math.min(maxCalls, (areShort ? callsPerNode.short : callsPerNode.usual) * Math.max(1, nodes));
+      return Math.min(maxCalls, callsPerNode * Math.max(1, nodes));
     },
     call,
     async batch(all, index, signal, retry) {

@@ -20,6 +20,7 @@ export async function run({ rounds, quick }) {
   const sides = [
     [muster, order],
     [pool, order],
+    [{ ...muster, name: 'with concurrency: 64, as p-map has' }, { ...order, options: { concurrency: 64 } }],
     [
       { ...muster, name: "with isolation: 'shared'" },
       { ...order, job: 'shared' },
@@ -29,8 +30,8 @@ export async function run({ rounds, quick }) {
       { ...order, options: { batch: 100 } },
     ],
   ];
-  // A whole round would take a minute and a half.
-  for (const [side, given] of sides) await side.measure({ ...given, count: 10_000 });
+  // Every side warms up with the same number of items. Muster needs more of them than p-map until its code is compiled.
+  for (const [side, given] of sides) await side.measure({ ...given, count: quick ? 10_000 : 50_000 });
   const results = await compare({
     label: name,
     sides,

@@ -3,7 +3,7 @@ import { anInteger, aSwitch } from '@muster/base';
 
 /** How a map takes its items and delivers their results. */
 export interface MapManner {
-  /** The most calls that are under way at once. A batch is one call. Default: 16 for each node, or 64 while calls take about a millisecond; at most 1,024. */
+  /** The most calls that are under way at once. A batch is one call. Default: 16 for each node, at most 1,024. */
   readonly concurrency?: number;
   /** False: results come as they are ready. Default: in the order of their items. */
   readonly ordered?: boolean;

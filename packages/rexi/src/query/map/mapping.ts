@@ -1,7 +1,6 @@
 import type { Clock, ErrorCode } from '@muster/base';
 import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
 import type { RowSource } from '../../row-reader.ts';
-import { CallTimes } from './call-times.ts';
 import { Items } from './items.ts';
 import { Line } from './line.ts';
 import type { MapManner } from './map-options.ts';
@@ -22,8 +21,8 @@ export type Settled = { readonly value: unknown; readonly error?: undefined } | 
 /** What a map needs of a cluster. `index`: of the first item, for progress. Calls reject with a `ClusterError`, and never throw. */
 export interface MapPort {
   readonly clock: Clock;
-  /** The default, which may change. `areShort`: see `CallTimes`. */
-  concurrency(areShort: boolean): number;
+  /** The default, which may change. */
+  concurrency(): number;
   call(item: unknown, index: number, signal: AbortSignal, retry: Retries | undefined): Promise<unknown>;
   /** Returns the outcomes of the first items, at least one. Absent: each item travels alone. */
   readonly batch?: (
@@ -85,7 +84,6 @@ export class Mapping<Result> implements RowSource<Result> {
   readonly #retries: ReturnType<typeof retriesOf>;
   readonly #line: Line<unknown>;
   readonly #stop: AbortController = new AbortController();
-  readonly #times: CallTimes = new CallTimes();
   readonly #counts = { done: 0, failed: 0, repeated: 0 };
   /** `draining`: it takes no more items. `over`: nothing runs, and only ready results are left. */
   #state: 'new' | 'taking' | 'draining' | 'over' = 'new';
@@ -159,7 +157,7 @@ export class Mapping<Result> implements RowSource<Result> {
   }
 
   #concurrency(): number {
-    return this.#options.concurrency ?? this.#port.concurrency(this.#batch === 1 && this.#times.areShort);
+    return this.#options.concurrency ?? this.#port.concurrency();
   }
 
   /** The most items that it may hold. */
@@ -241,9 +239,8 @@ export class Mapping<Result> implements RowSource<Result> {
         (error: ClusterError) => (this.#split(entries, error), this.#ended()),
       );
     }
-    const began = port.clock.now();
     port.call(packed === undefined ? item : port.unpack(packed), index, signal, this.#retries.ofCall).then(
-      (value) => (this.#times.add(began, port.clock.now()), this.#settle(first, { value }), this.#ended()),
+      (value) => (this.#settle(first, { value }), this.#ended()),
       // A call may fail without any I/O. With `partial`, a source of such items would keep timers and sockets waiting.
       (error: ClusterError) => port.clock.soon(() => (this.#settle(first, { error }), this.#ended())),
     );
