@@ -10,8 +10,23 @@ type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 
 
 /** The message that starts a task. `alone`: no other task is in its executor. */
 export function runOf(task: Task, alone: boolean, ahead?: true): RunMessage {
-  const { id, job, ref, args, shard, timeLeft = -1, inlineUpTo, trace, actor, ofQueue } = task;
-  return { type: 'run', task: id, alone, inlineUpTo, trace, actor, timeLeft, job, ref, shard, ofQueue, ahead, args };
+  const { id, job, ref, args, shard, timeLeft = -1, inlineUpTo, trace, actor, ofQueue, timedFromRun } = task;
+  return {
+    type: 'run',
+    task: id,
+    alone,
+    inlineUpTo,
+    trace,
+    actor,
+    timeLeft,
+    job,
+    ref,
+    shard,
+    ofQueue,
+    ahead,
+    timedFromRun,
+    args,
+  };
 }
 
 /** Whether this is the last message about the task. */

@@ -81,6 +81,8 @@ export interface Task {
   readonly shard: Uint8Array;
   /** Time until the job's deadline in ms. Absent: none. */
   readonly timeLeft?: number | undefined;
+  /** `timeLeft` does not pass while the task waits in its executor. Absent: it does. */
+  readonly timedFromRun?: boolean | undefined;
   /** A larger packed value stays in the store, and the job returns a reference to it. Absent: no value does. */
   readonly inlineUpTo?: number | undefined;
   /** The trace with a span for this job. Absent: none. */

@@ -12,6 +12,11 @@ export interface BacklogOptions {
   readonly isWriting: (again: () => void) => boolean;
 }
 
+interface Waiting {
+  readonly run: RunMessage;
+  readonly since: number;
+}
+
 /**
  * Keeps the tasks that the agent has sent ahead, and begins one after the other. It stands between the socket and the runtime.
  *
@@ -20,7 +25,7 @@ export interface BacklogOptions {
  */
 export class Backlog {
   readonly #options: BacklogOptions;
-  readonly #tasks: RunMessage[] = [];
+  readonly #tasks: Waiting[] = [];
   /** How far the latest task has come with the first two steps. */
   #state: 'busy' | 'clean' | 'written' = 'busy';
   #isHeld = false;
@@ -39,7 +44,7 @@ export class Backlog {
     if (message.type === 'run') return message.ahead === true ? this.#add(message) : this.#begin(message);
     if (message.type === 'hold') return void (this.#isHeld = true);
     if (message.type === 'drop') return this.#drop(message.count);
-    if (message.type === 'abort' && message.task === this.#tasks[0]?.task) return this.#skip(message.task);
+    if (message.type === 'abort' && message.task === this.#tasks[0]?.run.task) return this.#skip(message.task);
     this.#options.handle(message);
   }
 
@@ -53,7 +58,7 @@ export class Backlog {
   }
 
   #add(task: RunMessage): void {
-    if (this.#tasks.push(task) === 1) this.#schedule();
+    if (this.#tasks.push({ run: task, since: this.#options.clock.now() }) === 1) this.#schedule();
   }
 
   #drop(count: number): void {
@@ -91,7 +96,7 @@ export class Backlog {
     if (this.#state !== 'written' || this.#tasks.length === 0) return;
     this.#options.clock.soon(() => {
       if (serial === this.#schedules && this.#state === 'written' && !this.#isHeld)
-        this.#begin(this.#tasks.shift() as RunMessage);
+        this.#begin(afterWait(this.#tasks.shift() as Waiting, this.#options.clock.now()));
     });
   }
 
@@ -104,4 +109,10 @@ export class Backlog {
     }
     handle(task);
   }
+}
+
+/** The task with the time that it has left. The timeout of a queued job counts from its run. */
+function afterWait({ run, since }: Waiting, now: number): RunMessage {
+  if (run.timeLeft < 0 || run.timedFromRun === true || now - since < 1) return run;
+  return { ...run, timeLeft: Math.max(1, run.timeLeft - Math.floor(now - since)) };
 }

@@ -54,6 +54,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       shard: bytes,
       ofQueue: since('queue-children', flag),
       ahead: since('ahead', flag),
+      timedFromRun: since('ahead', flag),
     },
     payload: 'args',
   },

@@ -91,6 +91,8 @@ export interface RunMessage {
   readonly ofQueue?: boolean | undefined;
   /** It begins only after a clean `fit` of the task before it. Absent: at once. */
   readonly ahead?: boolean | undefined;
+  /** `timeLeft` does not pass while the task waits in its executor. Absent: it does. */
+  readonly timedFromRun?: boolean | undefined;
   readonly args: Uint8Array;
 }
 

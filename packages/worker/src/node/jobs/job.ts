@@ -235,7 +235,8 @@ export function timedSince({ timedFrom, since, began }: Job, now: number): numbe
 export function taskAt(job: Job, now: number): Task {
   const { task } = job;
   if (task.timeLeft === undefined) return task;
-  return { ...task, timeLeft: Math.max(1, Math.ceil(timedSince(job, now) + task.timeLeft - now)) };
+  const timeLeft = Math.max(1, Math.ceil(timedSince(job, now) + task.timeLeft - now));
+  return job.timedFrom === 'run' ? { ...task, timeLeft, timedFromRun: true } : { ...task, timeLeft };
 }
 
 /** The trace as a field of an event. */
