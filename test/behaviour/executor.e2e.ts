@@ -39,13 +39,16 @@ describe('an executor', () => {
     expect(run.taken).toBe(1);
   });
 
-  it("gets a lower priority after its start if each processor has a job, but not for Muster's own actors", async () => {
+  it("gets a lower priority if more compute than there are processors, but not for Muster's own actors", async () => {
     await using rig = await Rig.start({ limits: { executors: capacity.shared + 2 } });
     const [normal, lower] = [getPriority(), Math.min(19, Math.max(0, getPriority()) + 10)];
+    const pids: number[] = [];
     for (let job = 0; job <= capacity.shared; job += 1) {
-      const run = new Run(await rig.pool.acquire('shared', `client ${job}`), 'priorities');
-      expect(await run.end()).toMatchObject({ value: [normal, job < capacity.shared ? normal : lower] });
+      const executor = await rig.pool.acquire('shared', `client ${job}`);
+      pids.push(new Run(executor, 'spin').executor.pid ?? -1);
     }
+    const expected = pids.map((_, job) => (job < capacity.shared ? normal : lower));
+    await expect.poll(() => pids.map((one) => getPriority(one)).toSorted((a, b) => a - b), { timeout: 20_000 }).toEqual(expected);
     const { pid } = await rig.pool.acquire('shared', 'actors uploads', { aside: true, fresh: true });
     expect(getPriority(pid ?? -1)).toBe(normal);
   });

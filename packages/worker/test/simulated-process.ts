@@ -11,7 +11,7 @@ import type { TreeKiller } from '../src/reaper/processes.ts';
 import { Inbox, maxFrameBytes } from '../src/wire/inbox.ts';
 import { codecsFor } from '../src/wire/message-codec.ts';
 import type { FromExecutor, RunMessage } from '../src/wire/messages.ts';
-import { announced } from '../src/wire/messages.ts';
+import { announced, firstAside } from '../src/wire/messages.ts';
 import { Outbox } from '../src/wire/outbox.ts';
 
 /** What a job does. One that `spins` or `sleeps` never ends by itself, and only the latter heeds an abort. */
@@ -71,6 +71,7 @@ export class SimulatedProcess {
   readonly #up: Pipe = new Pipe();
   readonly #child: EventEmitter = new EventEmitter();
   readonly #socket: EventEmitter = new EventEmitter();
+  readonly #aside: EventEmitter = new EventEmitter();
   readonly #turn: Turn;
   readonly #backlog: Backlog;
   readonly #inbox: Inbox;
@@ -141,6 +142,15 @@ export class SimulatedProcess {
     if (this.isDead) this.#socket.emit('end');
   }
 
+  /** The running job makes a blocking request, and the agent reads that socket first. */
+  askAside(): void {
+    const write = (bytes: Uint8Array): void => void this.#aside.emit('data', Buffer.from(bytes));
+    const outbox = new Outbox({ cork: nothing, uncork: nothing, write }, nothing);
+    const task = this.running?.task ?? 0;
+    codecsFor(this.#understands).fromExecutor.write(outbox, { type: 'request', task, request: firstAside, operation: 'get', payload: codec.pack([]) });
+    outbox.flush();
+  }
+
   #read(): void {
     for (const chunk of this.#up.written.splice(0)) this.#receive(chunk);
   }
@@ -192,7 +202,7 @@ export class SimulatedProcess {
       child: this.#child,
       socket,
       leash: new EventEmitter(),
-      aside: new EventEmitter(),
+      aside: this.#aside,
       prey: { pid: 0, start: 0, marker: '' },
       receive: (take: (bytes: Buffer) => void) => (this.#receive = take),
       drain: () => bug === 'the agent does not read before it takes jobs back' || (this.#read(), true),

@@ -3,7 +3,7 @@ import { isUsedSpare } from './pool-slot.ts';
 import type { Make } from '../contract/executor.ts';
 import type { PoolSettings } from './pool-options.ts';
 import type { HotExecutors } from './hot-executors.ts';
-import { countNormal, executorsFor, roomOf } from './slots.ts';
+import { executorsFor, roomOf } from './slots.ts';
 
 /** How many free executors a pool needs, for each set of start options. */
 export class Demand {
@@ -50,7 +50,10 @@ export class Demand {
   /** Spares with a lower priority do not count while there are too few with the normal one, as after kills. */
   #sparesNow(make: string): number {
     const spares = this.#hot.sparesOf(make, this.sparesOf(make));
-    const normal = Math.min(spares, this.#settings.processors - countNormal(this.#slots, 'exclusive'));
+    const computing = [...this.#slots].filter(
+      (slot) => slot.state.is === 'exclusive' && slot.wasComputing && !slot.isLowered,
+    );
+    const normal = Math.min(spares, this.#settings.processors - computing.length);
     const lowered = [...this.#slots].filter((slot) => slot.make === make && slot.isLowered && isUsedSpare(slot));
     return Math.max(spares, lowered.length + normal);
   }

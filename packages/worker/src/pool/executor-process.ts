@@ -297,6 +297,8 @@ export class ExecutorProcess implements PooledExecutor {
       const message = this.#codecs.fromExecutor.read(type, fields);
       if (message.type !== 'request' || message.request < firstAside)
         throw new InvalidMessage(`"${message.type}" on the socket for requests`);
+      // The verdict that gives this task its turn may still wait in the other socket.
+      if (!this.#events.has(message.task) && (this.ahead?.size ?? 0) > 0) this.#drain();
       this.#handle(message);
     });
     aside.on('error', () => undefined).on('data', (chunk: Buffer) => this.#read(inbox, chunk));

@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { SimulatedPool } from '../../test/simulated-pool.ts';
+import type { SimulatedProcess } from '../../test/simulated-process.ts';
+import { jobOver } from '../wire/refusal.ts';
 import { RunTimes } from './run-times.ts';
 
 function expectReplies({ bench }: SimulatedPool, jobs: readonly number[]): void {
@@ -100,18 +102,49 @@ describe('Short jobs', () => {
   });
 });
 
-it('One executor for each processor keeps the normal priority, also after those were killed', async () => {
+it('One computing executor for each processor keeps the normal priority, however many others sleep', async () => {
+  const node = await SimulatedPool.open();
+  const lowered = (jobs: number[]): number[] => jobs.filter((job) => node.begun.get(job)?.isLowered !== false);
+  const sleeping = node.castMany(3, 'sleeps');
+  await node.run(60);
+  for (let round = 0; round < 3; round += 1) {
+    const jobs = node.castMany(2, 'spins');
+    await node.run(40, 25);
+    expect(lowered([...sleeping, ...jobs])).toEqual([]);
+    jobs.push(...node.castMany(3, 'spins'));
+    await node.run(40, 25);
+    expect(lowered(jobs)).toHaveLength(3);
+    for (const job of jobs) node.kill(job, 0);
+    await node.run(10, 25);
+  }
+});
+
+it('Later jobs avoid the executors whose priority was lowered, also after the others were killed', async () => {
   const node = await SimulatedPool.open();
   const jobs = node.castMany(5, 'sleeps');
   await node.run(60);
-  expect(jobs.map((job) => node.begun.get(job)?.isLowered)).toEqual([false, false, true, true, true]);
-  for (let round = 0; round < 3; round += 1) {
-    for (const job of jobs.splice(0)) node.kill(job, node.begun.get(job)?.isLowered === true ? 250 : 0);
-    await node.run(10, 25);
-    jobs.push(...node.castMany(2, 'sleeps'));
-    await node.run(1);
-    expect(jobs.map((job) => node.begun.get(job)?.isLowered)).toEqual([false, false]);
-  }
+  for (const { executor } of node.processes)
+    executor.usage = () => ({ cpu: 0, isRunnable: true, memory: 0, files: 0, processes: 0 });
+  await node.run(60, 25);
+  expect(node.processes.filter(({ isLowered }) => isLowered)).toHaveLength(3);
+  for (const job of jobs) node.kill(job, node.begun.get(job)?.isLowered === true ? 250 : 0);
+  await node.run(10, 25);
+  const later = node.castMany(2, 'sleeps');
+  await node.run(1);
+  expect(later.map((job) => node.begun.get(job)?.isLowered)).toEqual([false, false]);
+});
+
+it('The agent reads earlier verdicts before a blocking request, which comes on another socket', async () => {
+  const node = await SimulatedPool.open({ executors: 1 });
+  node.cast('returns');
+  const job = node.cast('sleeps');
+  await node.clock.settle();
+  for (let step = 0; step < 20; step += 1) node.processes[0]?.step();
+  const process = node.begun.get(job) as SimulatedProcess;
+  const answer = vi.spyOn(process.executor, 'answer').mockReturnValue();
+  process.askAside();
+  expect(answer.mock.calls.map(([, , payload]) => payload)).not.toContain(jobOver);
+  expectReplies(node, [job - 1]);
 });
 
 it('A job stays short if a busy machine stretches every fifth run, but not if it waits in those', () => {

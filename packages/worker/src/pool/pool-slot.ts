@@ -79,6 +79,8 @@ export class PoolSlot implements Slot {
   awaitsReplacement = false;
   hasRunJobs = false;
   isLowered = false;
+  /** Whether it computed when `Priorities` last looked at it. */
+  wasComputing = false;
   /** The name of the function that it was lent to. Undefined: its user is something else. */
   job: string | undefined;
   /** Callbacks of tasks that can continue in another executor. */

@@ -17,6 +17,7 @@ import { HotExecutors } from './hot-executors.ts';
 import { Launcher } from './launcher.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf } from './pool-slot.ts';
+import { Priorities } from './priorities.ts';
 import { Starts } from './starts.ts';
 import { toErrorStream } from './error-stream.ts';
 import { oneLine } from '../log/log.ts';
@@ -25,7 +26,7 @@ import { poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { choose, countNormal, willBeFree, isIdle, findSlot, roomOf, tasksOf } from './slots.ts';
+import { choose, willBeFree, isIdle, findSlot, roomOf, tasksOf } from './slots.ts';
 import { Suspensions } from './suspensions.ts';
 import { Trim } from './trim.ts';
 import { Waiter, Waiters } from './waiters.ts';
@@ -70,6 +71,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #trim: Trim;
   readonly #metrics: PoolMetrics;
   readonly #hot: HotExecutors;
+  readonly #priorities: Priorities;
   readonly #demand: Demand;
   #closing: Promise<void> | undefined;
   /** A suspended executor resumed, so there may be too many. */
@@ -87,6 +89,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       isCrowded: () => this.#mayExceed || !this.#suspensions.isEmpty,
       changed: () => this.#serveSoon(),
     });
+    this.#priorities = new Priorities(settings, this.#slots);
     this.#demand = new Demand(settings, this.#slots, this.#hot);
     this.#trim = new Trim({
       ...settings,
@@ -325,6 +328,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   async #close(): Promise<void> {
     this.#waiters.refuse(this.#starts.unavailable('The node is closing.'));
     this.#trim.stop();
+    this.#priorities.stop();
     await this.#starts.stop();
     await Promise.all(Array.from(this.#slots, async (slot) => slot.executor?.kill('the node is closing')));
     await this.#launcher.close();
@@ -336,25 +340,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     // A job that was sent ahead may have begun just before its executor died.
     if (state.is === 'ending') return executor;
     if (state.is !== 'shared') executor.lend(isolation);
-    // All nodes wait for Muster's own actors, so those keep their priority.
-    if (state.is === 'spare' && aside !== true) this.#prioritise(slot, isolation);
     slot.verdict = slot.job = undefined;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
     if (aside === true) this.#own.add(slot);
+    this.#priorities.lent(slot);
     return executor;
-  }
-
-  /**
-   * One executor for each processor keeps the normal priority, so that jobs get their share of a busy machine. Further ones get a lower one,
-   * so that the agent hears a kill while many jobs compute.
-   */
-  #prioritise(slot: PoolSlot, isolation: Isolation): void {
-    const lower = slot.isLowered ? undefined : slot.executor?.lower;
-    if (lower === undefined || countNormal(this.#slots, isolation) < this.#settings.processors) return;
-    slot.isLowered = true;
-    lower();
   }
 
   /** Gives the executor to a job without a turn in the line. */

@@ -136,14 +136,6 @@ function findSpare<S extends Slot>(all: readonly S[], { make, fresh }: ExecutorR
   return lowered;
 }
 
-/** Number of executors that run code of users at the normal priority. Shared ones count apart, since they stay while they are idle. */
-export function countNormal(slots: Iterable<Slot>, isolation: Isolation): number {
-  let count = 0;
-  for (const { state, isLowered, isAside } of slots)
-    if (state.is === isolation && isLowered !== true && isAside !== true) count += 1;
-  return count;
-}
-
 function mostShared({ aside, leavesRoom }: ExecutorRequest, { shared, executors }: Limits): number {
   if (aside === true) return 1;
   return leavesRoom === true ? Math.max(1, Math.min(shared, executors - 1)) : shared;
