@@ -42,12 +42,13 @@ export async function run({ rounds }) {
   ];
 }
 
-/** A call that computes for 50 ms, beside a busy program for each processor. @param {number} rounds */
+/** A call that computes for 50 ms, beside a busy program and a waiting job for each processor. @param {number} rounds */
 async function busyMachine(rounds) {
   const name = 'executors/busy-machine';
   if (!isMeasured(name)) return [];
   const module = new URL('../yardsticks/busy.mjs', import.meta.url).href;
   const muster = await startCluster({ bench: 'call', servers: 1 });
+  for (let job = 0; job < workers; job += 1) await muster.client.ask('wait', {});
   const child = await startChild(module, 'program', {});
   const busy = await Promise.all(
     Array.from({ length: workers }, () => startChild(module, 'program', { always: true })),

@@ -11,6 +11,8 @@ export async function client(options) {
     verbs: {
       /** @param {{ job: string, ms: number, inFlight: number, args: unknown }} order */
       measure: ({ job, ms, inFlight, args }) => repeat(ms, inFlight, () => cluster.call(job, args)),
+      /** Starts a job that waits until the cluster closes. */
+      wait: () => void cluster.call('wait', null, { timeout: 600_000, messageTimeout: 600_000 }).catch(() => undefined),
     },
     close: () => cluster.close(),
   };
