@@ -10,7 +10,7 @@ const backlog = 1_048_576;
 /**
  * Starts a process that runs `file` as its main module, see `work`. Returns how to tell it something.
  * @param {string} file
- * @param {(bytes: Buffer) => Promise<unknown> | undefined} take what it says. A promise: it has to wait
+ * @param {(bytes: Buffer) => Promise<unknown> | undefined | void} take what it says. A promise: it has to wait
  * @param {string} [way] for its `work`
  */
 export function startBehind(file, take, way = '') {

@@ -1,4 +1,5 @@
 // @ts-check
+import { pack } from 'msgpackr';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
@@ -34,6 +35,20 @@ export async function dial(address, tls) {
   const socket = new WebSocket(address, { ...(tls !== undefined && read(tls)), perMessageDeflate: false });
   await once(socket, 'open');
   return socket;
+}
+
+/** Messages of one turn leave in one frame. @param {WebSocket} socket */
+export function corked(socket) {
+  /** @type {unknown[]} */
+  let messages = [];
+  return (/** @type {unknown} */ message) => {
+    messages.push(message);
+    if (messages.length > 1) return;
+    setImmediate(() => {
+      socket.send(pack(messages));
+      messages = [];
+    });
+  };
 }
 
 /** @param {import('ws').RawData} data */

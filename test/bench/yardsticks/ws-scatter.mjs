@@ -3,7 +3,7 @@
 // frame back.
 import { pack, unpack } from 'msgpackr';
 import { repeat } from '../harness/figures.mjs';
-import { bytesOf, dial, listen } from './ws-common.mjs';
+import { bytesOf, corked, dial, listen } from './ws-common.mjs';
 
 /** @typedef {{ id: number, args: unknown }} Word */
 
@@ -20,20 +20,6 @@ export function serve() {
 /** @param {unknown} args */
 async function handle(args) {
   return args;
-}
-
-/** Words of one turn leave in one frame. @param {import('ws').WebSocket} socket */
-function corked(socket) {
-  /** @type {Word[]} */
-  let words = [];
-  return (/** @type {Word} */ word) => {
-    words.push(word);
-    if (words.length > 1) return;
-    setImmediate(() => {
-      socket.send(pack(words));
-      words = [];
-    });
-  };
 }
 
 /** @param {{ addresses: string[] }} options @returns {Promise<import('../harness/child.mjs').Role>} */

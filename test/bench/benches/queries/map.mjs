@@ -14,13 +14,23 @@ export async function run({ rounds, quick }) {
     servers: 0,
     client: { workers },
   });
-  const order = { job: 'exclusive', count: quick ? 10_000 : 200_000 };
+  const bare = await startSide({
+    name: 'a bare ws relay to processes, 16 in flight',
+    module: new URL('../../yardsticks/ws-map.mjs', import.meta.url).href,
+    servers: 1,
+    serving: { workers },
+  });
+  const order = { job: 'exclusive', count: quick ? 10_000 : 50_000 };
   const name = 'queries/map';
   /** @type {Parameters<typeof compare>[0]['sides']} */
   const sides = [
     [muster, order],
     [pool, order],
-    [{ ...muster, name: 'with concurrency: 64, as p-map has' }, { ...order, options: { concurrency: 64 } }],
+    [bare, { ...order, inFlight: 16 }],
+    [
+      { ...muster, name: 'with concurrency: 64, as p-map has' },
+      { ...order, options: { concurrency: 64 } },
+    ],
     [
       { ...muster, name: "with isolation: 'shared'" },
       { ...order, job: 'shared' },
@@ -30,18 +40,15 @@ export async function run({ rounds, quick }) {
       { ...order, options: { batch: 100 } },
     ],
   ];
-  // Every side warms up with the same number of items. Muster needs more of them than p-map until its code is compiled.
-  for (const [side, given] of sides) await side.measure({ ...given, count: quick ? 10_000 : 50_000 });
   const results = await compare({
     label: name,
     sides,
-    warmUp: 0,
     wanted: [
       { name, figure: 'rate', unit: 'items/s', better: 'higher' },
       { name: `${name}/processor`, figure: 'cpu', unit: 'ms', better: 'lower' },
     ],
     rounds,
   });
-  for (const side of [muster, pool]) await side.close();
+  for (const side of [muster, pool, bare]) await side.close();
   return results;
 }
