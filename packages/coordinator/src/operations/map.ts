@@ -24,6 +24,8 @@ export function mapItems(
   checkRequest('map', job, options);
   const { retry: _, ...ofCalls } = options;
   const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
+  /** The options of the latest call. V8 gives each such copy a shape of its own, which makes every read of it slow. */
+  let given: MapOptions | undefined;
   const call = (
     args: unknown,
     index: number,
@@ -33,7 +35,8 @@ export function mapItems(
   ): Promise<unknown> => {
     try {
       const part = coordinator.placement.single(options);
-      const given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
+      if (given?.signal !== signal || given.retry !== retry || hasListeners)
+        given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
       return callAt(coordinator, job, args, given, { parts: [value === undefined ? part : { ...part, value }] });
     } catch (error) {
       return Promise.reject(asClusterError(error, job));
