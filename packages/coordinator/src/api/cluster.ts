@@ -95,8 +95,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   constructor(options: ConnectOptions, seams: Seams, hold: () => () => void) {
     super();
     (this as EventEmitter).on('newListener', checkEvent);
-    if (assemble === undefined)
-      throw new ClusterError('bad_options', 'Make a Cluster with connect() or Cluster.local().');
+    if (assemble === undefined) throw badOptions('Make a Cluster with connect() or Cluster.local().');
     const parts = assemble(this, options, seams, hold);
     this.#coordinator = parts.coordinator;
     this.#operations = parts.operations;
