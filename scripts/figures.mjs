@@ -166,17 +166,29 @@ function rowsOf({ name, value, unit, yardstick, ratio, others = [] }) {
   return `| \`${name}\` | ${figure(value)} | ${unit} | ${cells.join(', ')} |`;
 }
 
-/** The section with new results. `kept`: the section whose other results stay. */
+/** The section with new results. `kept`: the section whose other results stay. Each machine has a table of its own. */
 function section({ bench, date, node, cores, results }, kept = '') {
   const machine = `${cores} × ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GiB, Node ${node.slice(1)}`;
-  const rows = new Map([...kept.matchAll(/^\| `(.+?)` .*$/gm)].map(([row, name]) => [name, row]));
+  const tables = kept.split(/\n\n(?=`npm run bench)/);
+  const own = tables.find((table) => table.includes(machine)) ?? '';
+  const isOutdated = (line) => results.some(({ name }) => line.startsWith(`| \`${name}\` `));
+  const others = tables
+    .filter((table) => table !== own)
+    .map((table) =>
+      table
+        .split('\n')
+        .filter((line) => !isOutdated(line))
+        .join('\n'),
+    )
+    .filter((table) => table.includes('\n| `'));
+  const rows = new Map([...own.matchAll(/^\| `(.+?)` .*$/gm)].map(([row, name]) => [name, row]));
   for (const result of results) rows.set(result.name, rowsOf(result));
-  const [today, [since = today]] = [date.slice(0, 10), /\d{4}-\d\d-\d\d/.exec(kept) ?? []];
+  const [today, [since = today]] = [date.slice(0, 10), /\d{4}-\d\d-\d\d/.exec(own) ?? []];
   return `\`npm run bench -- ${[bench, ...flagsOf(bench)].join(' ')}\`, ${since === today ? '' : `${since} to `}${today}, ${machine}.
 
 | result | Muster | unit | compared with |
 | --- | --- | --- | --- |
-${[...rows.values()].join('\n')}`;
+${[[...rows.values()].join('\n'), ...others].join('\n\n')}`;
 }
 
 const asked = process.argv.slice(2);
