@@ -541,6 +541,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** The executor is free for any job. */
   #makeSpare(slot: PoolSlot): void {
     slot.state = { is: 'spare' };
+    slot.wasComputing = false;
     this.#hot.remove(slot);
     this.#mayExceed ||= slot.isAside;
     this.#own.remove(slot);

@@ -1,7 +1,6 @@
 import type { Timer } from '@muster/rexi';
 import type { PoolSettings } from './pool-options.ts';
 import type { PoolSlot } from './pool-slot.ts';
-import { isIdle } from './slots.ts';
 
 /** Time between looks in ms. They are rare while no job begins or computes, and where each of them starts a program. */
 const lookMs = { often: 100, rarely: 1_000 };
@@ -11,7 +10,7 @@ const computingSeconds = 0.03;
 
 /**
  * Lowers the priority of executors while more of them compute than there are processors, so that the agent still hears a kill.
- * The others keep the normal one, and so get their share of a busy machine. Shared executors count apart, since they stay for later jobs.
+ * The others keep the normal one, and so get their share of a busy machine. So do shared executors: they are few, and stay for later jobs.
  */
 export class Priorities {
   readonly #settings: PoolSettings;
@@ -45,17 +44,15 @@ export class Priorities {
   #look(): void {
     const { processors } = this.#settings;
     this.#next = undefined;
-    for (const isolation of ['exclusive', 'shared']) {
-      const busy = [...this.#slots].filter((slot) => slot.state.is === isolation && !isIdle(slot) && mayLower(slot));
-      if (busy.length <= processors) continue;
-      const before = busy.filter((slot) => slot.wasComputing);
-      for (const slot of busy) slot.wasComputing = this.#computes(slot);
-      for (const slot of before.filter((one) => one.wasComputing).slice(processors)) {
-        slot.isLowered = true;
-        slot.executor?.lower?.();
-      }
-      this.#lookIn(busy.filter((slot) => slot.wasComputing).length > processors ? this.#soonMs : lookMs.rarely);
+    const busy = [...this.#slots].filter((slot) => slot.state.is === 'exclusive' && mayLower(slot));
+    if (busy.length <= processors) return;
+    const before = busy.filter((slot) => slot.wasComputing);
+    for (const slot of busy) slot.wasComputing = this.#computes(slot);
+    for (const slot of before.filter((one) => one.wasComputing).slice(processors)) {
+      slot.isLowered = true;
+      slot.executor?.lower?.();
     }
+    this.#lookIn(busy.filter((slot) => slot.wasComputing).length > processors ? this.#soonMs : lookMs.rarely);
   }
 
   #computes(slot: PoolSlot): boolean {
