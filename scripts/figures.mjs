@@ -83,7 +83,7 @@ const further = [
     'one process, combined by hand',
   ],
   ['Ten million groups', 'queries/groups', 'one process with a Map', 'one process with a Map'],
-  ['A map of 200,000 small items', 'queries/map', 'p-map over tinypool processes', 'p-map over tinypool processes'],
+  ['A map of small items', 'queries/map', 'p-map over tinypool processes', 'p-map over tinypool processes'],
   ['Objects of 10 KB into the object server', 'store/server/put/10KB', 'ioredis', 'Redis with ioredis'],
   ['300 MB into a pipeline', 'batch/put/300MB', 'BullMQ', 'BullMQ'],
 ];

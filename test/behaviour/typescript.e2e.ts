@@ -1,4 +1,4 @@
-import { buildSync } from 'esbuild';
+import { build, stop } from 'esbuild';
 import { Cluster } from 'muster';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -135,7 +135,7 @@ it.each([
 it('A compiled jobs module has the lines of its source in stacks', async () => {
   const dir = project('compiled', { 'jobs.mts': rates });
   const jobs = join(dir, 'dist/jobs.mjs');
-  buildSync({ entryPoints: [join(dir, 'jobs.mts')], outfile: jobs, sourcemap: true });
+  await build({ entryPoints: [join(dir, 'jobs.mts')], outfile: jobs, sourcemap: true }).finally(stop);
   await using cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
   expect(await stackOf(cluster)).toContain(join(dir, 'jobs.mts:4:9'));
 });

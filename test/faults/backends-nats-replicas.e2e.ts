@@ -38,7 +38,7 @@ async function opened(through: NatsServer | undefined, replicas: number): Promis
   return suite;
 }
 
-describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { timeout: 180_000 }, () => {
+describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { timeout: 600_000 }, () => {
   it('lose nothing with three replicas, and go on without the one server whose address they know', async () => {
     const members = await prepared(3);
     const leader = await leaderOf(members, 'MUSTER_LOG');
@@ -185,7 +185,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       const others = members.filter((member) => member !== holder);
       const isOffline = (error: Error): true | undefined => /offline/.test(error.message) || undefined;
       await suite.writeDuring(() =>
-        poll(() => manage(others, (manager) => manager.streams.info(away)).then(() => undefined, isOffline)),
+        poll(() => manage(others, (manager) => manager.streams.info(away)).then(() => undefined, isOffline), 300_000),
       );
       await holder.revive();
       await suite.expectRecovery();

@@ -33,7 +33,9 @@ export class Verbs<V extends Verb> {
     }
     const form = verb.words?.split(' ') ?? [];
     const most = verb.words?.includes('...') ? Infinity : form.length;
-    if (words.length > most || words.length < form.filter((word) => !word.startsWith('[')).length)
+    if (words.length > most)
+      throw badUsage(`Write it as: ${this.#formOf(name)} (see --help), not also ${JSON.stringify(words[most])}.`);
+    if (words.length < form.filter((word) => !word.startsWith('[')).length)
       throw badUsage(`Write it as: ${this.#formOf(name)} (see --help).`);
     for (const flag of flags) {
       const takers = names.filter((one) => this.#all.get(one)?.flags?.includes(flag));
