@@ -44,11 +44,13 @@ describe('an executor', () => {
     const [normal, lower] = [getPriority(), Math.min(19, Math.max(0, getPriority()) + 10)];
     const pids: number[] = [];
     for (let job = 0; job <= capacity.shared; job += 1) {
-      const executor = await rig.pool.acquire('shared', `client ${job}`);
+      const executor = await rig.pool.acquire('exclusive', `client ${job}`);
       pids.push(new Run(executor, 'spin').executor.pid ?? -1);
     }
     const expected = pids.map((_, job) => (job < capacity.shared ? normal : lower));
-    await expect.poll(() => pids.map((one) => getPriority(one)).toSorted((a, b) => a - b), { timeout: 20_000 }).toEqual(expected);
+    await expect
+      .poll(() => pids.map((one) => getPriority(one)).toSorted((a, b) => a - b), { timeout: 20_000 })
+      .toEqual(expected);
     const { pid } = await rig.pool.acquire('shared', 'actors uploads', { aside: true, fresh: true });
     expect(getPriority(pid ?? -1)).toBe(normal);
   });

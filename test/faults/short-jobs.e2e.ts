@@ -30,10 +30,11 @@ async function life(callers: number): Promise<{ outcomes: string[]; begun: numbe
       const [deed, stop] = [deedOf(n), new AbortController()];
       const args = { n, deed, file, padding: 'x'.repeat(n % 97 === 0 ? 30_000 : n % 500) };
       const outcome = cluster
-        .call<{ n: number; isAlone: boolean; value?: string }>('work', args, {
+        .call('work', args, {
           signal: stop.signal,
           retry: { executor_lost: 0 },
         })
+        .then((reply) => reply as { n: number; isAlone: boolean; value?: string })
         .then(
           (reply) => `${reply.n === n && reply.isAlone ? 'right' : 'wrong'} ${reply.value?.length ?? 0}`,
           (error: { code: string }) => error.code,

@@ -147,7 +147,13 @@ export class SimulatedProcess {
     const write = (bytes: Uint8Array): void => void this.#aside.emit('data', Buffer.from(bytes));
     const outbox = new Outbox({ cork: nothing, uncork: nothing, write }, nothing);
     const task = this.running?.task ?? 0;
-    codecsFor(this.#understands).fromExecutor.write(outbox, { type: 'request', task, request: firstAside, operation: 'get', payload: codec.pack([]) });
+    codecsFor(this.#understands).fromExecutor.write(outbox, {
+      type: 'request',
+      task,
+      request: firstAside,
+      operation: 'get',
+      payload: codec.pack([]),
+    });
     outbox.flush();
   }
 
