@@ -35,6 +35,12 @@ export interface LocalOptions {
    * jobs: new URL('jobs.js', import.meta.url)
    */
   readonly jobs: string | URL;
+  /**
+   * The working directory of jobs, where their relative paths begin. Default: a temporary one for each process, which is removed with its files.
+   * @example
+   * directory: '.'
+   */
+  readonly directory?: string | URL;
   /** How many worker nodes to start, 1 to 64. Their names are `n1`, `n2`, … Default 2. */
   readonly nodes?: number;
   /** Which of these nodes have a replica of which shard. */
@@ -85,6 +91,10 @@ const someTexts: Rule = {
   holds: (list) => Array.isArray(list) && list.every((each) => typeof each === 'string'),
   is: 'a list of strings',
 };
+const aDirectory: Rule = {
+  holds: (path) => (path instanceof URL ? path.protocol === 'file:' : aText.holds(path)),
+  is: 'the path or file URL of a directory',
+};
 const aStore: Rule = {
   holds: (store) => isObject(store) && 'kind' in store,
   is: "the kind of a store with its options, like { kind: 'redis', url }",
@@ -94,10 +104,8 @@ const rules: Rules<LocalOptions> = {
     holds: (jobs) => jobs instanceof URL || aText.holds(jobs),
     is: "the module that exports the jobs, like new URL('jobs.js', import.meta.url)",
   },
-  dataDir: {
-    holds: (path) => (path instanceof URL ? path.protocol === 'file:' : aText.holds(path)),
-    is: 'the path or file URL of a directory',
-  },
+  directory: aDirectory,
+  dataDir: aDirectory,
   nodes: anInteger(1, mostNodes),
   output: aSwitch,
   env: someTexts,
@@ -235,7 +243,11 @@ class LocalNodes {
 /** Other programs read the options of a store too. */
 function withAbsoluteDirectory(name: string, value: unknown): unknown {
   if (name !== 'directory' || typeof value !== 'string' || value === '') return value;
-  return value.startsWith('file://') ? fileURLToPath(value) : resolve(value);
+  return absolute(value);
+}
+
+function absolute(path: string): string {
+  return path.startsWith('file://') ? fileURLToPath(path) : resolve(path);
 }
 
 /** A service names its jobs module alike, whether it was compiled or runs from its sources. */
@@ -293,6 +305,7 @@ function argsOf({
     '--peers',
     'parent',
     ...(inline ? ['--inline'] : []),
+    ...(options.directory === undefined ? [] : ['--directory', absolute(String(options.directory))]),
     ...(env === undefined ? [] : ['--env', env.join() || 'none']),
     // The command splits them at spaces.
     ...execArgv.map((option) => `--node-options=${option.replaceAll(/[\s"\\]/g, '\\$&')}`),

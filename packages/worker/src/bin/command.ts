@@ -244,6 +244,7 @@ const spellings: Readonly<Record<string, string>> = {
   health: '--health-port',
   metrics: '--metrics-port',
   labels: '--label',
+  pool: '--directory',
   runnerTls: '--runner-cert',
 };
 

@@ -104,6 +104,7 @@ const flags = {
     ),
     inline: toggle("runs inline jobs in the node's own process, where nothing can end them (default: in executors)"),
     'no-polling': toggle('always sleeps between messages (default: polls for up to 0.3 ms between short jobs)'),
+    directory: option('DIR', 'the working directory of jobs (default: a temporary one for each executor)'),
     env: option('NAME,…|none', "environment variables that jobs see (default: all but Muster's secrets)", variables),
     'env-file': repeated('FILE', "adds the variables of a file to the node's environment, as Node does", String),
     'node-options': repeated(
@@ -185,6 +186,7 @@ function nodeOptions(values: Values): NodeOptions {
     pool: {
       ...(executors !== undefined && { limits: { executors } }),
       ...defined({ spares, niceness: values.niceness, env, loadTimeout: values['load-timeout'] }),
+      ...defined({ directory: values.directory }),
       execArgv: values['node-options'].flat(),
     },
   };

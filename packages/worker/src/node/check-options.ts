@@ -166,8 +166,9 @@ function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
  * Checks the jobs module and creates the node's directory.
  * @throws ClusterError `bad_options` with the option's name as `detail`.
  */
-export async function prepareFiles({ jobs, dataDir, seams }: NodeOptions): Promise<void> {
+export async function prepareFiles({ jobs, dataDir, pool, seams }: NodeOptions): Promise<void> {
   if (seams?.executors === undefined) await findJobs(jobs);
+  if (pool?.directory !== undefined) await findDirectory(pool.directory);
   await makeDirectory(dataDir).catch((error: unknown) => {
     throw bad('dataDir', `"${dataDir}" cannot be used as the node's directory: ${reason(error)}.`, error);
   });
@@ -176,6 +177,12 @@ export async function prepareFiles({ jobs, dataDir, seams }: NodeOptions): Promi
 /** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */
 export function secretBytes(secret: NodeOptions['secret']): Uint8Array {
   return typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
+}
+
+async function findDirectory(path: string): Promise<void> {
+  const found = await stat(path).catch(() => undefined);
+  if (found?.isDirectory() !== true)
+    throw bad('pool', `There is no directory "${path}" for jobs to work in; create it, or name another one.`);
 }
 
 async function findJobs(jobs: string): Promise<void> {

@@ -31,6 +31,7 @@ export const dev = command({
       count: option('N', '1 to 16 (default 2; with --inspect 1; more if --data has logs of more)', whole(1, 16)),
       port: option('N', 'port of the first node; the others have the next ones', whole(1, 65_000), 7_101),
       secret: option('FILE', 'file (mode 0600) with the cluster secret (default .muster/secret, which is created)'),
+      directory: option('DIR', 'the working directory of jobs (default: a temporary one for each process)'),
       data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default: it is removed)'),
       logs: option('FILE', 'a .json file (mode 0600) with the log store of actors, as for muster-worker', storePath),
       set: option('NAME=N,…', 'changes constants of the nodes, as for muster-worker'),
@@ -57,6 +58,7 @@ export const dev = command({
       count,
       port,
       constants: changes,
+      directory: args.directory,
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
       data:

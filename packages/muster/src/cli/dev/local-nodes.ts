@@ -17,6 +17,8 @@ export interface LocalNodesOptions {
   /** The path of the jobs module. */
   readonly jobs: string;
   readonly secret: string;
+  /** The working directory of jobs. */
+  readonly directory?: string | undefined;
   readonly count: number;
   /** The port of the first node. */
   readonly port: number;
@@ -160,11 +162,16 @@ const lastStartMs = 2_000;
 const day = 86_400_000;
 
 /** Somebody at a breakpoint takes their time: in the jobs module, or in a job that reads the rows of another one. */
-function settingsOf({ debugging, constants = {} }: LocalNodesOptions): Pick<NodeOptions, 'pool' | 'constants'> {
+function settingsOf({
+  debugging,
+  directory,
+  constants = {},
+}: LocalNodesOptions): Pick<NodeOptions, 'pool' | 'constants'> {
   const execArgv = ['--enable-source-maps'];
-  if (debugging === undefined) return { pool: { execArgv }, constants };
+  const pool = { execArgv, ...(directory !== undefined && { directory }) };
+  if (debugging === undefined) return { pool, constants };
   return {
-    pool: { execArgv: [...execArgv, debugging], spares: 1, loadTimeout: day },
+    pool: { ...pool, execArgv: [...execArgv, debugging], spares: 1, loadTimeout: day },
     constants: { startWait: day, ackWait: day, ...constants },
   };
 }
