@@ -1,7 +1,7 @@
 import { isAlive } from '@muster/testkit/chaos';
 import { deepEqual } from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
-import { fork } from 'node:child_process';
+import { execFileSync, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -12,7 +12,6 @@ interface Line {
   readonly running?: string;
   readonly exited?: string;
   readonly ready?: boolean;
-  readonly full?: boolean;
   readonly warn?: string;
   readonly pid?: number;
 }
@@ -177,15 +176,17 @@ describe('a reaper', () => {
   it('is tried again while its agent has no descriptors left, and nothing of the agent breaks', async () => {
     const { agent, reaper } = await started(5_000, ['deaf']);
     using _ = agent;
-    agent.child.send('use up descriptors');
-    await eventually('there are none', () => agent.lines.some(({ full }) => full === true));
+    // If the agent only used them up, those that it is just closing could be enough for a reaper.
+    const prlimit = (...words: string[]) => String(execFileSync('prlimit', [`--pid=${agent.child.pid}`, ...words]));
+    const usual = prlimit('--nofile', '--output=SOFT', '--noheadings').trim();
+    prlimit('--nofile=3:');
     process.kill(reaper, 'SIGKILL');
     await eventually('the agent has tried in vain', () => agent.warned('The reaper cannot be started'));
     agent.child.send('go on');
     await eventually('nor can an executor be had', () => agent.warned('An executor cannot be started'));
     process.kill(agent.lines.find(({ running }) => running === 'deaf')?.pid ?? 0, 'SIGKILL');
     await pause(100); // What is hunted now cannot be looked for.
-    agent.child.send('give back descriptors');
+    prlimit(`--nofile=${usual}:`);
     await eventually('it has a reaper again', () => agent.reaper !== undefined);
     await eventually('the job runs', () => agent.running.length === 2);
     await eventually('the agent knows of the end', () => agent.exited.length === 1);
