@@ -30,9 +30,9 @@ export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | '
   ) => RowStream<unknown>;
 }
 
-/** Milliseconds that a node has to say whether it has a log. */
+/** Milliseconds that a node which is not up has to say whether it has a log. */
 const patience = 2_000;
-/** Milliseconds that it has to write or read one. */
+/** Milliseconds that a node has to write or read a log, or to open its store for the first question. */
 const workMs = 10_000;
 
 /** The nodes of a cluster, as actors are placed on them. */
@@ -74,13 +74,9 @@ export class ClusterActors {
       nodes: () => options.nodes().all,
       ask: async (order, name, node, args) => {
         const target = { ...this.#at(name, node), isOrder: true };
-        const { kind } = name;
-        return (await options.value(
-          `${kind}.$${order}`,
-          args,
-          { timeout: order === 'where' || order === 'roster' ? patience : workMs },
-          target,
-        )) as LogAnswer;
+        const isUp = options.nodes().all.some((host) => host.name === node && host.state === 'up');
+        const timeout = !isUp && (order === 'where' || order === 'roster') ? patience : workMs;
+        return (await options.value(`${name.kind}.$${order}`, args, { timeout }, target)) as LogAnswer;
       },
       journey: () => options.journey?.() ?? '',
       found: (name, node) => this.#homes.claimed(actorOf(name), node),
