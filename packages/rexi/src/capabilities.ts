@@ -23,7 +23,8 @@ export const capabilities: Readonly<
     | 'stored-shards'
     | 'batches'
     | 'attempt-facts'
-    | 'queue-children',
+    | 'queue-children'
+    | 'large-values',
     string
   >
 > = {
@@ -44,6 +45,7 @@ export const capabilities: Readonly<
   'attempt-facts': 'Says, or records, which kills are timeouts and which casts are retries: `overdue`, `recast`.',
   'queue-children':
     'Kills the programs of a job that descends from a queued one, before it reports its end: `ofQueue` in `cast`.',
+  'large-values': 'Reads arguments and results that are as large as objects, in messages of up to 256 MiB (section 3).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -39,6 +39,6 @@ export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { ValueCodec } from './value/value-codec.ts';
 export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
-export { valueLimits } from './value/limits.ts';
+export { excess, largeLimits, valueLimits } from './value/limits.ts';
 export * from './verbs.ts';
 export { isQueuedPart, queuedOf } from './parts/queued-part.ts';

@@ -144,7 +144,8 @@ export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
-export { valueLimits } from './value/limits.ts';
+export { isLarge, largeValues } from './value/large.ts';
+export { excess, largeLimits, valueLimits } from './value/limits.ts';
 export type { ValueLimits } from './value/limits.ts';
 
 export { backoff, lateAttempts } from './backoff.ts';

@@ -133,7 +133,7 @@ export class Errand extends Ancestor implements CastHandler {
   }
 
   value(bytes: Uint8Array): void {
-    this.#returned(this.#incarnation.codec.unpack(bytes));
+    this.#returned(this.#incarnation.codec.large().unpack(bytes));
   }
 
   init(): void {

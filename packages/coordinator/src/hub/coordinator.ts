@@ -292,6 +292,6 @@ class UnreadRows {
 
   readonly release = (rows: readonly unknown[]): void => {
     if (!this.#mayOwn) return;
-    for (const row of rows) this.#releasing.snapshot(row);
+    for (const row of rows) this.#releasing.large().snapshot(row);
   };
 }

@@ -148,7 +148,7 @@ class Call implements OpenRequest, CastHandler {
     if (state.is !== 'sent') return this.#handOver().inherited?.value(bytes);
     const { codec, clock, speeds, metrics } = this.#incarnation;
     try {
-      this.#resolve(codec.unpack(bytes));
+      this.#resolve(codec.large().unpack(bytes));
     } catch {
       return this.#handOver().inherited?.value(bytes); // The request meets the same error, and ends the session for it.
     }

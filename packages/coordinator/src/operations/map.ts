@@ -53,8 +53,8 @@ export function mapItems(
       const reply = await call(all, index, signal, retry, batchPart);
       return outcomesOf(coordinator, { job, trace: options.trace }, reply, all.length);
     },
-    pack: (item) => repeatable(() => coordinator.codec.pack(item, 'args')),
-    unpack: (item) => coordinator.codec.unpack(item),
+    pack: (item) => repeatable(() => coordinator.codec.large().pack(item, 'args')),
+    unpack: (item) => coordinator.codec.large().unpack(item),
     closed: coordinator.closed,
     hold: () => coordinator.hold(),
     release: coordinator.unread.release,
@@ -74,7 +74,7 @@ function outcomesOf(
       throw new Error('it is no list of outcomes');
     return (reply as BatchReply).map((one) =>
       one instanceof Uint8Array
-        ? { value: codec.unpack(one) }
+        ? { value: codec.large().unpack(one) }
         : { error: exitError(one, { ...about, node: one.node, ref: one.ref }, { codec, known: [] }) },
     );
   } catch (cause) {

@@ -40,7 +40,7 @@ function scatterOver<Row>(
   { parts, partBuffer, startAfter }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer' | 'startAfter'>,
 ): RowStream<Row> {
   const { merge: mergeBy, race, partial, limit = Infinity, skip } = options;
-  const { readingCodec } = coordinator;
+  const readingCodec = coordinator.readingCodec.large();
   const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
   const order = (): RowOrder<Row> | undefined => mergeBy && new RowOrder(mergeBy, job, copy);
   const overrides = { parts, single: false, merge: order(), race, partial, limit, skip, startAfter, partBuffer };

@@ -144,7 +144,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     const { codec, memory } = this.#options;
     memory.left(batch.size);
     const rows = batch.single
-      ? [codec.unpack(batch.bytes)]
+      ? [codec.large().unpack(batch.bytes)]
       : (batch.rows ?? codec.unpackRows(batch.bytes, batch.count));
     this.#readRows += batch.count;
     this.#readBytes += batch.size;

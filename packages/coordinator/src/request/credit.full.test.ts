@@ -146,10 +146,10 @@ describe('Progress of a function that fails', () => {
   });
 });
 
-describe('Anything larger than a message fails with `not_serializable`', () => {
+describe('Anything larger than an object fails with `not_serializable`', () => {
   it.each([
-    ['a value', 9_000_000],
-    ['an argument', Buffer.alloc(largest + 20)],
+    ['a value', 2 ** 28],
+    ['an argument', Buffer.alloc(2 ** 28)],
   ])('%s', async (_what, args) => {
     const { world, cluster } = await up();
     expect(await world.failure(cluster.call('give', args))).toMatch(/^not_serializable/);

@@ -175,7 +175,7 @@ export function specOf<T>(
     const isChild = args instanceof ChildArgs;
     // A job passes on what is left of its own time. Orders, such as monitors and links, last as long as their actors.
     const defaultTimeout = isChild || overrides.isOrder === true ? undefined : coordinator.options.timeout;
-    packed = isChild ? args.packed : handOver(() => coordinator.codec.pack(args, 'args'));
+    packed = isChild ? args.packed : handOver(() => coordinator.codec.large().pack(args, 'args'));
     const escorts = escortsOf(job, packed, overrides.parts);
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     return {

@@ -1,7 +1,6 @@
-import type { ClusterError } from '@muster/base';
-import { SerialMap } from '@muster/base';
+import { ClusterError, SerialMap } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
-import { hasEscapedKeys, isBatchPart, tooOld } from '@muster/rexi';
+import { hasEscapedKeys, isBatchPart, isLarge, largeValues, tooOld } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -35,6 +34,7 @@ const castBytes = 2_048;
 
 /** A session, as far as it decides on the form of a cast. */
 interface Receiver {
+  readonly channel?: { readonly largest: number } | undefined;
   supports(name: Capability): boolean;
 }
 
@@ -42,13 +42,13 @@ interface Receiver {
 export function argsFollow(spec: CastSpec, session: Receiver, message: number): boolean {
   const { length } = spec.args;
   // What no message can carry is sent whole, which throws before anything was registered.
-  const isLarge = length > maxArgs && length <= message - castBytes;
-  return isLarge && !staysInOrder(spec) && session.supports('late-arguments');
+  const isLong = length > maxArgs && length <= message - castBytes;
+  return isLong && !staysInOrder(spec) && session.supports('late-arguments');
 }
 
 /** Bytes that the parts of one cast may have together. */
 export function roomForParts(spec: CastSpec, session: Receiver, message: number): number {
-  return message - castBytes - (argsFollow(spec, session, message) ? 0 : spec.args.length);
+  return message - castBytes - (argsFollow(spec, session, session.channel?.largest ?? message) ? 0 : spec.args.length);
 }
 
 /** Bytes that a part takes in a cast. */
@@ -152,6 +152,14 @@ export class Casts {
 export function checkIdempotency(peer: Peer | undefined, { isKeyed }: CastSpec): void {
   if (isKeyed === true && peer?.supports('idempotency-keys') === false)
     throw tooOld(peer, 'does not know the option idempotencyKey');
+}
+
+/** @throws ClusterError `not_serializable` if the arguments are too large for the node's build */
+export function checkSize(peer: Peer | undefined, { job, args }: CastSpec): void {
+  if (peer?.supports('large-values') !== false || !isLarge(args)) return;
+  const { text } = tooOld(peer, `cannot read ${largeValues}`);
+  const wayOut = 'Until then, keep the value in a store of your own (openStore) and send its reference.';
+  throw new ClusterError('not_serializable', `${text} ${wayOut}`, { job, detail: 'args' });
 }
 
 /** @throws ClusterError `version_mismatch` if the node would take a batch for the arguments of one call */

@@ -7,7 +7,7 @@ import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
 import { cutWhenSilent } from '../limits/silence.ts';
 import type { CastHandler, CastSpec } from './casts.ts';
-import { argsFollow, castMessage, Casts, checkBatch, checkIdempotency, checkKeys } from './casts.ts';
+import { argsFollow, castMessage, Casts, checkBatch, checkIdempotency, checkKeys, checkSize } from './casts.ts';
 import { Kills } from './kills.ts';
 import type { LostSession } from './surely-dead.ts';
 import { SurelyDead } from './surely-dead.ts';
@@ -91,13 +91,14 @@ export class Session {
     const { clock, constants, guardian } = this.#options;
     const { channel } = this.#state;
     checkKeys(channel?.peer, spec.args, parts);
+    checkSize(channel?.peer, spec);
     checkIdempotency(channel?.peer, spec);
     checkBatch(channel?.peer, parts);
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));
     const counters = counted.map(({ counter }) => counter);
-    const follow = argsFollow(spec, this, constants.message);
+    const follow = argsFollow(spec, this, channel?.largest ?? constants.message);
     const message = castMessage(spec, counted, spec.deadline === Infinity ? 0 : clock.now(), follow);
     const atHandOver = (): Message => {
       this.#kills.sending(counters);

@@ -8,6 +8,7 @@ import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
 import { Inbox } from './inbox.ts';
+import { largestWith } from './large-messages.ts';
 import { Liveness, Pulse } from './liveness.ts';
 import { Sender } from './sender.ts';
 
@@ -60,6 +61,8 @@ export interface ChannelOptions {
  */
 export class Channel {
   readonly peer: Peer;
+  /** The most bytes of a message with arguments or a result. @internal */
+  readonly largest: number;
   #state: 'open' | 'closing' | 'ended' = 'open';
   /** Undefined while the channel waits for another link. */
   #link: Link | undefined;
@@ -75,16 +78,18 @@ export class Channel {
     const keep = handler.broken !== undefined;
     const interleaves = link.peer.supports('interleaving');
     this.peer = link.peer;
+this.largest = largestWith(link.peer, constants);
     this.#options = options;
     this.#sender = new Sender({
       clock,
       constants,
       keep,
       interleaves,
+largest: this.largest,
       drained: () => handler.drained?.(),
       overflowed: (reason) => this.#cut(CloseCode.overflow, reason),
     });
-    this.#inbox = new Inbox(constants, interleaves);
+    this.#inbox = new Inbox(constants, interleaves, this.largest);
     this.#liveness = new Liveness(constants, clock.now(), keep);
     this.#pulse = new Pulse(clock, constants.heartbeat, (now, isLate) => this.#beat(now, isLate));
     this.#attach(link);
@@ -122,6 +127,11 @@ export class Channel {
   /** Number of waiting body bytes. If it is too high, producers should pause until `drained`. */
   get bodyWaiting(): number {
     return this.#sender.outbox.waiting('body');
+  }
+
+  /** The size of the waiting messages that exceed `message`. @internal */
+  get largeWaiting(): number {
+    return this.#sender.outbox.largeBytes;
   }
 
   /** Bytes that will be sent when the messages before them have left. */

@@ -5,6 +5,7 @@ import type { Traffic } from '../message/layouts.ts';
 import { Assembly } from './assembly.ts';
 import type { Frame, Piece } from './frame.ts';
 import { badFrame, readFrame, tooLarge } from './frame.ts';
+import { mayBeLarge } from './large-messages.ts';
 
 /** Turns frames into messages, in order and once, and decides when to ack. */
 export class Inbox {
@@ -15,13 +16,15 @@ export class Inbox {
   #unfinishedBytes = 0;
   /** So many body bytes make an ack due without a request. */
   readonly #maxUnacked: number;
+  readonly #largest: number;
   #isAsked = false;
   #number = 0;
   #acked = 0;
   #unackedBytes = 0;
 
-  /** `asks`: the peer says for which frames it needs an ack. */
-  constructor(constants: Constants, asks = false) {
+  /** `asks`: the peer says for which frames it needs an ack. `largest`: see `largestWith`. */
+  constructor(constants: Constants, asks = false, largest: number = constants.message) {
+this.#largest = largest;
     this.#maxUnacked = asks ? Infinity : constants.inFlight / 8;
     this.#constants = constants;
   }
@@ -79,10 +82,12 @@ export class Inbox {
       throw badFrame(first ? 'starts a message inside another one' : 'continues a message that was not started');
     }
     const size = (unfinished?.size ?? 0) + content.left;
-    if (size > this.#constants.message) throw tooLarge(`a message of more than ${this.#constants.message} bytes`);
+    const { message, bodyQueue } = this.#constants;
+    const limit = size > message && mayBeLarge(unfinished?.bytes) ? this.#largest : message;
+    if (size > limit) throw tooLarge(`a message of more than ${limit} bytes`);
     if (unfinished === undefined && last) return content;
     this.#unfinishedBytes += content.left;
-    if (this.#unfinishedBytes > Math.max(this.#constants.bodyQueue, 2 * this.#constants.message))
+    if (this.#unfinishedBytes > Math.max(bodyQueue, this.#largest + message))
       throw tooLarge(`unfinished messages of ${this.#unfinishedBytes} bytes`);
     if (unfinished === undefined) {
       all[traffic] = new Assembly(content.unread);

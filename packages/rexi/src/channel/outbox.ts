@@ -5,6 +5,7 @@ import { badState, frameHead, lanes, pieceHead, writeFrameHead } from './frame.t
 import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
 import { InFlightLimit } from './in-flight.ts';
+import { mayBeLarge } from './large-messages.ts';
 import { cut, sizeOf, type QueuedMessage } from './pending.ts';
 import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';
@@ -58,6 +59,8 @@ export interface OutboxOptions {
   readonly keep?: boolean;
   /** The peer reads several body messages in turns, and acks at once if asked to. Default: false. */
   readonly interleaves?: boolean;
+  /** See `largestWith`. Default: `message`. */
+  readonly largest?: number;
 }
 
 /**
@@ -66,6 +69,8 @@ export interface OutboxOptions {
  * because data in the kernel cannot be overtaken. This also bounds what is kept for another link.
  */
 export class Outbox {
+  /** The size of the messages above `message` that have not left whole. */
+  largeBytes = 0;
   readonly #control: Queue<QueuedMessage> = new Queue();
   readonly #body: FairQueue<QueuedMessage>;
   /** Body messages that are under way in pieces, oldest first. */
@@ -78,6 +83,7 @@ export class Outbox {
   #limit: InFlightLimit;
   readonly #frame: number;
   readonly #message: number;
+  readonly #largest: number;
   readonly #memory: FrameMemory = new FrameMemory();
   /** Unacked frames, oldest first. Control frames are included only if frames are kept. */
   readonly #unacked: Queue<SentFrame> = new Queue();
@@ -93,7 +99,8 @@ export class Outbox {
   /** Body bytes since a frame for which an ack was asked. */
   #unasked = 0;
 
-  constructor(constants: Constants, { keep = false, interleaves = false }: OutboxOptions = {}) {
+  constructor(constants: Constants, { keep = false, interleaves = false, largest = constants.message }: OutboxOptions = {}) {
+this.#largest = largest;
     this.#constants = constants;
     this.#keep = keep;
     this.#interleaves = interleaves;
@@ -138,10 +145,11 @@ export class Outbox {
     { atHandOver, sent, flow = 0, isBorrowed = false }: PushOptions = {},
   ): void {
     const size = sizeOf(parts);
-    if (size > this.#message) {
+    const limit = size > this.#message && mayBeLarge(parts[0]) ? this.#largest : this.#message;
+    if (size > limit) {
       throw new ClusterError(
         'not_serializable',
-        `A message of ${size} bytes exceeds the limit of ${this.#message} bytes.`,
+        `A message of ${size} bytes exceeds the limit of ${limit} bytes.`,
         {
           detail: 'message',
         },
@@ -162,12 +170,14 @@ export class Outbox {
     if (traffic === 'control') this.#control.push(message);
     else this.#body.push(message);
     this.#waiting[traffic] += size;
+    if (size > this.#message) this.largeBytes += size;
   }
 
   /** Drops the messages of a flow of which nothing was sent. Their `atHandOver` is called all the same. */
   drop(flow: number): void {
     for (const { size, atHandOver, memory } of this.#body.remove(flow, ({ sent }) => sent === 0)) {
       this.#waiting.body -= size;
+if (size > this.#message) this.largeBytes -= size;
       if (memory !== undefined) this.#memory.release(memory);
       atHandOver?.();
     }
@@ -365,6 +375,7 @@ export class Outbox {
     if (message.lane === undefined) return;
     this.#open.splice(this.#open.indexOf(message), 1);
     this.#openBytes -= message.size;
+if (message.size > this.#message) this.largeBytes -= message.size;
   }
 
   /** Moves as much of a message into the frame as fits. Returns the number of bytes, with its head. */

@@ -24,3 +24,17 @@ export const valueLimits: ValueLimits = {
   // Leaves room for the other fields of the message.
   bytes: defaults.message - 65_536,
 };
+
+/** The largest message with the arguments or the result of a job, for a peer with the capability `large-values`. */
+export const largeMessage: number = 2 ** 28;
+
+/** The limits of arguments and results, which are those of the objects of a node. */
+export const largeLimits: ValueLimits = { ...valueLimits, items: 2 ** 26, bytes: largeMessage - 65_536 };
+
+/** Says which limit a value exceeds, and what its sender can do. */
+export function excess(limits: ValueLimits, unit: 'bytes' | 'items'): string {
+  const text = `more than ${limits[unit]} ${unit}`;
+  if (limits.bytes === valueLimits.bytes) return `${text}; split it, or store it and send its reference`;
+  if (limits.bytes !== largeLimits.bytes) return text;
+  return `${text}; split it, or keep it in a file or a store of your own (openStore) and send its path or reference`;
+}

@@ -4,7 +4,7 @@ import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
 import { addBallast } from './fast/ballast.ts';
 import { guard } from './guard.ts';
-import { valueLimits } from './limits.ts';
+import { excess, largeLimits, valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';
 import { noteDecoded } from './native-strings.ts';
 import { revive } from './revive.ts';
@@ -48,6 +48,7 @@ export class ValueCodec {
   readonly #escapes: boolean;
   readonly #small: SmallValues;
   readonly #writer: ValueWriter;
+  #large: ValueCodec | undefined;
   readonly #packr = new Packr({
     structuredClone: false,
     moreTypes: true,
@@ -69,6 +70,13 @@ export class ValueCodec {
     this.#small = new SmallValues(this.limits);
     this.#writer = new ValueWriter(this.limits);
     this.#context = { limits: this.limits, refs: options.refs, shapes: new Shapes() };
+  }
+
+  /** The same codec with the limits of arguments and results. @internal */
+  large(): ValueCodec {
+    if (this.#large !== undefined) return this.#large;
+    const { refs } = this.#context;
+    return (this.#large = new ValueCodec({ limits: largeLimits, escapes: this.#escapes, ...(refs && { refs }) }));
   }
 
   /**
@@ -170,7 +178,7 @@ export class ValueCodec {
     const bytes = this.#packr.pack(tree, RESERVE_START_SPACE | 1);
     bytes[0] = HEADER | (special ? MARKED : 0) | (packable.escapes ? ESCAPED : 0);
     if (bytes.length > LARGE) this.#packr.useBuffer(Buffer.allocUnsafeSlow(SLAB));
-    return bytes.length <= this.limits.bytes ? bytes : refuse(`more than ${this.limits.bytes} bytes`);
+    return bytes.length <= this.limits.bytes ? bytes : refuse(excess(this.limits, 'bytes'));
   }
 
   #spill({ tree, escapes, items, records }: Packable): Packable {

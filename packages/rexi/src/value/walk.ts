@@ -1,5 +1,6 @@
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
 import { SHARED_BYTES, fitsBig, forms, isInt64, realms } from './forms.ts';
+import { excess } from './limits.ts';
 import { Refusal, explain, pathOf } from './refusal.ts';
 import type { Step } from './refusal.ts';
 import type { Shape } from './shape.ts';
@@ -93,8 +94,8 @@ export class Walk implements Snapshot {
     const { limits } = this.#context;
     this.items += items;
     this.bytes += items + bytes;
-    if (this.items > limits.items) this.refuse(`more than ${limits.items} items`, undefined, depth);
-    if (this.bytes > limits.bytes) this.refuse(`more than ${limits.bytes} bytes`, undefined, depth);
+    if (this.items > limits.items) this.refuse(excess(limits, 'items'), undefined, depth);
+    if (this.bytes > limits.bytes) this.refuse(excess(limits, 'bytes'), undefined, depth);
   }
 
   /** Returns whether the bytes stay shared with the user's value. */

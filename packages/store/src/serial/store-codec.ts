@@ -1,5 +1,5 @@
 import { asBuffer, ClusterError } from '@muster/base';
-import { hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
+import { excess, hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
 import { arrayFrom, arrayOf } from './arrays.ts';
 import { decodeColumns, encodeColumns } from './columns.ts';
 import { aligned, argumentOf, headerBytes, isRaw, NewerFormat, Tag, tagOf, withHeader } from './form.ts';
@@ -38,7 +38,7 @@ export function storeCodec(refs: RefHook, limits: Partial<ValueLimits> = objectL
       const object = encodeCustom(value) ?? encodePlain(value, values);
       if (met.size > 0) references.set(object, [...met]);
       if (object.length <= values.limits.bytes) return object;
-      const text = `The value is not serializable: it has ${object.length} bytes, more than ${values.limits.bytes}.`;
+      const text = `The value is not serializable: it has ${object.length} bytes, ${excess(values.limits, 'bytes')}.`;
       throw new ClusterError('not_serializable', text);
     },
     decode(bytes, shared) {

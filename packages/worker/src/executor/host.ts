@@ -52,6 +52,8 @@ export interface Host {
   readonly turn: Turn;
   /** For arguments, rows and values. Owned and borrowed objects move with them. */
   readonly codec: ValueCodec;
+  /** Whether the agent takes results, and arguments for other jobs, that are as large as objects. */
+  readonly sendsLarge: boolean;
   /** For data without a receiver, such as log lines. Owned and borrowed objects are refused. */
   readonly plainCodec: ValueCodec;
   /** For snapshots of actors and for their event lists, without a size limit. */

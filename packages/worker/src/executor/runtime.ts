@@ -1,6 +1,6 @@
 import { SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { isBatchPart, ValueCodec, valueLimits } from '@muster/rexi';
+import { isBatchPart, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import { lackedValues } from '../job/load.ts';
@@ -17,7 +17,6 @@ import { BusySigns } from './busy-signs.ts';
 import type { Failure } from '../contract/executor.ts';
 import { failure, thrown } from './tasks/failure.ts';
 import { FunctionTask } from './tasks/function-task.ts';
-import { maxObjectBytes } from '../wire/inbox.ts';
 import { HeldObjects, mayHold } from './held-objects.ts';
 import type { Host, HostedTask } from './host.ts';
 import type { LazyValues } from './lazy-values.ts';
@@ -63,6 +62,8 @@ export interface RuntimeOptions {
   readonly lazyValues?: LazyValues | undefined;
   /** False: the agent lacks the capability `escaped-keys`. */
   readonly escapes?: boolean;
+  /** False: the agent lacks the capability `large-values`. */
+  readonly sendsLarge?: boolean;
   /** The CPU time of the process in ms. Default: the clock's time. */
   readonly cpuMs?: () => number;
   send(message: FromExecutor): void;
@@ -78,8 +79,6 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
 
-/** Objects are sent between nodes in chunks, and can be larger than messages. Here, their limit is the frame size. */
-const objectLimits = { bytes: maxObjectBytes, items: 2 ** 26 };
 
 /** The maximum size of a buffer. */
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
@@ -92,6 +91,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly turn: Turn;
   readonly store: Store;
   readonly locals: Locals;
+  readonly sendsLarge: boolean;
   readonly transmit: (message: FromExecutor) => void;
   readonly flush: () => void;
   readonly cpuMs: () => number;
@@ -126,6 +126,7 @@ export class Runtime implements Host, Tenants, Crowd {
     const { node, dataDir, clock, turn, jobs, quiet, lazyValues, send, congested } = options;
     const { escapes = true, cpuMs = () => clock.now(), flush = () => undefined } = options;
     this.node = node;
+this.sendsLarge = options.sendsLarge ?? true;
     this.dataDir = dataDir;
     this.clock = clock;
     this.turn = turn;
@@ -155,7 +156,7 @@ export class Runtime implements Host, Tenants, Crowd {
         this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take), escapes });
         this.plainCodec = new ValueCodec({ refs });
         this.snapshotCodec = new ValueCodec({ refs, limits: unlimited });
-        return storeCodec(refs, objectLimits);
+        return storeCodec(refs, largeLimits);
       },
     });
   }
@@ -333,7 +334,7 @@ export class Runtime implements Host, Tenants, Crowd {
       if (job.message?.actor?.options !== undefined && message.actor === undefined)
         args = this.snapshotCodec.unpack(message.args);
       else if (message.args.length > 0)
-        args = this.#heldObjects.of(message.task, () => this.codec.unpack(message.args));
+        args = this.#heldObjects.of(message.task, () => this.codec.large().unpack(message.args));
       if (mayHold(message.shard)) part = this.#heldObjects.of(message.task, () => this.codec.unpack(message.shard));
       if (job.refs === 'lazy') args = this.#withPlaceholders(message, args);
     } catch (error) {
@@ -348,7 +349,7 @@ export class Runtime implements Host, Tenants, Crowd {
   #startBatch(order: RunOptions): void {
     const { message, job } = order;
     const task = new BatchTask(order, (packed) => {
-      const item = this.plainCodec.unpack(packed);
+      const item = this.plainCodec.large().unpack(packed);
       const value = job.refs === 'lazy' ? this.#withPlaceholders(message, item) : item;
       return job.schema === undefined ? { value } : this.#validated(job, value);
     });

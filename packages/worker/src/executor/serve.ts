@@ -171,6 +171,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
       jobs: table,
       quiet: leftovers,
       lazyValues: lazies,
+      sendsLarge: codecs.understands('large-values'),
       escapes: codecs.understands('escaped-keys'),
       cpuMs: () => {
         const { user, system } = process.cpuUsage();

@@ -349,8 +349,11 @@ export class Agent {
    */
   #checkReads({ channel }: Conversation, { type }: Message): void {
     const { bodyQueue, write } = this.#constants;
-    if (!hasAnswer.has(type) || channel.bodyWaiting <= bodyQueue) return;
-    if (channel.unreadFor < write && channel.bodyWaiting <= 2 * bodyQueue) return;
+    if (!hasAnswer.has(type)) return;
+    // One result may exceed the limit by itself. No more of them pile up, since executors are not read meanwhile.
+    const waiting = channel.bodyWaiting - channel.largeWaiting;
+    if (waiting <= bodyQueue) return;
+    if (channel.unreadFor < write && waiting <= 2 * bodyQueue) return;
     throw new ProtocolError(
       CloseCode.overflow,
       `The peer sends requests but leaves ${bodyQueue} bytes of answers unread.`,

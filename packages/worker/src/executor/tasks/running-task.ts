@@ -243,8 +243,9 @@ export abstract class RunningTask implements HostedTask {
     }
   }
 
-  protected pack(value: unknown): Packed {
-    const { codec } = this.host;
+  protected pack(value: unknown, mayBeLarge: boolean = this.host.sendsLarge): Packed {
+// Callers of Muster's own actors ask for smaller pages when one is refused.
+    const codec = mayBeLarge && this.job.actor?.rules.isOwn !== true ? this.host.codec.large() : this.host.codec;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
     const encode = (): Packed => {
@@ -263,7 +264,7 @@ export abstract class RunningTask implements HostedTask {
   /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */
   #packed(value: unknown, most: number): Packed | undefined {
     try {
-      const packed = this.pack(value);
+      const packed = this.pack(value, false);
       return packed.value.length <= most || escortOf(packed) !== undefined ? packed : undefined;
     } catch {
       return undefined; // The store reports the error, if any.

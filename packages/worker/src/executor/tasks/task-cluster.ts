@@ -1,5 +1,5 @@
 import type { ChildBegin, RefHook } from '@muster/rexi';
-import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
+import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
 import { holdingHook, refHook } from '@muster/store';
 import type { HostedTask } from '../host.ts';
@@ -22,7 +22,7 @@ export class TaskCluster {
     };
     const holding = holdingHook(refs, (held) => this.#held.push(held));
     this.cluster = new JobCluster({
-      argsCodec: new ValueCodec({ refs: errorHook(holding) }),
+      argsCodec: new ValueCodec({ refs: errorHook(holding), limits: host.sendsLarge ? largeLimits : {} }),
       codec: gatheredCodec(holding),
       holds: heldBy(task),
       escorts: this.#escorts,

@@ -1,5 +1,5 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
-import { ClusterError, formatRef, shardMoved, traceOf } from '@muster/rexi';
+import { ClusterError, formatRef, isLarge, largeValues, shardMoved, traceOf } from '@muster/rexi';
 import { joinsActor } from '../../actor/address.ts';
 import type { Executor, JobEntry } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
@@ -91,6 +91,9 @@ export class Admission {
     if (this.draining && entry?.actor?.order === undefined && !(entry?.actor !== undefined && joinsActor(shard)))
       return this.#refuse(arrival, part, 'maintenance', 'The node is draining.');
     if (entry === undefined) return this.#refuse(arrival, part, 'unknown_job', `The node has no job "${name}".`);
+    // Runs, queues and catalogs split their messages when one is refused, and keep only what they can read back in pages.
+    if (isOwn(entry) && isLarge(args))
+      return this.#refuse(arrival, part, 'not_serializable', `"${name}" takes no ${largeValues}; send a reference.`, 'args');
     const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard) : undefined;
     if (moved !== undefined) return this.#refuse(arrival, part, 'unavailable', moved, shardMoved);
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
@@ -130,9 +133,8 @@ export class Admission {
       );
     const poison = this.#jobs.limiter.refusal(task);
     if (poison !== undefined) return new ClusterError('poisoned', poison);
-    if (partKind !== 'batch' || executor.understands?.('batches') !== false) return undefined;
-    const text = 'The executors of the node run an older version without batches; install the version of the node.';
-    return new ClusterError('version_mismatch', text);
+    if (partKind === 'batch' && executor.understands?.('batches') === false) return oldExecutors('batches');
+    return executor.understands?.('large-values') === false && isLarge(task.args) ? oldExecutors(largeValues) : undefined;
   }
 
   #overload({ session, table, shortage }: Arrival, { lane, actor }: JobEntry): string | undefined {
@@ -163,6 +165,11 @@ export class Admission {
     });
     exits.send(session, counter, reason);
   }
+}
+
+function oldExecutors(lacked: string): ClusterError {
+  const text = `The executors of the node run an older version without ${lacked}; install the version of the node.`;
+  return new ClusterError('version_mismatch', text);
 }
 
 /** How Muster asks for runs and pipelines. A user's actor may have one of their names. */

@@ -1,5 +1,5 @@
 import type { AskAnswer, Message } from '@muster/rexi';
-import { ClusterError, guard, valueLimits } from '@muster/rexi';
+import { ClusterError, guard, largeLimits, valueLimits } from '@muster/rexi';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/pieces.ts';
 import { joinAsk, splitAsk } from '../../nested/pieces.ts';
@@ -128,7 +128,7 @@ function read(payload: Uint8Array): AskFrame {
   try {
     const frame = splitAsk(payload);
     guard(frame.head, valueLimits);
-    if (frame.body.length > 0) guard(frame.body, valueLimits);
+    if (frame.body.length > 0) guard(frame.body, largeLimits);
     return frame;
   } catch (error) {
     throw new InvalidMessage(`an invalid request: ${String(error)}`);

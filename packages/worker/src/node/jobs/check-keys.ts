@@ -1,5 +1,5 @@
 import type { Message } from '@muster/rexi';
-import { ClusterError, hasEscapedKeys } from '@muster/rexi';
+import { ClusterError, hasEscapedKeys, isLarge, largeValues } from '@muster/rexi';
 import type { Session } from '../sessions.ts';
 
 /** Whether the coordinator would end the session for this value, and with it all of its other jobs. */
@@ -7,13 +7,22 @@ export function isTooNew(session: Session, packed: Uint8Array): boolean {
   return hasEscapedKeys(packed) && !session.supports('escaped-keys');
 }
 
-/** @throws ClusterError `not_serializable` if the message has such a value */
+/** @throws ClusterError `not_serializable` if the message has such a value, or one that is too large for the coordinator */
 export function checkKeys(session: Session, message: Message): void {
+  if (!session.supports('large-values') && hasLarge(message)) {
+    const text = `The coordinator cannot read ${largeValues}. Upgrade muster in the process that connects, or send the value by key (result: 'key', ctx.store.put).`;
+    throw new ClusterError('not_serializable', text);
+  }
   if (!hasTooNew(session, message)) return;
   throw new ClusterError(
     'not_serializable',
     'The value has a key that starts with a byte order mark, or "__proto__" in a Map. The coordinator cannot read that; upgrade muster in the process that connects.',
   );
+}
+
+function hasLarge(message: Message): boolean {
+  if (message.type === 'ask') return isLarge(message.body);
+  return (message.type === 'reply' || message.type === 'last') && isLarge(message.value);
 }
 
 function hasTooNew(session: Session, message: Message): boolean {

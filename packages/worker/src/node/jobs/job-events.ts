@@ -1,4 +1,4 @@
-import { guard, valueLimits } from '@muster/rexi';
+import { guard, largeLimits, valueLimits } from '@muster/rexi';
 import type { Turn } from '../../actor/life/message.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
@@ -121,5 +121,5 @@ export class JobEvents implements ExecutorEvents {
 function checkEnd({ state, executor }: Job, value: Uint8Array, ...states: readonly JobState[]): void {
   if (!states.includes(state)) throw new InvalidMessage(`a value of a job that is ${state}`);
   // Inline jobs have no socket to write to: the agent itself has packed their values.
-  if (executor?.isolation !== 'inline') guard(value, valueLimits);
+  if (executor?.isolation !== 'inline') guard(value, largeLimits);
 }

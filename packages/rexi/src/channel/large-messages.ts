@@ -1,0 +1,21 @@
+import { defaults, type Constants } from '../constants.ts';
+import { layouts } from '../message/layouts.ts';
+import type { Peer } from '../seams.ts';
+import { largeMessage } from '../value/limits.ts';
+
+/** The tags of the messages that carry the arguments or the result of a job. */
+const carriers: ReadonlySet<number | undefined> = new Set(
+  (['cast', 'cast-args', 'reply', 'last', 'ask'] as const).map((type) => layouts[type].tag),
+);
+
+/** The most bytes of arguments or a result in one message on this link. A `message` that was lowered holds for these too. */
+export function largestWith(peer: Peer, { message }: Constants): number {
+  const hasJobs = peer.role === 'coordinator' || peer.role === 'worker';
+  const isRaised = hasJobs && message >= defaults.message && peer.supports('large-values');
+  return isRaised ? Math.max(message, largeMessage) : message;
+}
+
+/** Whether the message that begins with these bytes may exceed `message`. */
+export function mayBeLarge(start: Uint8Array | undefined): boolean {
+  return carriers.has(start?.[0]);
+}
