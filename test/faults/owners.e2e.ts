@@ -67,7 +67,11 @@ describe('An owned object that never leaves', () => {
   const wrong = (): void => undefined;
   const refusals: [string, string, (owned: unknown) => unknown][] = [
     ['beside a bad argument', 'not_serializable', (owned) => cluster.call('pass', { owned, wrong })],
-    ['in a message that is too large', 'not_serializable', (owned) => cluster.call('pass', [owned, Buffer.alloc(2 ** 28)])],
+    [
+      'in a message that is too large',
+      'not_serializable',
+      (owned) => cluster.call('pass', [owned, Buffer.alloc(2 ** 28)]),
+    ],
     ['in a bad message to an actor', 'not_serializable', (owned) => keeper().call('keep', { owned, wrong })],
     ['beside a bad part', 'not_serializable', (owned) => cluster.all('pass', {}, { parts: [owned, wrong] })],
     ['as a part of a bad call', 'not_serializable', (owned) => cluster.all('pass', wrong, { parts: [owned] })],

@@ -12,6 +12,7 @@ const row = { '\ufeffid': 1, seen: new Map([['__proto__', 2]]) };
 const source = `
 const row = { '\\ufeffid': 1, seen: new Map([['__proto__', 2]]) };
 export const echo = async (args) => args;
+export const bytes = async (size) => Buffer.alloc(size);
 export const value = async () => row;
 export async function* rows() { yield row; }
 export const progress = async (_, ctx) => { ctx.progress(row); await new Promise((go) => setTimeout(go, 300)); };
@@ -23,7 +24,7 @@ export async function* counts() { for (let n = 0; ; n += 1) yield n; }
 const [release = ''] = released.slice(-1);
 const isMissing = lacksRelease(release);
 
-describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
+describe('Keys with a byte order mark, "__proto__" in a Map, and large values', () => {
   const lab = new Lab({ spares: 0, timeouts: 'real' });
   afterAll(() => lab.close());
   const jobs = join(lab.dir, 'jobs.mjs');
@@ -62,6 +63,9 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
       await expect(cluster.call('progress')).rejects.toMatchObject(refusal);
       await expect(cluster.stream('rows').toArray()).rejects.toMatchObject(refusal);
       await expect(cluster.call('fails')).rejects.toThrow('its message');
+      await expect(cluster.call('bytes', 17e6)).rejects.toThrow(/16711680 bytes.*result: 'key'/);
+      const ref = (await cluster.call('bytes', 3, { result: 'key' })) as Muster.ObjectRef;
+      expect(await ref.get()).toHaveLength(3);
       expect(await cluster.call('logs')).toBe('logged');
     });
   });
@@ -71,6 +75,9 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
     const cluster = await lab.cluster([(await lab.node('c', { jobs, command })).address]);
     await besideAnotherJob(cluster, async () => {
       await expect(cluster.call('echo', row)).rejects.toMatchObject({ code: 'version_mismatch' });
+      for (const large of [Buffer.alloc(17e6), Array.from(new Uint8Array(1_100_000))])
+        await expect(cluster.call('echo', large)).rejects.toThrow(/16711680 bytes.*openStore/);
+      await expect(cluster.put(1)).rejects.toMatchObject({ code: 'version_mismatch' });
     });
   });
 });

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expectTypeOf } from 'vitest';
-import type { Cluster, ClusterError, MapStream } from './index.ts';
+import type { Cluster, ClusterError, MapStream, ObjectRef } from './index.ts';
 
 declare const cluster: Cluster<{ size: (args: { file: string }) => Promise<number> }>;
 const { size } = cluster.jobs;
@@ -15,3 +15,10 @@ for await (const { item, value, error } of size.map([{ file: 'a' }], { partial: 
   if (error === undefined) expectTypeOf(value).toEqualTypeOf<number>();
   else expectTypeOf(error).toEqualTypeOf<ClusterError>();
 }
+
+expectTypeOf(size.map([{ file: 'a' }], { result: 'key' })).toEqualTypeOf<MapStream<ObjectRef<number>>>();
+expectTypeOf(await size.scatter({ file: 'a' }, { result: 'auto' }).toArray()).toEqualTypeOf<
+  (number | ObjectRef<number>)[]
+>();
+for (const { value } of await size.all({ file: 'a' }, { result: 'key' }))
+  expectTypeOf(value).toEqualTypeOf<ObjectRef<number>>();

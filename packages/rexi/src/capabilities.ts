@@ -24,7 +24,9 @@ export const capabilities: Readonly<
     | 'batches'
     | 'attempt-facts'
     | 'queue-children'
-    | 'large-values',
+    | 'large-values'
+    | 'service-objects'
+    | 'sole-keys',
     string
   >
 > = {
@@ -46,6 +48,8 @@ export const capabilities: Readonly<
   'queue-children':
     'Kills the programs of a job that descends from a queued one, before it reports its end: `ofQueue` in `cast`.',
   'large-values': 'Reads arguments and results that are as large as objects, in messages of up to 256 MiB (section 3).',
+  'service-objects': 'Serves, or fetches, objects that a coordinator holds (section 4.1).',
+  'sole-keys': 'Reads the mark of a key that only its reply has (section 4.1).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -80,6 +80,9 @@ export type {
 export { ObjectService } from './objects/object-service.ts';
 export type { ObjectServiceOptions } from './objects/object-service.ts';
 export {
+  atService,
+  isServiceKey,
+  soleMark,
   formatObjectKey,
   formatObjectName,
   maxKeyBytes,
@@ -104,5 +107,5 @@ export { ObjectSender } from './objects/object-sender.ts';
 export type { SenderOptions } from './objects/object-sender.ts';
 export { ObjectReceiver } from './objects/object-receiver.ts';
 export type { ReceiverOptions } from './objects/object-receiver.ts';
-export { chunkFor, defaultCredit, maxCredit, maxTransfers } from './objects/transfer.ts';
+export { chunkFor, defaultCredit, isObjectAsk, maxCredit, maxTransfers } from './objects/transfer.ts';
 export type { AskEvent, AskingMachine, GiveUp, ObjectAnswer, ObjectAsk, Outcome, Step } from './objects/transfer.ts';

@@ -13,6 +13,8 @@ export interface Resolver {
   drop(key: string, options: CallOptions): Promise<void>;
   /** Starts to fetch a value for a later `get`, if useful. Errors are ignored. */
   prefetch?(key: string, options: CallOptions): void;
+  /** Somebody has read the key of a reference, and so may use the object without that reference. @internal */
+  exposed?(): void;
 }
 
 /** A key, or an object with a key: a reference, also after JSON or structured clone. */
@@ -32,13 +34,15 @@ export class ObjectRef<T = unknown> {
   readonly key: string;
   /** Size of the packed object in bytes. Undefined: unknown. */
   readonly size: number | undefined;
+  readonly #key: string;
   readonly #resolver: Resolver | undefined;
 
   /** @throws StoreError `bad_key` */
   constructor(key: string, resolver?: Resolver, size?: number) {
-    this.key = checkKeyText(key);
+    this.key = this.#key = checkKeyText(key);
     this.size = looksLikeObjectKey(key) ? parseObjectKey(key).size : size;
     this.#resolver = resolver;
+    if (resolver?.exposed !== undefined) Object.defineProperty(this, 'key', { get: () => (resolver.exposed?.(), key) });
     Object.freeze(this);
   }
 
@@ -46,22 +50,22 @@ export class ObjectRef<T = unknown> {
    * Fetches the value. Each call returns a separate copy that can be changed. @throws StoreError, see `Resolver.get`.
    */
   async get(options: CallOptions = {}): Promise<T> {
-    return (await this.#bound().get(this.key, options)) as T;
+    return (await this.#bound().get(this.#key, options)) as T;
   }
 
   /** Whether the object exists now. Always asks its holder, never a cache. */
   async exists(options: CallOptions = {}): Promise<boolean> {
-    return this.#bound().exists(this.key, options);
+    return this.#bound().exists(this.#key, options);
   }
 
   /** Releases the object. May be called twice. @throws StoreError `foreign` if another session owns it. */
   async drop(options: CallOptions = {}): Promise<void> {
-    await this.#bound().drop(this.key, options);
+    await this.#bound().drop(this.#key, options);
   }
 
   /** Removes the object for everyone. For a reference without ownership, `drop` does the same. */
   async evict(options: CallOptions = {}): Promise<void> {
-    await this.#bound().drop(this.key, options);
+    await this.#bound().drop(this.#key, options);
   }
 
   /**
@@ -69,7 +73,7 @@ export class ObjectRef<T = unknown> {
    * error. Objects too large for the cache are not kept.
    */
   prefetch(options: CallOptions = {}): void {
-    this.#bound().prefetch?.(this.key, options);
+    this.#bound().prefetch?.(this.#key, options);
   }
 
   toJSON(): string {

@@ -14,6 +14,7 @@ import { checkName, checkRequest } from '../contract/check-options.ts';
 import type {
   AllOptions,
   BroadcastOptions,
+  ByKey,
   CallOptions,
   CoverOptions,
   FoldOptions,
@@ -38,6 +39,7 @@ import type {
   PartReply,
   QuorumResult,
 } from '../contract/results.ts';
+import type { Wire } from '../contract/sendable.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { shardMap } from '../hub/connect-options.ts';
 import type { ClusterEvents, Coordinator } from '../hub/coordinator.ts';
@@ -235,9 +237,9 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   all<Value = unknown>(
     job: string,
     args: unknown,
-    options: AllOptions & { readonly partial: true },
+    options: AllOptions & Partial<ByKey> & { readonly partial: true },
   ): Promise<PartOutcome<Value>[]>;
-  all<Value = unknown>(job: string, args?: unknown, options?: AllOptions): Promise<PartReply<Value>[]>;
+  all<Value = unknown>(job: string, args?: unknown, options?: AllOptions & Partial<ByKey>): Promise<PartReply<Value>[]>;
   async all<Value>(job: string, args?: unknown, options: AllOptions = {}): Promise<PartOutcome<Value>[]> {
     return this.#operations.all(this.#coordinator, job, args, options);
   }
@@ -264,12 +266,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   map<Value = unknown, Item = unknown>(
     job: string,
     items: Iterable<Item | Promise<Item>> | AsyncIterable<Item>,
-    options: MapOptions & { readonly partial: true },
+    options: MapOptions & Partial<ByKey> & { readonly partial: true },
   ): MapStream<MapOutcome<Item, Value>>;
   map<Value = unknown>(
     job: string,
     items: Iterable<unknown> | AsyncIterable<unknown>,
-    options?: MapOptions,
+    options?: MapOptions & Partial<ByKey>,
   ): MapStream<Value>;
   map(job: string, items: unknown, options: MapOptions = {}): MapStream<unknown> {
     return this.#operations.mapItems(this.#coordinator, job, items, options);
@@ -326,7 +328,11 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * const hits = cluster.scatter('search', { text: 'error' }, { over: 'nodes', limit: 100 });
    * for await (const hit of hits) console.log(hit);
    */
-  scatter<Row = unknown>(job: string, args?: unknown, options: ScatterOptions<Row> = {}): RowStream<Row> {
+  scatter<Row = unknown>(
+    job: string,
+    args?: unknown,
+    options: ScatterOptions<Row> & Partial<ByKey> = {},
+  ): RowStream<Row> {
     return this.#operations.scatter(this.#coordinator, job, args, options);
   }
 
@@ -377,6 +383,18 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    */
   groups(job: string, args?: unknown, options: GroupStreamOptions = {}): RowReader<Group> {
     return this.#operations.groups(this.#coordinator, job, args, options);
+  }
+
+  /**
+   * Keeps a copy of a value in this process for many jobs, and returns its reference. A node fetches it when a job first reads it, and keeps
+   * it for the next ones, so it outlives any node. Only jobs of this handle, and their children, can read it. It lives until `drop()` or `close()`.
+   * @example
+   * const prices = await cluster.put(new Map([['tea', 3]]));
+   * await cluster.call('total', { prices });
+   * @throws ClusterError `not_serializable`, `version_mismatch`; StoreError `full` if such values exceed 1 GiB together
+   */
+  async put<T>(value: T): Promise<ObjectRef<Wire<T>>> {
+    return this.#coordinator.put(value) as ObjectRef<Wire<T>>;
   }
 
   /**

@@ -5,6 +5,7 @@ import type { ObjectRef } from '@muster/store';
 import type {
   AllOptions,
   BroadcastOptions,
+  ByKey,
   CallOptions,
   CoverOptions,
   FoldOptions,
@@ -101,7 +102,36 @@ type One<Args, Value, Own> = CallForKey<Args, Value, Own> &
   CallForEither<Args, Value, Own> &
   Call<Args, For<Own, CallOptions>, Promise<Value>>;
 
+type ResultOption = CallOptions['result'];
+
+/** What the option `result` makes of a value. */
+type As<Result, Value> = Result extends 'key'
+  ? Kept<Value>
+  : Result extends 'value' | undefined
+    ? Value
+    : Value | Kept<Value>;
+
+interface ScatterVerb<Args, Value, Own> {
+  /** With `result`, values stay at their nodes. */
+  <Result extends ResultOption>(
+    args: Sendable<Args>,
+    options: For<Own, UnorderedOptions> & ByKey<Result>,
+  ): RowStream<As<Result, Value>>;
+  /** One value from every shard, node or value of `parts`, as they arrive. */
+  (...given: Given<Args, For<Own, ScatterOptions<Value>>>): RowStream<Value>;
+}
+
 interface AllVerb<Args, Value, Own> {
+  /** With `result`, values stay at their nodes. Failed parts come with their `error`. */
+  <Result extends ResultOption>(
+    args: Sendable<Args>,
+    options: For<Own, AllOptions> & ByKey<Result> & { readonly partial: true },
+  ): Promise<PartOutcome<As<Result, Value>>[]>;
+  /** With `result`, values stay at their nodes. */
+  <Result extends ResultOption>(
+    args: Sendable<Args>,
+    options: For<Own, AllOptions> & ByKey<Result>,
+  ): Promise<PartReply<As<Result, Value>>[]>;
   /**
    * One answer from every shard, node or value of `parts`. Failed parts come with their `error`.
    * @example
@@ -119,6 +149,16 @@ interface AllVerb<Args, Value, Own> {
 type Items<Item> = Iterable<Item | Promise<Item>> | AsyncIterable<Item>;
 
 interface MapVerb<Args, Value, Own> {
+  /** With `result`, values stay at their nodes. Each item comes with its `value` or its `error`. */
+  <Item extends Sendable<Args>, Result extends ResultOption>(
+    items: Items<Item>,
+    options: For<Own, MapOptions> & ByKey<Result> & { readonly partial: true },
+  ): MapStream<MapOutcome<Item, As<Result, Value>>>;
+  /** With `result`, values stay at their nodes. */
+  <Result extends ResultOption>(
+    items: Items<Sendable<Args>>,
+    options: For<Own, MapOptions> & ByKey<Result> & { readonly partial?: false },
+  ): MapStream<As<Result, Value>>;
   /**
    * Runs the job for each item, and returns each item with its `value` or its `error`.
    * @example
@@ -226,7 +266,7 @@ export interface FunctionVerbs<Args, Value, Own = unknown> {
    * @example
    * for await (const count of cluster.jobs.countFiles.scatter({ folder }, { over: 'nodes' })) console.log(count);
    */
-  readonly scatter: Call<Args, For<Own, ScatterOptions<Value>>, RowStream<Value>>;
+  readonly scatter: ScatterVerb<Args, Value, Own>;
   /**
    * Combines the values of all parts into one.
    * @example

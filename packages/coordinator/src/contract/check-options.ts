@@ -237,14 +237,14 @@ const rulesOf: Readonly<Record<RequestKind, Readonly<Record<string, Rule>>>> = {
   call,
   hedged,
   quorum,
-  all,
+  all: { ...all, result },
   broadcast,
   stream,
-  scatter,
+  scatter: { ...scatter, result },
   cover,
   merge,
   unordered,
-  map,
+  map: { ...map, result },
   'actor call': actorCall,
   'actor stream': actorStream,
   reduce: groups,
@@ -346,7 +346,9 @@ function checkPreferences(job: string, { prefer: all = [] }: Pick<CallOptions, '
   }
 }
 
-function checkResult(job: string, { result }: Pick<CallOptions, 'result'>, of: string): void {
+function checkResult(job: string, { result, merge: order }: CallOptions & ScatterOptions<never>, of: string): void {
+  if (order !== undefined && result !== undefined && result !== 'value')
+    throw badOptions(job, 'result cannot be combined with merge, which compares the values; remove one of them.');
   if (!isObject(result)) return;
   checkOptions(result, inline, { of, within: 'result.', context: { job } });
   if (result.inlineUpTo === undefined)

@@ -120,12 +120,29 @@ interface Preferring {
 }
 
 /** Up to so many packed bytes `result: 'auto'` returns the value itself. Up to four times as many, a key and a fetch cost about as much. */
-export const inlineBytes = 65_536;
+const inlineBytes = 65_536;
 
 /** Values of up to so many packed bytes are returned as they are, larger ones by reference. */
 export interface InlineUpTo {
   /** 0 to 16,711,680. */
   readonly inlineUpTo: number;
+}
+
+/** The largest packed value that comes as it is; undefined: any. */
+export function inlineUpToOf(result: CallOptions['result']): number | undefined {
+  if (result === 'key') return 0;
+  if (result === 'auto') return inlineBytes;
+  return typeof result === 'object' ? result.inlineUpTo : undefined;
+}
+
+/** For requests that run a function several times. It is apart from their options, whose types promise plain values. */
+export interface ByKey<Result = CallOptions['result']> {
+  /**
+   * As for a call: `key` leaves each value at its node and returns a reference, and `auto` does so above 64 KiB. A map then makes no batches.
+   * @example
+   * const reports = await cluster.jobs.report.all({ year: 2026 }, { result: 'key' });
+   */
+  readonly result: Result;
 }
 
 /**

@@ -1,8 +1,8 @@
-import { CallerContext, ClusterError } from '@muster/base';
+import { CallerContext, ClusterError, systemClock } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import { constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
-import type { Resolver } from '@muster/store';
+import { constants as tableOf, largeLimits, newIdentity, tooOld, ValueCodec } from '@muster/rexi';
+import type { ObjectRef, Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
 import type { RequestOptions } from '../contract/options.ts';
@@ -21,6 +21,8 @@ import type { ShardMap } from '../placement/shard-map.ts';
 import { NodeRequests } from '../session/node-requests.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ClusterObjects } from '../session/objects.ts';
+import { ServiceObjects } from '../session/service-objects.ts';
+import { SoleRefs } from '../session/sole-refs.ts';
 import type { ConnectOptions, Seams } from './connect-options.ts';
 import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from './connect-options.ts';
 import { Incarnation } from './incarnation.ts';
@@ -76,6 +78,7 @@ export class Coordinator {
   readonly #owner: CoordinatorOwner;
   readonly #secret: Uint8Array;
   readonly #objects: ClusterObjects;
+  readonly #soleRefs: SoleRefs;
   /** Listeners run in the context of the caller of `connect`. */
   readonly #context: CallerContext = new CallerContext();
   /** The nodes with which the next incarnation begins. */
@@ -103,12 +106,15 @@ export class Coordinator {
       reach: async (name) => this.current().reach(name, 'an object'),
       keepAlive: (work) => this.keepAlive(work),
       isClosed: () => this.#closing !== undefined,
+      own: () =>
+        new ServiceObjects(seams.entropy, (node, key) => this.nodeRequests.ask(node, 'object-forget', { key })),
     });
     this.resolver = routed(this.#objects);
     const refs = refHook(this.resolver);
     // Objects arrive in chunks and may be larger than any message.
     const objectCodec = storeCodec(refs);
-    this.unread = new UnreadRows(refs);
+    this.#soleRefs = new SoleRefs(this.resolver, clock === systemClock);
+    this.unread = new UnreadRows(this.#soleRefs.hook);
     this.codec = new ValueCodec({ refs: this.unread.hook });
     this.readingCodec = new ValueCodec({ refs: lookingHook(refs) });
     const { connect: timeout, questions: max } = this.constants;
@@ -128,6 +134,17 @@ export class Coordinator {
 
   placementOf(map: ShardMap): Placement {
     return new Placement(map, this.codec, () => this.current().members, this.follower);
+  }
+
+  /** See `Cluster.put`. */
+  put(value: unknown): ObjectRef {
+    for (const { session } of this.current().nodes) {
+      const peer = session.channel?.peer;
+      if (peer?.supports('service-objects') === false)
+        throw tooOld(peer, 'cannot read values of cluster.put, only those of ctx.store.put and openStore');
+    }
+    const bytes = storeCodec(refHook(this.resolver), largeLimits).encode(value);
+    return this.#soleRefs.ref(this.#objects.own.put(bytes));
   }
 
   /** The key of page tokens. All services of a cluster have the same. */
@@ -180,6 +197,7 @@ export class Coordinator {
         if (this.#seams.closing !== undefined) await this.#seams.closing();
         await this.incarnation?.close();
       } finally {
+        this.#objects.close();
         await this.#seams.closed?.();
       }
     });
@@ -209,6 +227,7 @@ export class Coordinator {
       codec: this.codec,
       readingCodec: this.readingCodec,
       release: this.unread.release,
+      discard: this.#soleRefs.discard,
       spawn,
       admission: { ...admissionDefaults, ...options.admission },
       metrics: this.metrics,

@@ -38,6 +38,8 @@ export interface IncarnationOptions {
   readonly readingCodec: ValueCodec;
   /** Releases the objects of rows that nobody will read. */
   readonly release: (rows: readonly unknown[]) => void;
+  /** Drops the object of a reply that nobody will read. */
+  readonly discard: (reply: Uint8Array) => void;
   readonly spawn: GuardianshipOptions['spawn'];
   readonly admission: Required<AdmissionLimits>;
   readonly metrics: RequestMetrics;
@@ -190,6 +192,7 @@ export class Incarnation {
         new ClusterNode({
           ...about,
           ...hooks,
+          discard: options.discard,
           addresses,
           lost: () => this.metrics.sessionsLost.add(),
           slowness: ({ name }) => speeds.slownessOf(name, clock.now()),

@@ -3,7 +3,7 @@ import { onAbort } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, CallOptions, HedgedOptions } from '../contract/options.ts';
-import { inlineBytes } from '../contract/options.ts';
+import { inlineUpToOf } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
@@ -238,11 +238,4 @@ async function valueOf(request: Request<unknown>): Promise<unknown> {
   const values = await request.pull();
   request.end();
   return values?.[0];
-}
-
-/** The largest packed value that comes as it is; undefined: any. */
-function inlineUpToOf(result: CallOptions['result']): number | undefined {
-  if (result === 'key') return 0;
-  if (result === 'auto') return inlineBytes;
-  return typeof result === 'object' ? result.inlineUpTo : undefined;
 }

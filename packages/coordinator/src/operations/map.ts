@@ -3,7 +3,8 @@ import type { BatchReply, MapPort, Settled } from '@muster/rexi';
 import { batchPart, MapStream, noticesOf } from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
-import type { MapOptions, RetryPolicy } from '../contract/options.ts';
+import type { ByKey, MapOptions, RetryPolicy } from '../contract/options.ts';
+import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { asClusterError, exitError } from '../request/exit-error.ts';
 import { callAt } from './call.ts';
@@ -19,7 +20,7 @@ export function mapItems(
   coordinator: Coordinator,
   job: string,
   items: unknown,
-  options: MapOptions,
+  options: MapOptions & Partial<ByKey>,
 ): MapStream<unknown> {
   checkRequest('map', job, options);
   const { retry: _, ...ofCalls } = options;
@@ -59,7 +60,9 @@ export function mapItems(
     hold: () => coordinator.hold(),
     release: coordinator.unread.release,
   };
-  return new MapStream(job, items, options, port);
+  // A node would keep the values of a batch under one key.
+  const manner = inlineUpToOf(options.result) === undefined ? options : { ...options, batch: 1 };
+  return new MapStream(job, items, manner, port);
 }
 
 /** @throws ClusterError `protocol_error`: the node has not checked what is inside the reply */

@@ -1,7 +1,8 @@
 import type { ErrorContext, Trace } from '@muster/base';
 import { badOptions, ClusterError, isObject } from '@muster/base';
 import { checkRequest } from '../contract/check-options.ts';
-import type { AllOptions, BroadcastOptions, QuorumOptions, RequestOptions } from '../contract/options.ts';
+import type { AllOptions, BroadcastOptions, ByKey, QuorumOptions, RequestOptions } from '../contract/options.ts';
+import { inlineUpToOf } from '../contract/options.ts';
 import type { BroadcastResult, MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { PartSpec } from '../placement/placement.ts';
@@ -110,14 +111,15 @@ function requestOutcomes<Value>(
   coordinator: Coordinator,
   job: string,
   args: unknown,
-  options: RequestOptions,
+  options: RequestOptions & Partial<ByKey>,
   { parts, limit = Infinity, settles }: Pick<RequestSpec<unknown>, 'parts' | 'settles'> & { readonly limit?: number },
 ): Request<PartOutcome<Value>> {
   const replyFormat: ReplyFormat<PartOutcome<Value>> = {
     reply: (value, shard, node) => ({ shard, node, value: value as Value }),
     missing: (missing) => missing,
   };
-  const overrides = { parts, stream: false, single: false, limit, replyFormat, partial: true, settles };
+  const inlineUpTo = inlineUpToOf(options.result);
+  const overrides = { parts, inlineUpTo, stream: false, single: false, limit, replyFormat, partial: true, settles };
   return startRequest(coordinator, job, args, options, overrides);
 }
 

@@ -1,5 +1,13 @@
 import { checkRequest } from '../contract/check-options.ts';
-import type { CoverOptions, FoldOptions, GroupsOptions, ScatterOptions, StreamOptions } from '../contract/options.ts';
+import type {
+  ByKey,
+  CoverOptions,
+  FoldOptions,
+  GroupsOptions,
+  ScatterOptions,
+  StreamOptions,
+} from '../contract/options.ts';
+import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { valueWith } from '../request/bookmark.ts';
 import { bookmarkIn } from '../request/kept-bookmark.ts';
@@ -36,7 +44,7 @@ function scatterOver<Row>(
   coordinator: Coordinator,
   job: string,
   args: unknown,
-  options: ScatterOptions<Row>,
+  options: ScatterOptions<Row> & Partial<ByKey>,
   { parts, partBuffer, startAfter }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer' | 'startAfter'>,
 ): RowStream<Row> {
   const { merge: mergeBy, race, partial, limit = Infinity, skip } = options;
@@ -44,6 +52,11 @@ function scatterOver<Row>(
   const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
   const order = (): RowOrder<Row> | undefined => mergeBy && new RowOrder(mergeBy, job, copy);
   const overrides = { parts, single: false, merge: order(), race, partial, limit, skip, startAfter, partBuffer };
+  const inlineUpTo = inlineUpToOf(options.result);
+  if (inlineUpTo !== undefined) {
+    const request = startRequest(coordinator, job, args, options, { ...overrides, inlineUpTo, stream: false });
+    return new RowStream(request, undefined, coordinator);
+  }
   const first = startRequest(coordinator, job, args, options, { ...overrides, isFirstTry: true });
   const began = coordinator.current().clock.now();
   // The nodes say whether the job gives values or rows. If it turns out to give rows after all, it is asked again for those.

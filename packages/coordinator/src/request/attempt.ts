@@ -192,7 +192,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     const { batches, memory } = this.#options;
     for (const { bytes, size, single } of this.#batches.splice(0)) {
       memory.left(size);
-      if (!single) batches.release(bytes);
+      if (single) this.node.session.discard(bytes);
+      else batches.release(bytes);
     }
   }
 

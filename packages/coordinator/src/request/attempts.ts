@@ -218,7 +218,11 @@ export class Attempts {
   /** The job is a generator where a function was expected, or the reverse. */
   refuse(isStream: boolean): void {
     const what = isStream ? 'a generator: it is streamed, not called' : 'a function: it is called, not streamed';
-    this.options.request.fail('bad_options', `The job "${this.#spec.job}" is ${what}.`);
+    const byKey =
+      this.#spec.inlineUpTo === undefined
+        ? ''
+        : ' The option result is for functions; yield references of ctx.store.put.';
+    this.options.request.fail('bad_options', `The job "${this.#spec.job}" is ${what}.${byKey}`);
   }
 
   /** Waits until nothing of the attempt can still run. */

@@ -53,7 +53,7 @@ async function up(
     throw new Error('the disk is full');
   }
   async function give(bytes: unknown): Promise<unknown> {
-    return typeof bytes === 'number' ? 'é'.repeat(bytes) : bytes;
+    return typeof bytes === 'number' ? Buffer.alloc(bytes) : bytes;
   }
   const lanes = { default: { concurrency: 2_000, queue: 2_000 } };
   await world.node('w1', {}, { module: { rows, plain, fails, give }, lanes });

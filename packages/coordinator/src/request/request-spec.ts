@@ -165,7 +165,8 @@ export function specOf<T>(
   try {
     const { signal, trace, retry, exclusive = false, priority = 128, messageTimeout = Infinity } = options;
     const { onProgress, onLog, explain } = callbacksOf(options);
-    if (explain === true && overrides.stream === false) throw explainNeedsStream(job);
+    const hasStream = overrides.stream !== false || (!overrides.single && overrides.replyFormat === undefined);
+    if (explain === true && !hasStream) throw explainNeedsStream(job);
     const incarnation = coordinator.current();
     if (incarnation.nodes.length === 0) throw noNodes(coordinator.discovery);
     if (signal?.aborted === true) {

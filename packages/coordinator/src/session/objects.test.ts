@@ -18,7 +18,7 @@ function objects(isClosed: boolean): ClusterObjects {
     find: () => undefined,
     reach: () => Promise.resolve(),
     keepAlive: (work) => work(),
-    isClosed: () => isClosed,
+    own: () => expect.unreachable(), isClosed: () => isClosed,
   });
 }
 

@@ -1,8 +1,17 @@
 import type { Clock } from '@muster/base';
 import type { Message } from '@muster/rexi';
 import type { CallOptions, PassedPort, Resolver, StoreCodec } from '@muster/store';
-import { ByteCache, channelPort, ObjectClient, parseObjectKey, StoreError } from '@muster/store';
+import {
+  ByteCache,
+  channelPort,
+  isObjectAsk,
+  isServiceKey,
+  ObjectClient,
+  parseObjectKey,
+  StoreError,
+} from '@muster/store';
 import type { ClusterNode } from './node.ts';
+import type { ServiceObjects } from './service-objects.ts';
 
 export interface ClusterObjectsOptions {
   readonly clock: Clock;
@@ -13,7 +22,12 @@ export interface ClusterObjectsOptions {
   /** Keeps the process alive during the work. */
   readonly keepAlive: <T>(work: () => Promise<T>) => Promise<T>;
   readonly isClosed: () => boolean;
+  /** Called once, when this service first holds an object or is asked for one. */
+  readonly own: () => ServiceObjects;
 }
+
+/** Whoever holds an object. */
+type Holder = Pick<ObjectClient, 'get' | 'exists' | 'drop'>;
 
 /** The access to one node's objects, through the session with it. */
 interface Access {
@@ -26,9 +40,19 @@ export class ClusterObjects implements Resolver {
   readonly #options: ClusterObjectsOptions;
   readonly #cache = new ByteCache();
   readonly #access: Map<ClusterNode, Access> = new Map();
+  #own: ServiceObjects | undefined;
 
   constructor(options: ClusterObjectsOptions) {
     this.#options = options;
+  }
+
+  get own(): ServiceObjects {
+    return (this.#own ??= this.#options.own());
+  }
+
+  /** Frees the objects of this service. */
+  close(): void {
+    this.#own = undefined;
   }
 
   async get(key: string, options: CallOptions): Promise<unknown> {
@@ -50,17 +74,20 @@ export class ClusterObjects implements Resolver {
 
   /** Handles a message about objects. Returns false for other messages. */
   pass(node: ClusterNode, message: Message): boolean {
-    return this.#access.get(node)?.port.pass(message) ?? false;
+    if (!isObjectAsk(message)) return this.#access.get(node)?.port.pass(message) ?? false;
+    this.own.serve(node, message);
+    return true;
   }
 
   /** The session with the node has ended: open calls fail, and the next call starts anew. */
   over(node: ClusterNode, reason: string): void {
     this.#access.get(node)?.port.over(reason);
     this.#access.delete(node);
+    this.#own?.over(node);
   }
 
   /** Uses the client of the node that has the object. A node that is resting is dialled first. */
-  #at<T>(key: string, use: (client: ObjectClient) => Promise<T>): Promise<T> {
+  #at<T>(key: string, use: (client: Holder) => Promise<T>): Promise<T> {
     const { find, reach, keepAlive } = this.#options;
     return keepAlive(async () => {
       const { node } = parseObjectKey(key);
@@ -70,9 +97,10 @@ export class ClusterObjects implements Resolver {
     });
   }
 
-  #client(key: string, name: string): ObjectClient {
+  #client(key: string, name: string): Holder {
     const { isClosed, find, clock } = this.#options;
     if (isClosed()) throw new StoreError('closed', { key, store: name, detail: 'the cluster handle was closed' });
+    if (isServiceKey(key)) return this.own;
     const node = find(name);
     if (node?.state !== 'up' && node?.state !== 'draining') {
       throw new StoreError('lost', {

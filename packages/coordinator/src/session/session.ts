@@ -21,6 +21,8 @@ export interface SessionOptions {
   readonly identity: Identity;
   readonly guardian: Guardianship;
   readonly note?: Note | undefined;
+  /** Gets each reply that nobody will read. */
+  readonly discard?: ((reply: Uint8Array) => void) | undefined;
 }
 
 /** What a session reports to its node. */
@@ -136,7 +138,10 @@ export class Session {
   /** Passes a worker's message to its cast. @throws ProtocolError for a message that a worker may not send */
   #pass(message: Extract<Message, { counter: number }>): void {
     const handler = this.casts.get(message.counter);
-    if (handler === undefined) return void (this.late += 1);
+    if (handler === undefined) {
+      if (message.type === 'reply') this.discard(message.value);
+      return void (this.late += 1);
+    }
     switch (message.type) {
       case 'stream-init':
         return handler.init?.();
@@ -165,6 +170,11 @@ export class Session {
     }
     // Only now: if the handler cannot decode the end, the session fails, and the cast gets `down` like all others.
     this.casts.ended(message.counter);
+  }
+
+  /** Nobody will read this reply. */
+  discard(reply: Uint8Array): void {
+    this.#options.discard?.(reply);
   }
 
   /** `atHandOver`: see `Channel.send`. */

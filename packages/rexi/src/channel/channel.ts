@@ -78,14 +78,14 @@ export class Channel {
     const keep = handler.broken !== undefined;
     const interleaves = link.peer.supports('interleaving');
     this.peer = link.peer;
-this.largest = largestWith(link.peer, constants);
+    this.largest = largestWith(link.peer, constants);
     this.#options = options;
     this.#sender = new Sender({
       clock,
       constants,
       keep,
       interleaves,
-largest: this.largest,
+      largest: this.largest,
       drained: () => handler.drained?.(),
       overflowed: (reason) => this.#cut(CloseCode.overflow, reason),
     });

@@ -24,7 +24,7 @@ export class Inbox {
 
   /** `asks`: the peer says for which frames it needs an ack. `largest`: see `largestWith`. */
   constructor(constants: Constants, asks = false, largest: number = constants.message) {
-this.#largest = largest;
+    this.#largest = largest;
     this.#maxUnacked = asks ? Infinity : constants.inFlight / 8;
     this.#constants = constants;
   }

@@ -99,8 +99,11 @@ export class Outbox {
   /** Body bytes since a frame for which an ack was asked. */
   #unasked = 0;
 
-  constructor(constants: Constants, { keep = false, interleaves = false, largest = constants.message }: OutboxOptions = {}) {
-this.#largest = largest;
+  constructor(
+    constants: Constants,
+    { keep = false, interleaves = false, largest = constants.message }: OutboxOptions = {},
+  ) {
+    this.#largest = largest;
     this.#constants = constants;
     this.#keep = keep;
     this.#interleaves = interleaves;
@@ -147,13 +150,9 @@ this.#largest = largest;
     const size = sizeOf(parts);
     const limit = size > this.#message && mayBeLarge(parts[0]) ? this.#largest : this.#message;
     if (size > limit) {
-      throw new ClusterError(
-        'not_serializable',
-        `A message of ${size} bytes exceeds the limit of ${limit} bytes.`,
-        {
-          detail: 'message',
-        },
-      );
+      throw new ClusterError('not_serializable', `A message of ${size} bytes exceeds the limit of ${limit} bytes.`, {
+        detail: 'message',
+      });
     }
     const copy = isBorrowed ? this.#memory.copy(parts, size) : undefined;
     const message: QueuedMessage = {
@@ -177,7 +176,7 @@ this.#largest = largest;
   drop(flow: number): void {
     for (const { size, atHandOver, memory } of this.#body.remove(flow, ({ sent }) => sent === 0)) {
       this.#waiting.body -= size;
-if (size > this.#message) this.largeBytes -= size;
+      if (size > this.#message) this.largeBytes -= size;
       if (memory !== undefined) this.#memory.release(memory);
       atHandOver?.();
     }
@@ -375,7 +374,7 @@ if (size > this.#message) this.largeBytes -= size;
     if (message.lane === undefined) return;
     this.#open.splice(this.#open.indexOf(message), 1);
     this.#openBytes -= message.size;
-if (message.size > this.#message) this.largeBytes -= message.size;
+    if (message.size > this.#message) this.largeBytes -= message.size;
   }
 
   /** Moves as much of a message into the frame as fits. Returns the number of bytes, with its head. */

@@ -28,7 +28,6 @@ const coordinator: readonly Role[] = ['coordinator'];
 const guardian: readonly Role[] = ['guardian'];
 const jobs = list(group({ name, stream: flag, idempotent: flag, resumable: flag, ranged: flag }), 6);
 const worker: readonly Role[] = ['worker'];
-const askers: readonly Role[] = ['coordinator', 'peer'];
 const everyone: readonly Role[] = ['coordinator', 'guardian', 'peer', 'worker', 'operator', 'observer'];
 
 /** All messages. Tags are permanent. New messages get tags from 37, or from 128 if receivers may skip them. */
@@ -114,9 +113,19 @@ export const layouts: { readonly [Type in MessageType]: Layout<Extract<Message, 
     fields: { id: u32, name, value: rest },
   },
   response: { tag: 28, lane: 'body', from: worker, fields: { id: u32, ok: flag, value: rest } },
-  'object-get': { tag: 29, lane: 'control', from: askers, fields: { id: u32, object: name, credit: u32 } },
-  'object-head': { tag: 30, lane: 'body', from: worker, fields: { id: u32, size: u48 } },
-  'object-chunk': { tag: 31, lane: 'body', from: ['worker', 'peer'], fields: { id: u32, offset: u48, bytes: rest } },
+  'object-get': {
+    tag: 29,
+    lane: 'control',
+    from: ['coordinator', 'peer', 'worker'],
+    fields: { id: u32, object: name, credit: u32 },
+  },
+  'object-head': { tag: 30, lane: 'body', from: ['worker', 'coordinator'], fields: { id: u32, size: u48 } },
+  'object-chunk': {
+    tag: 31,
+    lane: 'body',
+    from: ['worker', 'peer', 'coordinator'],
+    fields: { id: u32, offset: u48, bytes: rest },
+  },
   'object-ack': { tag: 32, lane: 'control', from: ['coordinator', 'peer', 'worker'], fields: { id: u32, bytes: u48 } },
   'object-end': { tag: 33, lane: 'body', from: ['worker', 'coordinator', 'peer'], fields: { id: u32, code: name } },
   'session-resume': { tag: 34, lane: 'control', from: coordinator, fields: { session: u32, read: u48 } },

@@ -65,6 +65,13 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes: '`{max?}`: default 16',
     answers: '`{due, nextIn}`: a list of `{kind, key, isLive}`, and the ms until the next one',
   },
+  'object-forget': {
+    from: ['coordinator'],
+    changes: false,
+    says: 'Tells the node that this client has dropped an object of its own, so that the node frees its copy.',
+    takes: '`{key}`',
+    answers: 'nothing',
+  },
   'shard-map': {
     from: ['coordinator'],
     changes: false,
@@ -199,7 +206,8 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
 };
 
 /** What a coordinator may ask about itself, or say. */
-type OwnQuestion = 'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due' | 'shard-map' | 'shard-order';
+type OwnQuestion =
+  'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due' | 'object-forget' | 'shard-map' | 'shard-order';
 export type OperationName = OwnQuestion | keyof OperationTakes;
 
 /** Whether there is such an operation, and the role may ask it. */

@@ -43,7 +43,8 @@ export class ObjectClient {
   /** Cancellations that were not sent yet, with the functions that free their slots. */
   readonly #leaving = new Set<() => void>();
   #lastId = 0;
-  #drops = 0;
+  /** The latest fetch of each key, unless its object was dropped meanwhile. */
+  readonly #toCache = new Map<string, AbortSignal>();
   /** Why no more requests are possible. */
   #over: { readonly code: 'lost' | 'closed'; readonly reason: string } | undefined;
 
@@ -82,9 +83,14 @@ export class ObjectClient {
 
   /** Drops the object. Returns false if it did not exist. @throws StoreError `foreign` if another session owns it. */
   drop(key: string, options: CallOptions = {}): Promise<boolean> {
-    this.#drops += 1;
-    this.#cache.delete(key);
+    this.forget(key);
     return this.#probe(key, options, 'drop');
+  }
+
+  /** Removes the object only from the cache. @internal */
+  forget(key: string): void {
+    this.#toCache.delete(key);
+    this.#cache.delete(key);
   }
 
   /** Running calls fail with `closed`, and the port is released. May be called twice. */
@@ -96,12 +102,15 @@ export class ObjectClient {
   async #fetch(key: string, parsed: ObjectKey, signal: AbortSignal): Promise<Uint8Array> {
     const { credit, largest } = this.#options;
     const about = aboutKey(key, parsed);
-    const drops = this.#drops;
+    this.#toCache.set(key, signal);
     const receiver = { object: formatObjectName(parsed), size: parsed.size, about, credit, limit: largest };
-    const bytes = await this.#ask((id) => new ObjectReceiver({ id, ...receiver }), about, signal);
-    // An object that was dropped meanwhile must not be cached.
-    if (drops === this.#drops) this.#cache.set(key, bytes);
-    return bytes;
+    try {
+      const bytes = await this.#ask((id) => new ObjectReceiver({ id, ...receiver }), about, signal);
+      if (this.#toCache.get(key) === signal) this.#cache.set(key, bytes);
+      return bytes;
+    } finally {
+      if (this.#toCache.get(key) === signal) this.#toCache.delete(key);
+    }
   }
 
   async #probe(key: string, options: CallOptions, wish: 'exists' | 'drop'): Promise<boolean> {

@@ -67,6 +67,16 @@ export function checkKeyText(text: string): string {
   return text;
 }
 
+/** Where the objects of a service are. Nodes reach them through the session of the job that reads one. */
+export const atService = { node: '(service)', address: 'memory:service' } as const;
+
+export function isServiceKey(key: string): boolean {
+  return key.endsWith(`.${atService.node}@${atService.address}`);
+}
+
+/** In a reply, this marks a key that no job has seen. */
+export const soleMark = '*';
+
 /** Identifies an object at its owner: the incarnation and the object's ID. */
 export interface ObjectName {
   readonly incarnation: string;

@@ -1,4 +1,4 @@
-import type { ObjectAck, ObjectChunk, ObjectEnd, ObjectGet, ObjectHead } from '@muster/rexi';
+import type { Message, ObjectAck, ObjectChunk, ObjectEnd, ObjectGet, ObjectHead } from '@muster/rexi';
 import { ProtocolError } from '@muster/base';
 import { CloseCode, defaults } from '@muster/rexi';
 import type { StoreError } from '../errors.ts';
@@ -91,4 +91,10 @@ export function cancel(id: number): ObjectEnd {
 /** The peer's message contradicts what was sent to it. */
 export function violation(what: string): ProtocolError {
   return new ProtocolError(CloseCode.badState, `The peer ${what}.`);
+}
+
+/** Whether the message is for the side that holds the object. In a session, both sides may hold some. */
+export function isObjectAsk(message: Message): message is ObjectAsk {
+  if (message.type === 'object-end') return message.code === 'cancelled' || message.code === 'drop';
+  return message.type === 'object-get' || message.type === 'object-ack';
 }

@@ -22,11 +22,11 @@ function copyOfError(error: Error, copy: (value: unknown) => unknown): Error {
  * Copies a value in the obvious way, as if it was sent to another process.
  * @throws ClusterError `not_serializable` for values that cannot travel according to the documentation.
  */
-export function copyOf<T>(value: T): T {
+export function copyOf<T>(value: T, largest: number = largestValue): T {
   let bytes = 0;
   const count = (more: number): void => {
     bytes += more;
-    if (bytes > largestValue) throw cannotTravel(`More than ${largestValue} bytes`);
+    if (bytes > largest) throw cannotTravel(`More than ${largest} bytes`);
   };
   const above = new Set<object>();
   const copy = (one: unknown): unknown => {
@@ -51,4 +51,9 @@ export function copyOf<T>(value: T): T {
     return Object.fromEntries(Object.entries(one).map(([key, of]) => [key, copy(of)]));
   };
   return copy(value) as T;
+}
+
+/** The same for the arguments or the result of a job, which may be larger. */
+export function largeCopyOf<T>(value: T): T {
+  return copyOf(value, 268_369_920);
 }

@@ -2,7 +2,7 @@ import { ScatterError } from '@muster/coordinator';
 import { ClusterError, JobError } from '@muster/rexi';
 import { MemoryConnector, resolveRefs, Store } from '@muster/store';
 import type { Actor, JobContext } from '@muster/worker/jobs';
-import { copyOf } from './copy.ts';
+import { copyOf, largeCopyOf } from './copy.ts';
 import { plainContext } from './plain-context.ts';
 import { PlainRows } from './plain-rows.ts';
 import type { Outcome, Rows, Talker, World } from './world.ts';
@@ -166,15 +166,15 @@ export class PlainWorld implements World {
     const job = this.#jobs[name] as { readonly run: JobBody; readonly args?: unknown } | JobBody;
     const changes = Object.getOwnPropertyDescriptors(this.#context);
     const context = Object.defineProperties(plainContext({ shard, node, part, signal }), changes);
-    if (typeof job === 'function') return { result: job(copyOf(args), context) };
-    return { result: job.run(await accepted(copyOf(args), job.args), context) };
+    if (typeof job === 'function') return { result: job(largeCopyOf(args), context) };
+    return { result: job.run(await accepted(largeCopyOf(args), job.args), context) };
   }
 
   async #value(name: string, args: unknown, plan: Part, options: PlainOptions): Promise<unknown> {
     const signal = signalFor(options);
     try {
       const { result } = await this.#begin(name, args, plan, signal);
-      return copyOf(await result);
+      return largeCopyOf(await result);
     } catch (error) {
       throw asCallersSee(error, signal);
     }
@@ -277,7 +277,7 @@ class PlainActor implements Talker {
   }
 
   call(message: string, args?: unknown): Promise<unknown> {
-    const sent = copyOf(args);
+    const sent = largeCopyOf(args);
     const answer = this.#last.then(() => this.#handle(message, sent));
     this.#last = answer.catch(() => undefined);
     return answer;
@@ -296,7 +296,7 @@ class PlainActor implements Talker {
     this.#state ??= await init(this.#key);
     try {
       const answer = await handlers[message]?.(this.#state, args);
-      if (typeof answer !== 'object' || answer === null || !(Symbol.asyncIterator in answer)) return copyOf(answer);
+      if (typeof answer !== 'object' || answer === null || !(Symbol.asyncIterator in answer)) return largeCopyOf(answer);
       const rows: unknown[] = [];
       for await (const row of answer as AsyncIterable<unknown>) rows.push(copyOf(row));
       return rows;

@@ -79,7 +79,6 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
 
-
 /** The maximum size of a buffer. */
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
 
@@ -126,7 +125,7 @@ export class Runtime implements Host, Tenants, Crowd {
     const { node, dataDir, clock, turn, jobs, quiet, lazyValues, send, congested } = options;
     const { escapes = true, cpuMs = () => clock.now(), flush = () => undefined } = options;
     this.node = node;
-this.sendsLarge = options.sendsLarge ?? true;
+    this.sendsLarge = options.sendsLarge ?? true;
     this.dataDir = dataDir;
     this.clock = clock;
     this.turn = turn;

@@ -235,7 +235,7 @@ export class Agent {
       spoken: false,
     };
     this.#links.set(id, conversation);
-    this.#objects.linked(id, (message) => channel.send(message));
+    this.#objects.linked(id, (message, atHandOver) => channel.send(message, atHandOver));
     this.#closing.accepted();
   }
 

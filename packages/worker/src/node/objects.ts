@@ -1,15 +1,20 @@
 import { pause } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Message, Transport } from '@muster/rexi';
 import { Channel, CloseCode, ClusterError } from '@muster/rexi';
-import type { ObjectAsk, ObjectOwner, ObjectPort } from '@muster/store';
+import type { ObjectOwner, ObjectPort, PassedPort } from '@muster/store';
 import {
+  ByteCache,
   channelPort,
   chunkFor,
   formatObjectKey,
+  isObjectAsk,
+  isServiceKey,
+  ObjectClient,
   ObjectService,
   ObjectTable,
   parseObjectKey,
   PeerResolver,
+  StoreError,
 } from '@muster/store';
 import { maxObjectBytes } from '../wire/inbox.ts';
 import type { Draining, HandOver } from '../contract/hand-over.ts';
@@ -29,6 +34,14 @@ export interface ObjectsOptions {
   readonly budget?: number;
 }
 
+/** The transfers of one link. */
+interface Transfers {
+  readonly service: ObjectService;
+  readonly send: Channel['send'];
+  /** For the objects that the coordinator at its other end holds. */
+  fetching?: { readonly client: ObjectClient; readonly port: PassedPort } | undefined;
+}
+
 /** Interval for checking whether objects are still being read, in ms. */
 const pollMs = 20;
 
@@ -36,12 +49,11 @@ const pollMs = 20;
 export class Objects implements HandOver {
   readonly name = 'objects';
   readonly table: ObjectTable;
-  /** Bytes of objects that have come from other nodes, and that have gone to nodes and services. */
+  /** Bytes of objects that have come from other nodes and services, and that have gone to nodes and services. */
   readonly transferred: { in: number; out: number } = { in: 0, out: 0 };
   readonly #options: ObjectsOptions;
   readonly #resolver: PeerResolver;
-  readonly #services: Map<LinkId, { readonly service: ObjectService; readonly send: (message: Message) => void }> =
-    new Map();
+  readonly #services: Map<LinkId, Transfers> = new Map();
 
   constructor(options: ObjectsOptions) {
     const { identity, entropy, clock, budget } = options;
@@ -55,7 +67,7 @@ export class Objects implements HandOver {
     this.#resolver = new PeerResolver({ clock, local, dial: (address, node) => this.#dial(address, node) });
   }
 
-  linked(link: LinkId, send: (message: Message) => void): void {
+  linked(link: LinkId, send: Channel['send']): void {
     this.#services.set(link, { service: this.#service(send), send });
   }
 
@@ -63,18 +75,27 @@ export class Objects implements HandOver {
   opened(link: LinkId, session: Session): void {
     const known = this.#services.get(link);
     if (known === undefined) return;
-    known.service.closed();
+    this.unlinked(link);
     const { send } = known;
     this.#services.set(link, { send, service: this.#service(send, nameOf(session)) });
   }
 
   unlinked(link: LinkId): void {
     this.#services.get(link)?.service.closed();
+    this.#services.get(link)?.fetching?.port.over('the session with the service is over');
     this.#services.delete(link);
   }
 
   message(link: LinkId, message: Message): void {
-    if (isObjectMessage(message)) this.#services.get(link)?.service.receive(message);
+    const transfers = this.#services.get(link);
+    if (isObjectAsk(message)) return transfers?.service.receive(message);
+    if (transfers?.fetching?.port.pass(message) === true && message.type === 'object-chunk')
+      this.transferred.in += message.bytes.length;
+  }
+
+  /** The coordinator has dropped an object of its own. */
+  forget(session: Session | undefined, key: string): void {
+    this.#transfersOf(session)?.fetching?.client.forget(key);
   }
 
   /** Ignores invalid keys, so that an executor cannot gain anything by inventing them. */
@@ -116,12 +137,14 @@ export class Objects implements HandOver {
         return Buffer.alloc(0);
       }
       case 'get':
-        return framed(await this.#resolver.get(key));
+        return framed(await this.#sourceOf(key, job).get(key));
       case 'getIn':
-        return framed(await this.#resolver.get(key, { timeout: Buffer.from(payload).readUIntBE(0, 6) }));
+        return framed(await this.#sourceOf(key, job).get(key, { timeout: Buffer.from(payload).readUIntBE(0, 6) }));
       case 'exists':
-        return Buffer.of((await this.#resolver.exists(key)) ? 1 : 0);
+        return Buffer.of((await this.#sourceOf(key, job).exists(key)) ? 1 : 0);
       case 'evict':
+        if (isServiceKey(key))
+          throw new StoreError('foreign', { key, detail: 'only the service that put it can drop it' });
         await this.#resolver.drop(key, nameOf(job.session));
         return Buffer.alloc(0);
       default:
@@ -142,6 +165,24 @@ export class Objects implements HandOver {
 
   close(): void {
     this.#resolver.close();
+  }
+
+  #transfersOf(session: Session | undefined): Transfers | undefined {
+    return session?.link === undefined ? undefined : this.#services.get(session.link);
+  }
+
+  #sourceOf(key: string, { session }: Job): Pick<PeerResolver, 'get' | 'exists'> {
+    if (!isServiceKey(key)) return this.#resolver;
+    const transfers = this.#transfersOf(session);
+    if (transfers === undefined || !session.supports('service-objects'))
+      throw new StoreError('lost', { key, detail: 'only jobs of the service that put it can read it' });
+    if (transfers.fetching === undefined) {
+      const { budget } = this.table.stats();
+      const port = channelPort(transfers, () => undefined);
+      const cache = new ByteCache(budget, budget);
+      transfers.fetching = { port, client: new ObjectClient(port, { clock: this.#options.clock, cache }) };
+    }
+    return transfers.fetching.client;
   }
 
   #roomFor({ task }: Job): Uint8Array {
@@ -213,8 +254,4 @@ function ownerOf({ task, session }: Job): ObjectOwner {
 
 function nameOf({ incarnation, number }: Session): string {
   return `${incarnation}/${number}`;
-}
-
-function isObjectMessage(message: Message): message is ObjectAsk {
-  return message.type === 'object-get' || message.type === 'object-ack' || message.type === 'object-end';
 }

@@ -45,7 +45,8 @@ const capabilities: Readonly<
   stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
   batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
-  'large-values': 'Both sides accept arguments and results that are as large as objects.',
+  'large-values':
+    'Both sides accept arguments and results that are as large as objects. The agent reads `soleMark` in `keys`.',
   'queue-children': 'The executor reads `ofQueue` in `run`.',
   ahead:
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',

@@ -1,6 +1,6 @@
 import type { AsyncResource } from 'node:async_hooks';
 import { ClusterError } from '@muster/rexi';
-import { escortOf, handOver, isHolding, isObjectRef } from '@muster/store';
+import { escortOf, handOver, isHolding, isObjectRef, soleMark } from '@muster/store';
 import type { LoadedJob } from '../../job/load.ts';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
@@ -229,22 +229,23 @@ export abstract class RunningTask implements HostedTask {
     if (small !== undefined) return this.finish({ type, task: this.id, ...small });
     const kept = host.as(this, () => host.store.put(value));
     kept.then(
-      (ref) => this.#sendResult(type, ref),
+      (ref) => this.#sendResult(type, ref, host.sendsLarge),
       (error: unknown) => this.#notStored(error),
     );
   }
 
-  #sendResult(type: 'reply' | 'last', value: unknown): void {
+  /** `isSole`: the value is a reference that the job has never seen. The agent learns that from a mark behind its key. */
+  #sendResult(type: 'reply' | 'last', value: unknown, isSole = false): void {
     try {
       const { keys, value: packed } = this.pack(value);
-      this.finish({ type, task: this.id, keys, value: packed });
+      this.finish({ type, task: this.id, keys: isSole ? [...keys, soleMark] : keys, value: packed });
     } catch (error) {
       this.fail(notSerializable(error));
     }
   }
 
   protected pack(value: unknown, mayBeLarge: boolean = this.host.sendsLarge): Packed {
-// Callers of Muster's own actors ask for smaller pages when one is refused.
+    // Callers of Muster's own actors ask for smaller pages when one is refused.
     const codec = mayBeLarge && this.job.actor?.rules.isOwn !== true ? this.host.codec.large() : this.host.codec;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };

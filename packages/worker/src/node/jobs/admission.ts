@@ -93,7 +93,13 @@ export class Admission {
     if (entry === undefined) return this.#refuse(arrival, part, 'unknown_job', `The node has no job "${name}".`);
     // Runs, queues and catalogs split their messages when one is refused, and keep only what they can read back in pages.
     if (isOwn(entry) && isLarge(args))
-      return this.#refuse(arrival, part, 'not_serializable', `"${name}" takes no ${largeValues}; send a reference.`, 'args');
+      return this.#refuse(
+        arrival,
+        part,
+        'not_serializable',
+        `"${name}" takes no ${largeValues}; send a reference.`,
+        'args',
+      );
     const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard) : undefined;
     if (moved !== undefined) return this.#refuse(arrival, part, 'unavailable', moved, shardMoved);
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
@@ -134,7 +140,9 @@ export class Admission {
     const poison = this.#jobs.limiter.refusal(task);
     if (poison !== undefined) return new ClusterError('poisoned', poison);
     if (partKind === 'batch' && executor.understands?.('batches') === false) return oldExecutors('batches');
-    return executor.understands?.('large-values') === false && isLarge(task.args) ? oldExecutors(largeValues) : undefined;
+    return executor.understands?.('large-values') === false && isLarge(task.args)
+      ? oldExecutors(largeValues)
+      : undefined;
   }
 
   #overload({ session, table, shortage }: Arrival, { lane, actor }: JobEntry): string | undefined {

@@ -1,4 +1,5 @@
-import { guard, largeLimits, valueLimits } from '@muster/rexi';
+import { guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
+import { soleMark } from '@muster/store';
 import type { Turn } from '../../actor/life/message.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
@@ -51,7 +52,9 @@ export class JobEvents implements ExecutorEvents {
 
   reply(_task: number, value: Uint8Array, keys: readonly string[]): void {
     if (this.#isAlive()) checkEnd(this.#job, value, 'running');
-    this.#jobs.termination.reply(this.#job, { type: 'reply', counter: this.#job.counter, value }, keys);
+    const { counter, session } = this.#job;
+    const isSole = keys.length === 2 && keys[1] === soleMark && session.supports('sole-keys');
+    this.#jobs.termination.reply(this.#job, { type: 'reply', counter, value: isSole ? marked(value) : value }, keys);
   }
 
   last(_task: number, value: Uint8Array, keys: readonly string[]): void {
@@ -115,6 +118,23 @@ export class JobEvents implements ExecutorEvents {
     this.#jobs.termination.fail(this.#job, this.#jobs.limiter.lost(this.#job, cause, fault));
     if (fault === 'died' && executor !== undefined) this.#jobs.lanes.watch?.died(entry.lane, executor, cause);
   }
+}
+
+class SoleKey {
+  readonly text: string;
+  constructor(key: string) {
+    this.text = soleMark + key;
+  }
+}
+
+const marking = new ValueCodec({
+  limits: { bytes: 256 },
+  refs: { decode: (key) => new SoleKey(key), encode: (value) => (value instanceof SoleKey ? value.text : undefined) },
+});
+
+/** The packed reference with the mark that lets its coordinator drop it. @throws ProtocolError `badValue` */
+function marked(reference: Uint8Array): Uint8Array {
+  return marking.pack(marking.unpack(reference));
 }
 
 /** Checks whether the job may end in this state, with this value. @throws InvalidMessage; ProtocolError `badValue` */

@@ -418,7 +418,7 @@ describe('a coordinator', () => {
     const victim = await world.coordinator('victim', 'hang', 1);
     const coordinator = await world.coordinator('c', 'hang', 1);
     expect(await coordinator.ask(name, { coordinator: victim.incarnation })).toMatch(
-      /"coordinator" may not send .*; allowed requests: ping, stats, jobs, errors, circuit, actors-due, shard-map, shard-order\./,
+      /"coordinator" may not send .*; allowed requests: ping, stats, jobs, errors, circuit, actors-due, object-forget, shard-map, shard-order\./,
     );
     expect([exits(victim), coordinator.ended]).toEqual([[], undefined]);
   });

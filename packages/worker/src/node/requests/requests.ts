@@ -2,7 +2,7 @@ import { badOptions } from '@muster/base';
 import type { OperationName, Peer, Request, Response } from '@muster/rexi';
 import { ClusterError, mayAsk, mostListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
 import { drain, kill, logLevel, reload } from './orders.ts';
-import { aSwitch, fieldsOf, whole } from './question.ts';
+import { aSwitch, aText, fieldsOf, whole } from './question.ts';
 import { actorFacts, events, executorFacts, failureGroups, objectFacts, partFacts } from './observations.ts';
 import { errorFacts, jobFacts, nodeFacts, noHolds, sessionFacts } from './reports.ts';
 import type { RequestedNode } from './requested-node.ts';
@@ -39,6 +39,8 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,
   'actors-due': ({ agent }, _peer, read) => agent.jobs.actors.due(fieldsOf(read(), { max: whole(1, 1_000) }).max ?? 16),
+  'object-forget': ({ objects, sessions }, { incarnation }, read) =>
+    objects.forget(sessions.open(incarnation), fieldsOf(read(), { key: aText }).key ?? ''),
   'shard-map': (node, _peer, read) => storedMap(node, read()),
   'shard-order': (node, peer, read) => shardOrder(node, peer, read()),
   'node-info': nodeFacts,
