@@ -195,6 +195,10 @@ export class ObjectTable {
     return all.sort((a, b) => b.bytes - a.bytes || b.objects - a.objects);
   }
 
+  list(): { readonly id: string; readonly size: number; readonly session: string }[] {
+    return Array.from(this.#entries, ([id, { bytes, session }]) => ({ id, size: bytes.length, session }));
+  }
+
   stats(): ObjectTableStats {
     return {
       objects: this.#entries.size,

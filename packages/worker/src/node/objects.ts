@@ -111,6 +111,15 @@ export class Objects implements HandOver {
     return this.table.countOf(nameOf(session));
   }
 
+  /** All objects, each with the incarnation that owns it. */
+  list(): { readonly key: string; readonly coordinator: string }[] {
+    const { identity, address } = this.#options;
+    return this.table.list().map(({ id, size, session }) => ({
+      key: formatObjectKey({ node: identity.id, incarnation: identity.incarnation, id, size, address }),
+      coordinator: session.slice(0, session.indexOf('/')),
+    }));
+  }
+
   endSession(session: Session): void {
     this.table.endSession(nameOf(session));
   }

@@ -1,3 +1,4 @@
+import { channel } from 'node:diagnostics_channel';
 import { join } from 'node:path';
 import { messageOf, within } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Refusal, Transport } from '@muster/rexi';
@@ -354,6 +355,7 @@ export class NodeTree {
       secret: secretBytes(secret),
       ...(budget !== undefined && { budget }),
     });
+    channel('muster:objects').publish(objects); // A chaos lab lists them.
     this.objects = objects;
     return { stop: () => objects.close() };
   }

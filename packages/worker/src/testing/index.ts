@@ -17,6 +17,9 @@ export { entryKinds, readEntry } from '../actor/journal/journal-entry.ts';
 export { memorySnapshots } from '../actor/snapshots/snapshots.ts';
 export { rulesOf } from '../contract/actor-rules.ts';
 
+// The subreaper of a chaos lab.
+export { writeInit } from '../native/init.ts';
+
 // The decisions of a reaper, for simulations.
 export { interval, newReaper, reap } from '../reaper/reaper-core.ts';
 export type { ReaperEffect, ReaperEvent, ReaperState } from '../reaper/reaper-core.ts';

@@ -23,13 +23,15 @@ export class CoordinatorProcess extends Child {
   readonly incarnations: { readonly incarnation: string; readonly at: number }[] = [];
   /** Requests that had not ended in its last report. */
   open = 0;
+  /** The latest error of a request that `begin` has started. No node may have heard of it. */
+  failure: string | undefined;
   readonly #process: ChildProcess;
   readonly #waiting: Map<number, (answer: CommandReply) => void> = new Map();
   #next = 0;
 
   constructor(env: NodeJS.ProcessEnv, within?: Within) {
     const [command, words] = within?.(process.execPath, [main]) ?? [process.execPath, [main]];
-    const child = spawn(command, words, { env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });
+    const child = spawn(command, words, { env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'], serialization: 'advanced' });
     super(child);
     this.#process = child;
     child.on('message', (answer: CommandReply) => this.#heard(answer));
@@ -87,6 +89,7 @@ export class CoordinatorProcess extends Child {
     if (incarnation !== this.incarnation) this.incarnations.push({ incarnation, at: now() });
     this.incarnation = incarnation;
     this.open = answer.open;
+    if (answer.id === 0 && answer.error !== undefined) this.failure = answer.error.message;
     this.#waiting.get(answer.id)?.(answer);
     this.#waiting.delete(answer.id);
   }

@@ -68,6 +68,7 @@ async function follow(state: Following, run: () => Promise<void>): Promise<void>
   } catch (error) {
     const parts = error instanceof ScatterError ? error.parts.map((part) => failureOf(part.error)) : undefined;
     state.error = { ...failureOf(error), ...(parts && { parts }) };
+    answer(0, { error: state.error });
   }
   state.ended = true;
   state.endedAt = now();

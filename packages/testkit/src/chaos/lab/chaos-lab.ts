@@ -1,11 +1,11 @@
-import { warnOfUnknown } from '@muster/base';
+import { anObject, anything, aSwitch, aText, checkOptions, warnOfUnknown } from '@muster/base';
+import { warnOnce } from '@muster/base/files';
 import { type ConnectOptions } from '@muster/coordinator';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { setTimeout as pause } from 'node:timers/promises';
 import { ChaosError } from '../chaos-error.ts';
 import { CoordinatorProcess } from '../coordinator/coordinator-process.ts';
 import type { RequestState, Verb } from '../coordinator/words.ts';
@@ -16,9 +16,10 @@ import { now } from '../process/child.ts';
 import { fill, makeRoom, mountSmall, unmount } from '../process/disk.ts';
 import type { Controller } from '../process/cgroup.ts';
 import { Cgroup } from '../process/cgroup.ts';
-import { childrenOf, isAlive, processesWith } from '../process/machine.ts';
+import { childrenOf, descendants, isAlive, processesWith, signalAll } from '../process/machine.ts';
 import type { Way } from '../process/namespaces.ts';
 import { Namespaces } from '../process/namespaces.ts';
+import { Subreapers } from '../process/subreapers.ts';
 import { setWallClock, wallClockOf } from '../process/wall-clock.ts';
 import { until } from '../process/wait.ts';
 import type { LinkFault } from '../proxy/link-fault.ts';
@@ -27,9 +28,12 @@ import { leftovers } from './leftovers.ts';
 import { LabNetwork, type Party } from './network.ts';
 import { NodeProcess } from './node-process.ts';
 import { ObjectServerProcess } from './object-server.ts';
-import type { Orphan } from './orphans.ts';
+import type { Orphan, Scene } from './orphans.ts';
 import { orphansIn } from './orphans.ts';
+import { ServiceProcess } from './service-process.ts';
 import { Timeline } from './timeline.ts';
+import type { Verdict } from './verdict.ts';
+import { findingsIn, findingsOf, waitForVerdict } from './verdict.ts';
 
 export interface ChaosLabOptions {
   /** Number of nodes, which are called `n1`, `n2`, …, or their names. */
@@ -52,14 +56,14 @@ export interface ChaosLabOptions {
   readonly wallClock?: boolean;
   /** More options of `muster-worker` for all nodes. */
   readonly args?: readonly string[];
-  /** More environment variables for all processes. */
+  /** Environment variables for all processes, in addition to those of this one. */
   readonly env?: NodeJS.ProcessEnv;
   /** Whether to start and connect a coordinator. Default: true. */
   readonly coordinator?: boolean;
 }
 
 export interface Within {
-  /** ms since the latest kill, stop or fault, or since this call if there was none. */
+  /** ms since the end of whoever wanted the work, or since this call if the lab has not seen that end. */
   readonly within: number;
 }
 
@@ -75,8 +79,8 @@ export async function closeLabs(): Promise<void> {
 const closing = 10_000;
 
 /**
- * A cluster of real processes on this machine. Each node has its own proxy and directory. All processes carry the lab's
- * mark, which identifies leftovers. Closing the lab ends everything, and throws if anything is left.
+ * A cluster of real processes on this machine. Each node has its own proxy and directory. Nodes and services run under
+ * subreapers, so the lab sees all that they start. Closing the lab ends everything, and throws if anything is left.
  */
 export class ChaosLab {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'muster-chaos-'));
@@ -91,11 +95,14 @@ export class ChaosLab {
   readonly proxies: Map<string, Proxy> = new Map();
   readonly network: LabNetwork = new LabNetwork(this.proxies);
   readonly coordinators: CoordinatorProcess[] = [];
+  /** All processes of services, including ended ones. */
+  readonly services: ServiceProcess[] = [];
   /** The server for objects that nodes share. Undefined until `startObjectServer`. */
   objectServer: ObjectServerProcess | undefined;
   /** The pids of reapers, which do not carry the lab's mark. */
   readonly reapers: Set<number> = new Set();
   readonly #options: ChaosLabOptions;
+  readonly #subreapers: Subreapers = new Subreapers(this.dir);
   readonly #stopped: Set<number> = new Set();
   readonly #namespaces: Namespaces | undefined;
   readonly #groups: Map<string, Cgroup> = new Map();
@@ -145,8 +152,9 @@ export class ChaosLab {
 
   /** The environment of all processes. */
   get env(): NodeJS.ProcessEnv {
-    const { PATH, HOME } = process.env;
-    return { PATH, HOME, ...this.#wallClock, ...this.#options.env, TMPDIR: this.temporary };
+    // Muster's own variables may lead to a real cluster.
+    const inherited = Object.entries(process.env).filter(([name]) => !/^MUSTER_(?!FORMATS$)/.test(name));
+    return { ...Object.fromEntries(inherited), ...this.#wallClock, ...this.#options.env, TMPDIR: this.temporary };
   }
 
   /** The data directory of a node. */
@@ -197,6 +205,20 @@ export class ChaosLab {
     });
     this.timeline.note('coordinator', 'start', `process ${coordinator.pid} is connected`);
     return coordinator;
+  }
+
+  /** Starts a program of your own, with `env` in addition to the lab's environment. It ends with the lab. */
+  startService(
+    [command = '', ...args]: readonly string[],
+    given: { readonly env?: NodeJS.ProcessEnv | undefined; readonly cwd?: string | undefined } = {},
+  ): ServiceProcess {
+    checkOptions(given, { env: anObject, cwd: aText }, { of: 'startService' });
+    const options = { cwd: given.cwd, env: { ...this.env, ...given.env }, detached: true };
+    const child = this.#subreapers.spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe', 'ignore'] });
+    const service = new ServiceProcess(child, this.timeline);
+    this.services.push(service);
+    this.timeline.note('coordinator', 'start', `the service is process ${service.pid}`);
+    return service;
   }
 
   /** Restarts a node that has ended or ends within 10 s, with the same address and directory. */
@@ -251,10 +273,17 @@ export class ChaosLab {
     return new Begun(coordinator, name);
   }
 
-  /** Resolves when `count` jobs run on all nodes together. @throws after 10 s. */
+  /** Resolves when `count` jobs run on all nodes together. @throws after 10 s, with the latest errors of jobs. */
   async untilRunning(count: number): Promise<void> {
     const running = (): number => this.agents.reduce((sum, node) => sum + node.running.length, 0);
-    await until(`${count} jobs run`, () => running() >= count);
+    await until(`${count} jobs run`, () => running() >= count).catch((late: Error) => {
+      const ofNodes = this.agents.flatMap((node) => node.lines('exit')).sort((a, b) => a.at - b.at);
+      const failures = [
+        ...ofNodes.map(({ job, why }) => `${String(job)}: ${String(why)}`),
+        ...this.coordinators.flatMap(({ failure }) => failure ?? []),
+      ];
+      throw withFailures(late, failures);
+    });
   }
 
   /** Sends SIGKILL. Resolves with its time when the process is dead. */
@@ -399,9 +428,9 @@ export class ChaosLab {
     this.timeline.note('lab', 'heal', 'all links are healed');
   }
 
-  /** Processes of jobs without a coordinator or agent. */
+  /** Processes that nobody living wants. Jobs of a living service, background jobs and programs that the module keeps are none. */
   orphans(): Orphan[] {
-    return orphansIn({ mark: this.mark, nodes: this.agents, incarnations: this.#incarnations() });
+    return orphansIn(this.#scene(false));
   }
 
   /**
@@ -409,23 +438,33 @@ export class ChaosLab {
    * @throws ChaosError with the remaining processes after `within` milliseconds.
    */
   async expectNoOrphans({ within }: Within): Promise<number> {
-    if (!(within >= 0))
-      throw new ChaosError(`"within" must be a non-negative number of milliseconds; got ${String(within)}.`);
-    const since = this.timeline.lastBlow;
-    const called = now();
-    for (;;) {
-      const looked = now();
-      const left = this.orphans();
-      // A process that is found at the end of a search may have existed since its start.
-      if (left.length === 0) return Math.max(0, looked - since);
-      if (looked > Math.max(since, called - within) + within) throw new ChaosError(sentenceOf(left, within));
-      await pause(5);
-    }
+    for (const text of this.#unseen) warnOnce(text, text, 'MUSTER_SYSTEM');
+    const others = { objects: [], files: [], unseen: [] };
+    const verdict = await waitForVerdict(
+      this.#scene(false),
+      async () => ({ processes: this.orphans(), ...others }),
+      within,
+      this.#lastBlow,
+    );
+    if (verdict.passed) return verdict.ms;
+    const left = findingsOf(verdict);
+    throw new ChaosError(`${left.length} processes of jobs still run after ${within} ms: ${left.join('; ')}.`);
+  }
+
+  /**
+   * Waits until nothing is left that nobody wants: processes, objects of nodes and temporary files. Otherwise it resolves with them after
+   * `within` ms. `idle`: no client waits for a service any more, so only background jobs are still wanted.
+   */
+  async verdict(options: Within & { readonly idle?: boolean }): Promise<Verdict> {
+    checkOptions(options, { within: anything, idle: aSwitch }, { of: 'verdict' });
+    const { within, idle = false } = options;
+    const scene = this.#scene(idle);
+    return waitForVerdict(scene, () => findingsIn(scene, this.temporary, this.#unseen), within, this.#lastBlow);
   }
 
   /** Everything that exists besides running nodes: processes, sockets and files. One sentence each. */
   leftovers(): string[] {
-    return leftovers(this);
+    return leftovers(this, this.#pids());
   }
 
   /** Ends everything. @throws ChaosError if something does not end, or is left. */
@@ -456,16 +495,19 @@ export class ChaosLab {
     const peers = host === undefined && !args.includes('--peers') ? ['--peers', this.addresses.join()] : [];
     const { secretFile, env } = this;
     const within = this.#namespaces?.within(id);
-    const node = new NodeProcess({
-      id,
-      secretFile,
-      env,
-      lab: this.dir,
-      dataDir: this.dataDir(id),
-      jobs: jobs instanceof URL ? fileURLToPath(jobs) : resolve(jobs),
-      args: [...args, ...settings, ...listen, ...plain, ...peers, '--advertise', proxy.authority],
-      ...(within && { within }),
-    });
+    const node = new NodeProcess(
+      {
+        id,
+        secretFile,
+        env,
+        lab: this.dir,
+        dataDir: this.dataDir(id),
+        jobs: jobs instanceof URL ? fileURLToPath(jobs) : resolve(jobs),
+        args: [...args, ...settings, ...listen, ...plain, ...peers, '--advertise', proxy.authority],
+        ...(within && { within }),
+      },
+      this.#subreapers.spawn,
+    );
     this.nodes.set(id, node);
     this.agents.push(node);
     await node.ready();
@@ -529,9 +571,29 @@ export class ChaosLab {
     return at;
   }
 
-  #incarnations(): ReadonlySet<string> {
-    const wanting = this.coordinators.filter(({ ending, open }) => ending === undefined && open > 0);
-    return new Set(wanting.map(({ incarnation }) => incarnation));
+  #scene(idle: boolean): Scene {
+    const { agents: nodes, coordinators, services, proxies } = this;
+    return { nodes, coordinators, services, proxies, idle, subreapers: this.#subreapers.pids };
+  }
+
+  /** Now, if there was no fault. */
+  get #lastBlow(): number {
+    const { events, lastBlow } = this.timeline;
+    return events.some(({ at }) => at === lastBlow) ? lastBlow : now();
+  }
+
+  get #unseen(): string[] {
+    if (this.#subreapers.areAvailable) return [];
+    return [
+      `The lab may miss processes that have left their parent. It needs Linux on x64 or arm64, and a TMPDIR that allows programs; got ${tmpdir()}.`,
+    ];
+  }
+
+  /** All processes of the lab, without its subreapers. */
+  #pids(): number[] {
+    const [below, subreapers] = [descendants(), [...this.#subreapers.pids.values()]];
+    const all = [...processesWith(this.mark), ...subreapers.flatMap((pid) => below(pid))];
+    return all.flatMap(({ pid }) => (subreapers.includes(pid) ? [] : pid));
   }
 
   async #close(): Promise<void> {
@@ -540,6 +602,7 @@ export class ChaosLab {
     this.#namespaces?.heal();
     for (const [name, group] of this.#groups) if (name.startsWith('freezer')) group.thaw();
     await Promise.all(this.coordinators.map((each) => endCoordinator(each)));
+    await Promise.allSettled(this.services.filter(({ ending }) => ending === undefined).map((each) => each.kill()));
     const nodes = this.agents.filter(({ ending }) => ending === undefined);
     // Nodes must still be able to answer. Without an answer, a guardian stays until the leases have expired.
     const lease = this.#options.constants?.lease ?? 5_000;
@@ -553,9 +616,10 @@ export class ChaosLab {
     await until('all nodes have ended', ended, patience).catch(() => undefined);
     await Promise.all(Array.from(this.proxies.values(), (proxy) => proxy.close()));
     let left: string[] = [];
-    await until('nothing is left', () => (left = this.leftovers()).length === 0, 5_000).catch(() => {
-      for (const { pid } of processesWith(this.mark)) process.kill(pid, 'SIGKILL');
-    });
+    await until('nothing is left', () => (left = this.leftovers()).length === 0, 5_000).catch(() => undefined);
+    const areDead = (): boolean => (signalAll(this.#pids(), 'SIGKILL'), this.#pids().length === 0);
+    if (left.length > 0) await until('the leftovers are dead', areDead).catch(() => undefined);
+    this.#subreapers.close();
     for (const group of this.#groups.values()) group.close();
     this.#namespaces?.close();
     if (this.#options.disk !== undefined) for (const id of this.proxies.keys()) unmount(this.dataDir(id));
@@ -588,9 +652,14 @@ export class Begun {
     return until(`${this.#name} has ended`, async () => this.#endedState(), ms);
   }
 
-  /** Resolves when this number of rows has arrived. @throws after `ms` milliseconds. */
+  /** Resolves when this number of rows has arrived. @throws after `ms` milliseconds, with the error of the request. */
   async rows(count: number, ms?: number): Promise<void> {
-    await until(`${this.#name} has ${count} rows`, async () => (await this.state()).rows >= count, ms);
+    await until(`${this.#name} has ${count} rows`, async () => (await this.state()).rows >= count, ms).catch(
+      async (late: Error) => {
+        const { error } = await this.state();
+        throw withFailures(late, error === undefined ? [] : [error.message]);
+      },
+    );
   }
 
   async #endedState(): Promise<RequestState | undefined> {
@@ -609,9 +678,10 @@ function describe({ kind, ...rest }: LinkFault): string {
   return [kind, ...facts].join(' ');
 }
 
-function sentenceOf(left: readonly Orphan[], within: number): string {
-  const each = left.map(({ pid, command, node, why }) => `process ${pid} of ${node} (${command.slice(0, 80)}): ${why}`);
-  return `${left.length} processes of jobs still run after ${within} ms: ${each.join('; ')}.`;
+/** Adds to a failed wait what probably explains it. */
+function withFailures(late: Error, failures: readonly string[]): Error {
+  if (failures.length > 0) late.message += ` Jobs have failed: ${[...new Set(failures)].slice(-3).join('; ')}`;
+  return late;
 }
 
 /** Closes a coordinator, and kills it if it does not end. */

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { childrenOf, filesBelow, isAlive, processesWith, processOf, socketsOn } from '../process/machine.ts';
+import { descendants, filesBelow, isAlive, processOf, socketsOn } from '../process/machine.ts';
 import type { Ending } from '../process/child.ts';
 
 interface LabProcess {
@@ -11,10 +11,11 @@ interface LabProcess {
 
 /** What a lab has started, with its files. */
 interface Started {
-  readonly mark: string;
   readonly temporary: string;
   readonly agents: readonly (LabProcess & { readonly dataDir: string })[];
   readonly coordinators: readonly LabProcess[];
+  readonly services: readonly LabProcess[];
+  orphans(): readonly { readonly pid: number }[];
   readonly objectServer: LabProcess | undefined;
   readonly reapers: ReadonlySet<number>;
   readonly proxies: ReadonlyMap<string, { readonly target: number }>;
@@ -22,16 +23,18 @@ interface Started {
 
 /**
  * Everything that exists besides running nodes with their executors and reapers: processes, sockets, temporary files, and
- * scratch directories of ended nodes. One sentence each. Empty: nothing is left.
+ * scratch directories of ended nodes. One sentence each. Empty: nothing is left. `pids`: all processes of the lab.
  */
-export function leftovers(lab: Started): string[] {
+export function leftovers(lab: Started, pids: readonly number[]): string[] {
   const agents = lab.agents.filter(({ ending }) => ending === undefined);
-  const coordinators = lab.coordinators.filter(({ ending }) => ending === undefined);
+  const coordinators = [...lab.coordinators, ...lab.services].filter(({ ending }) => ending === undefined);
   const servers = lab.objectServer?.ending === undefined ? [lab.objectServer ?? []].flat() : [];
   const owners = [...agents, ...coordinators, ...servers].map(({ pid }) => pid);
-  const expected = new Set([...owners, ...owners.flatMap((pid) => childrenOf(pid).map((child) => child.pid))]);
+  const below = descendants();
+  const expected = new Set([...owners, ...owners.flatMap((pid) => below(pid).map((child) => child.pid))]);
+  for (const { pid } of lab.orphans()) expected.delete(pid);
   const reapers = [...lab.reapers].filter((pid) => pid !== 0 && isAlive(pid) && !expected.has(pid));
-  const strays = processesWith(lab.mark).flatMap(({ pid }) => (expected.has(pid) ? [] : [pid]));
+  const strays = pids.filter((pid) => !expected.has(pid) && isAlive(pid));
   const processes = [...new Set([...strays, ...reapers])].map((pid) => `process ${pid} ${processOf(pid)?.command}`);
   return [...processes, ...(coordinators.length > 0 ? [] : sockets(lab, agents.length > 0)), ...files(lab)];
 }
@@ -49,7 +52,13 @@ function files(lab: Started): string[] {
   // Running nodes keep copies of their jobs modules, and the addon and compiled code of their executors.
   const kept = /\/imprint-|\/compiled\/|\/executor\.node$/;
   const left = ended ? scratch : scratch.flatMap(filesBelow).filter((path) => !kept.test(path));
-  return [...filesBelow(lab.temporary), ...left].map((path) => `file ${path}`);
+  return [...temporaryFiles(lab.temporary), ...left].map((path) => `file ${path}`);
+}
+
+/** The files in a lab's temporary folder, without the caches of compilers, which are meant to stay. */
+export function temporaryFiles(dir: string): string[] {
+  const cache = /^\/(?:tsx-[^/]+|(?:node|v8)-compile-cache[^/]*|(?:node-)?jiti)\//;
+  return filesBelow(dir).filter((path) => !cache.test(path.slice(dir.length)));
 }
 
 function scratchOf(dataDir: string): string[] {

@@ -1,5 +1,7 @@
 // A `muster-worker` that ends with its lab, because a killed lab cannot end it. The last node removes the lab's
 // directory.
+import type { Objects } from '@muster/worker';
+import { subscribe } from 'node:diagnostics_channel';
 import { rmSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
@@ -11,6 +13,11 @@ function end(): void {
   if (!process.emit('SIGTERM')) process.exit(1);
   process.emit('SIGTERM'); // ends at once
 }
+
+// Whoever has a key may read its object, so a node lists them to nobody over the network.
+let objects: Objects | undefined;
+subscribe('muster:objects', (started) => (objects = started as Objects));
+process.on('message', (word) => word === 'objects' && process.send?.({ objects: objects?.list() }, () => undefined));
 
 if (process.connected) {
   process.on('disconnect', end);

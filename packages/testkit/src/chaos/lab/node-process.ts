@@ -1,4 +1,7 @@
+import type { Objects } from '@muster/worker';
+import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,6 +9,7 @@ import { Child, eachLine } from '../process/child.ts';
 import type { Within } from '../process/namespaces.ts';
 import type { ProcessFacts } from '../process/machine.ts';
 import { childrenOf, descriptorsOf, processesWith } from '../process/machine.ts';
+import type { Spawn } from '../process/subreapers.ts';
 import { until } from '../process/wait.ts';
 
 /** The installed command of the worker. */
@@ -55,17 +59,22 @@ export class NodeProcess extends Child {
   readonly history: Line[] = [];
   /** In the environment of all processes of the node except the reaper. */
   readonly mark: string;
+  readonly #process: ChildProcess;
 
-  constructor({ id, secretFile, dataDir, env, args = [], jobs, lab, within, ...rest }: NodeProcessOptions) {
+  constructor(
+    { id, secretFile, dataDir, env, args = [], jobs, lab, within, ...rest }: NodeProcessOptions,
+    start: Spawn = spawn,
+  ) {
     const { command: worker = workerCommand() } = rest;
     const all = ['--id', id, '--jobs', jobs, '--secret', secretFile, '--data-dir', dataDir, '--json', ...args];
     const words = lab === undefined ? [worker, ...all] : [ofLab, lab, worker, ...all];
     const [command, more] = within?.(process.execPath, words) ?? [process.execPath, words];
-    const child = spawn(command, more, {
+    const child = start(command, more, {
       stdio: ['ignore', 'pipe', 'pipe', lab === undefined ? 'ignore' : 'ipc'],
       env,
     });
     super(child);
+    this.#process = child;
     this.id = id;
     this.mark = `TMPDIR=${env['TMPDIR'] ?? ''}`;
     this.dataDir = dataDir;
@@ -108,6 +117,17 @@ export class NodeProcess extends Child {
   get running(): Line[] {
     const gone = new Set(this.lines('gone').map(({ ref }) => ref));
     return this.lines('start').filter(({ ref }) => !gone.has(ref));
+  }
+
+  /** The objects that a node of a lab holds. Undefined: it has ended, or has not answered within 5 s. */
+  async objects(): Promise<ReturnType<Objects['list']> | undefined> {
+    if (!this.#process.connected) return undefined;
+    this.#process.send('objects', () => undefined);
+    const answered = once(this.#process, 'message', { signal: AbortSignal.timeout(5_000) }).catch(() => []);
+    const [answer] = (await Promise.race([answered, this.ended.then(() => [])])) as {
+      objects?: ReturnType<Objects['list']>;
+    }[];
+    return answer?.objects;
   }
 
   /** The pids of executors and their descendants, even after the agent has died. */

@@ -1,4 +1,5 @@
 /** Facts about processes and sockets, as reported by the kernel. */
+import { orUndefined } from '@muster/base';
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -39,6 +40,11 @@ export function isAlive(pid: number): boolean {
   return statOf(pid) !== undefined;
 }
 
+/** Whether all threads of a process have ended. Its connections stay open until then. */
+export function hasEnded(pid: number): boolean {
+  return !isAlive(pid) && (orUndefined(() => readdirSync(`/proc/${pid}/task`).length) ?? 0) <= 1;
+}
+
 /** Whether all threads of a process have stopped after SIGSTOP. On a busy machine this takes a while. */
 export function isStopped(pid: number): boolean {
   const threads = readdirSync(`/proc/${pid}/task`).map((thread) => read(`/proc/${pid}/task/${thread}/stat`) ?? '');
@@ -68,6 +74,38 @@ export function childrenOf(pid: number): ProcessFacts[] {
     const found = statOf(each);
     return found?.parent === pid ? [withCommand(found)] : [];
   });
+}
+
+/** Looks at all processes once. The result lists the descendants of one, without those below a process that `enters` refuses. */
+export function descendants(): (pid: number, enters?: (process: ProcessFacts) => boolean) => ProcessFacts[] {
+  const first = new Map(
+    pids()
+      .flatMap((pid) => statOf(pid) ?? [])
+      .map((stat) => [stat.pid, stat]),
+  );
+  // If a parent has died during the search, its children have another one by now, and may be new.
+  const all = pids().flatMap((pid) => (first.has(first.get(pid)?.parent ?? 0) ? first.get(pid) : statOf(pid)) ?? []);
+  return function below(pid, enters): ProcessFacts[] {
+    const children = all.filter(({ parent }) => parent === pid).map(withCommand);
+    return children.flatMap((child) => [child, ...(enters?.(child) === false ? [] : below(child.pid, enters))]);
+  };
+}
+
+/** Sends a signal to those of these processes that still exist. */
+export function signalAll(all: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of all) orUndefined(() => process.kill(pid, signal));
+}
+
+/** When a process has started, in ms since the epoch. The kernel counts in steps of 10 ms. */
+export function startTimeOf({ start }: ProcessFacts): { readonly earliest: number; readonly latest: number } {
+  const before = Date.now();
+  const age = 1_000 * Number.parseFloat(read('/proc/uptime') ?? '') - 10 * start;
+  return { earliest: before - age - 10, latest: Date.now() - age + 10 };
+}
+
+/** The limit of file locks, which an executor sets as a mark for its descendants. Undefined: there is none. */
+export function lockLimitOf(pid: number): string | undefined {
+  return /^Max file locks +(\d{19})/m.exec(read(`/proc/${pid}/limits`) ?? '')?.[1];
 }
 
 /** Number of open files, sockets and pipes. Undefined: the process is gone, or belongs to someone else. */

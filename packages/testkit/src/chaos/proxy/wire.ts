@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { Random } from '../../simulation/random.ts';
+import { now } from '../process/child.ts';
 import type { Direction, WayFault } from './way.ts';
 import { Way } from './way.ts';
 
@@ -18,6 +19,10 @@ export class Wire {
   role = '';
   /** The caller's own name. Empty until the handshake has told it. */
   from = '';
+  /** The caller's incarnation. Empty until the handshake has told it. */
+  incarnation = '';
+  /** When the caller closed the connection, in ms since the epoch. Undefined: it is open, or somebody else was first. */
+  hungUpAt: number | undefined;
   open = true;
   /** Called with data for the node, until the role is known. */
   overheard: (chunk: string) => void = () => undefined;
@@ -144,6 +149,8 @@ export class Wire {
     const { from } = this.#ends[direction];
     const way = this.#ways[direction];
     from.setNoDelay(true);
+    for (const event of direction === 'up' ? ['end', 'error'] : [])
+      from.on(event, () => (this.hungUpAt ??= this.open ? now() : undefined));
     from.on('error', () => this.cut());
     from.on('data', (chunk: Buffer) => {
       if (direction === 'up') this.#listen(chunk);
@@ -164,6 +171,7 @@ export class Wire {
     this.role = /role="?(\w+)/.exec(text)?.[1] ?? '';
     if (this.role === '') return;
     this.from = decodeURIComponent(/role="\w+", id="([^"]*)"/.exec(text)?.[1] ?? '');
+    this.incarnation = /incarnation="(\w+)"/.exec(text)?.[1] ?? '';
     this.#events.known?.(this);
   }
 

@@ -146,8 +146,9 @@ export class Programs {
     return new Map(found);
   }
 
+  /** An odd number tells a chaos lab that the program may stay. */
   #numberOf(holder: Holder): number {
-    const number = this.#numbers.get(holder) ?? (this.#lastNumber += 1);
+    const number = this.#numbers.get(holder) ?? (this.#lastNumber += 2) + Number(holder.isKept === true);
     this.#numbers.set(holder, number);
     this.#starters.set(number, holder);
     return number;

@@ -1,0 +1,49 @@
+import type { ChildProcess } from 'node:child_process';
+import { isGuardian } from '../coordinator/coordinator-process.ts';
+import { Child } from '../process/child.ts';
+import type { ProcessFacts } from '../process/machine.ts';
+import { descendants, hasEnded, signalAll } from '../process/machine.ts';
+import { until } from '../process/wait.ts';
+import type { Timeline } from './timeline.ts';
+
+/** A program of the user in a lab. When it has ended, all that it has started is an orphan. */
+export class ServiceProcess extends Child {
+  readonly #timeline: Timeline;
+
+  constructor(child: ChildProcess, timeline: Timeline) {
+    super(child);
+    this.#timeline = timeline;
+  }
+
+  /** The command and its descendants, since it may be `npm start`. Guardians and local nodes do not count. */
+  get own(): number[] {
+    return this.ending === undefined ? [this.pid, ...this.#below(({ command }) => !isOfMuster(command))] : [];
+  }
+
+  get guardians(): number[] {
+    const { own } = this;
+    return this.#below(({ command, parent }) => isGuardian(command) && own.includes(parent));
+  }
+
+  /** Sends SIGKILL to `own`, and to the guardians if asked. Resolves with its time when they are dead. */
+  async kill({ guardian = false }: { readonly guardian?: boolean } = {}): Promise<number> {
+    const victims = (): number[] => [...this.own, ...(guardian ? this.guardians : [])];
+    // A stopped process neither sees a death nor starts another process.
+    signalAll(victims(), 'SIGSTOP');
+    const pids = victims();
+    const at = this.#timeline.note('coordinator', 'kill', `SIGKILL to the processes ${pids.join(', ')}`);
+    this.killedAt ??= at;
+    signalAll(pids.toReversed(), 'SIGKILL');
+    await until('the service is dead', () => this.ending !== undefined && pids.every(hasEnded));
+    return at;
+  }
+
+  #below(fits: (process: ProcessFacts) => boolean): number[] {
+    return descendants()(this.pid, ({ command }) => !isOfMuster(command)).flatMap((one) => (fits(one) ? one.pid : []));
+  }
+}
+
+/** Whether this process of Muster has to end by itself when its service dies. */
+function isOfMuster(command: string): boolean {
+  return /(?:guardian|executor|reaper|runner)\/main\.js|local\/node-main\.js|muster-objects\.js/.test(command);
+}
