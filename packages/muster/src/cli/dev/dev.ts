@@ -17,7 +17,7 @@ import { keptDirectory, neededNodes } from '../../local/kept-directory.ts';
 import type { Inspector } from './inspector.ts';
 import { LocalNodes } from './local-nodes.ts';
 import { loadError, shortPath } from './messages.ts';
-import { savesOf } from './sources.ts';
+import { savesOf } from '../../local/sources.ts';
 import { TypeCheck } from './type-check.ts';
 
 export const dev = command({

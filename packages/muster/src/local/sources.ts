@@ -1,7 +1,6 @@
 /** Finds out which files a jobs module consists of, and when they change. */
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join, resolve, sep } from 'node:path';
-import type { Terminal } from '../command.ts';
 
 /** What may stand before a name that is relative to the file: `new URL(` and `join(__dirname,`. */
 const beside = String.raw`new URL\(\s*|[\w.]+\(\s*__dirname,\s*`;
@@ -188,12 +187,12 @@ function stateOf(files: Iterable<string>): string {
 const interval = 100;
 
 /**
- * Looks at the files of a module until the command is to end. Yields them at first, and whenever one was saved or packages were installed, and undefined for each look
+ * Looks at the files of a module until `end` is aborted. Yields them at first, and whenever one was saved or packages were installed, and undefined for each look
  * that finds nothing new. Files that are saved together count as one change, because it waits for a look without another one.
  */
 export async function* savesOf(
   module: string,
-  { pause, end }: Pick<Terminal, 'pause' | 'end'>,
+  { pause, end }: { readonly pause: (ms: number) => Promise<unknown>; readonly end: AbortSignal },
 ): AsyncGenerator<ReadonlySet<string> | undefined> {
   let [loaded, last] = ['', ''];
   let files = new Set<string>() as ReadonlySet<string>;
