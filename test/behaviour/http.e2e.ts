@@ -3,6 +3,7 @@ import type { Cluster, RowStream } from '@muster/coordinator';
 import express from 'express';
 import fastify from 'fastify';
 import { Hono } from 'hono';
+import Koa from 'koa';
 import { fromRequest, ndjsonResponse, sendNdjson, sendSse, sseResponse } from 'muster/http';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -66,6 +67,16 @@ const services: Readonly<Record<string, () => Server | Promise<Server>>> = {
     app.get('/events', (req, reply) => sendSse(reply, ticks(fromRequest(req))));
     await app.listen({ host: '127.0.0.1', port: 0 });
     return app.server;
+  },
+  Koa: () => {
+    const app = new Koa();
+    app.silent = true;
+    app.use(async (ctx) => {
+      const signal = fromRequest(ctx);
+      if (ctx.path === '/call') ctx.body = await call(signal);
+      else ctx.body = await (ctx.path === '/rows' ? ndjsonResponse(many(signal)) : sseResponse(ticks(signal)));
+    });
+    return app.listen(0, '127.0.0.1');
   },
   Hono: () => {
     const app = new Hono();

@@ -1,4 +1,4 @@
-import { badOptions, ClusterError } from '@muster/base';
+import { badOptions, ClusterError, isObject } from '@muster/base';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage } from 'node:http';
 import type { Http2ServerRequest } from 'node:http2';
@@ -11,18 +11,21 @@ interface WebRequest {
 
 type NodeRequest = IncomingMessage | Http2ServerRequest;
 
-/** A request of node:http, node:http2, Express, Fastify, Hono or the fetch standard, or Hono's context. */
+/** A request of node:http, node:http2, Express, Fastify, Hono, Koa or the fetch standard, or the context of Hono or Koa. */
 export type HttpRequest =
   | NodeRequest
   | WebRequest
   | { readonly raw: NodeRequest | WebRequest }
-  | { readonly req: { readonly raw: WebRequest } };
+  | { readonly req: NodeRequest | { readonly raw: WebRequest } };
 
 /** The signal of each request, so that repeated calls return the same one. */
 const signals = new WeakMap<NodeRequest, AbortSignal>();
 
 /** Requests of each connection whose response is not complete. With keep-alive, a connection has many, one after the other. */
 const waiting = new WeakMap<Socket, Map<NodeRequest, AbortController>>();
+
+/** A hook that runs after the response may be the first to ask for a signal. */
+const answered = new WeakSet<NodeRequest>();
 
 /**
  * Returns a signal that is aborted when the client disconnects before its response is complete. Pass it to a request of the cluster, and its jobs
@@ -33,6 +36,10 @@ const waiting = new WeakMap<Socket, Map<NodeRequest, AbortController>>();
  */
 export function fromRequest(request: HttpRequest): AbortSignal {
   const raw = rawOf(request);
+  if (raw === undefined)
+    throw badOptions(
+      "fromRequest takes a request: node:http's, Express's or Fastify's, a Request of the fetch standard, or the context of Hono or Koa.",
+    );
   if (!('socket' in raw)) return raw.signal;
   const known = signals.get(raw);
   if (known !== undefined) return known;
@@ -43,15 +50,13 @@ export function fromRequest(request: HttpRequest): AbortSignal {
   return gone.signal;
 }
 
-function rawOf(request: HttpRequest): NodeRequest | WebRequest {
-  const shape = request as Partial<Record<'socket' | 'signal' | 'raw' | 'req', unknown>> | undefined;
-  if (typeof shape?.socket === 'object' || typeof shape?.signal === 'object')
-    return request as NodeRequest | WebRequest;
-  if (typeof shape?.raw === 'object') return rawOf(shape.raw as HttpRequest);
-  if (typeof shape?.req === 'object') return rawOf(shape.req as HttpRequest);
-  throw badOptions(
-    "fromRequest takes a request: node:http's, Express's or Fastify's, a Request of the fetch standard, or Hono's context.",
-  );
+/** The wrappers of Fastify and Koa have a `socket` too, but Node reports the end of a response only for its own request. */
+function rawOf(request: unknown): NodeRequest | WebRequest | undefined {
+  if (!isObject(request)) return undefined;
+  const shape = request as Partial<Record<'socket' | 'signal' | 'raw' | 'req', unknown>>;
+  const inner = 'httpVersion' in request ? undefined : (rawOf(shape.raw) ?? rawOf(shape.req));
+  if (inner !== undefined) return inner;
+  return 'socket' in request || isObject(shape.signal) ? (request as NodeRequest | WebRequest) : undefined;
 }
 
 /** One of HTTP/2 has its connection to itself; none is left where it is over. */
@@ -62,6 +67,7 @@ function watchStream({ stream }: { readonly stream?: Http2ServerRequest['stream'
 
 function watch(request: IncomingMessage, gone: AbortController): void {
   const { socket } = request;
+  if (answered.has(request)) return;
   if (socket.destroyed) return abort(gone);
   forgetFinished();
   const known = waiting.get(socket);
@@ -83,6 +89,6 @@ function forgetFinished(): void {
   isTold = true;
   subscribe('http.server.response.finish', (message) => {
     const { request, socket } = message as { readonly request: IncomingMessage; readonly socket: Socket };
-    waiting.get(socket)?.delete(request);
+    if (waiting.get(socket)?.delete(request) !== true) answered.add(request);
   });
 }
