@@ -72,7 +72,7 @@ const mayImport = {
       'placement',
       'request',
     ],
-    operator: ['hub', 'limits', 'members', 'session'],
+    operator: ['children', 'hub', 'limits', 'members', 'session'],
   },
   dashboard: {
     wire: [],

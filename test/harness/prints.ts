@@ -30,7 +30,9 @@ export function readerIn(lab: Lab, printed: Printed) {
   async function outputOf(page: string, file: string, ...args: string[]): Promise<string[]> {
     const program = start([printed.path(page, file), ...args]);
     const { code } = await within(`${file} of ${page} has ended`, 60_000, program.ended);
-    expect([program.errors, code]).toEqual(['', 0]);
+    // Some pages show these failures on purpose.
+    const errors = program.errors.replaceAll(/^muster: (?:an actor has crashed|a background job has failed).*\n/gm, '');
+    expect([errors, code]).toEqual(['', 0]);
     return program.output.trim().split('\n');
   }
 

@@ -1,6 +1,7 @@
 export { connect } from './api/connect.ts';
 export { Cluster } from './api/cluster.ts';
 export type { ClusterLoad } from './api/cluster.ts';
+export type { ShutdownOptions } from './api/shutdown.ts';
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';
 export type { AcceptOptions, ConnectOptions, Seams } from './hub/connect-options.ts';
@@ -82,6 +83,9 @@ export { LogKeepers } from './actor/placement/log-keepers.ts';
 // For the runner of queues.
 export { Errands, warnWithoutMap } from './children/errand.ts';
 export type { ErrandEnd } from './children/errand.ts';
+
+// For the dashboard.
+export { observerOf } from './operator/observer-of.ts';
 
 // For `Cluster.local`.
 export { connectWhen } from './api/open.ts';

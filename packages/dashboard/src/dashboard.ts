@@ -6,11 +6,13 @@ import {
   aSwitch,
   checkOptions,
   ClusterError,
+  onAbort,
   systemClock,
   systemEntropy,
   type Rule,
   type Rules,
 } from '@muster/base';
+import { observerOf } from '@muster/coordinator';
 import { PageAnswers } from './http/answers.ts';
 import type { Ask, Reply, Visitor } from './http/exchange.ts';
 import { text } from './http/exchange.ts';
@@ -75,9 +77,14 @@ export function dashboard(options: DashboardOptions): Dashboard {
 /** `warning` stands above every view of the page. */
 export function openDashboard(options: DashboardOptions, warning: string | undefined): Dashboard {
   checkOptions(options, rules, { of: 'dashboard' });
-  const { observer: source, operator, cluster, may, hosts, always = false, publicUrl, grafana } = options;
+  const { observer, operator, cluster, may, hosts, always = false, publicUrl, grafana } = options;
+  const own = observer === undefined && cluster !== undefined ? observerOf(cluster) : undefined;
+  const source = observer ?? own?.observer;
   if (source === undefined)
-    throw new ClusterError('bad_options', 'observer is missing: pass operate({ nodes, roleKey }).');
+    throw new ClusterError(
+      'bad_options',
+      'observer is missing: pass operate({ nodes, roleKey }). The option cluster suffices only with Cluster.local, or a list of addresses without TLS.',
+    );
   if (operator !== undefined && may === undefined)
     throw new ClusterError('bad_options', 'operator needs may, which says who may act: otherwise everybody could.');
   const { clock = systemClock } = options.seams ?? {};
@@ -96,6 +103,14 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
   };
   const router = new Router({ watcher, answers, operator, cluster, publicUrl, clock, about });
   const over = new AbortController();
+  const close = async (): Promise<void> => {
+    unlisten?.();
+    over.abort();
+    watcher.stop();
+    await own?.observer.close();
+  };
+  // An open page is a response without an end, for which a shutdown would wait.
+  const unlisten = own && onAbort(own.leaving, () => void close());
 
   const answer = async (ask: Ask, request: IncomingMessage | Request): Promise<Reply> => {
     if (hosts !== undefined && !isOwnHost(ask.header('host'), hosts, publicUrl))
@@ -122,11 +137,7 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
         return responseOf(text(500, 'The dashboard cannot answer this request.'));
       }
     },
-    // oxlint-disable-next-line require-await -- it ends as everything that is closed does
-    async close() {
-      over.abort();
-      watcher.stop();
-    },
+    close,
   };
 }
 

@@ -16,8 +16,11 @@ export interface Person {
 type Admission = Role | Person | false | null | undefined;
 
 export interface DashboardOptions {
-  /** Looks at the nodes: `operate({ nodes, roleKey })` with the key of an observer. */
-  readonly observer: Source;
+  /**
+   * Looks at the nodes: `operate({ nodes, roleKey })` with the key of an observer. Default: the page looks at the nodes of `cluster`, and closes
+   * with it. That needs `Cluster.local`, or a list of addresses without TLS.
+   */
+  readonly observer?: Source;
   /** Changes them: `operate` with the key of an operator. Needs `may`. Default: the page is read-only. */
   readonly operator?: Actions;
   /** The cluster of this service: the page then also shows its requests, and the queues, pipelines and runs that it can reach. Default: none. */

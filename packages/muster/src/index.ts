@@ -36,6 +36,7 @@ export type {
   CircuitState,
   ClusterJobs,
   ClusterLoad,
+  ShutdownOptions,
   Collation,
   ConnectOptions,
   CopyPlan,

@@ -23,6 +23,7 @@ export { moveLogs } from './actor/archive/move-logs.ts';
 
 // For processes that start nodes as their children.
 export { ownerOf } from './pool/life.ts';
+export { checkLimits } from './contract/limits.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
 

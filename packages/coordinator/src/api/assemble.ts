@@ -20,6 +20,7 @@ import { groups } from '../operations/groups.ts';
 import { mapItems } from '../operations/map.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
+import { shutdown } from './shutdown.ts';
 
 /** What the methods of a cluster do with its coordinator. */
 export interface Operations {
@@ -34,6 +35,7 @@ export interface Operations {
   readonly quorum: typeof quorum;
   readonly reduce: typeof reduce;
   readonly scatter: typeof scatter;
+  readonly shutdown: typeof shutdown;
   readonly stream: typeof stream;
   readonly whenUp: typeof whenUp;
 }
@@ -50,6 +52,7 @@ const operations: Operations = {
   quorum,
   reduce,
   scatter,
+  shutdown,
   stream,
   whenUp,
 };

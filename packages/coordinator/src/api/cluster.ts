@@ -51,6 +51,7 @@ import type { MovePlan } from '../placement/rebalance.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterParts, Handle, Operations } from './assemble.ts';
+import type { ShutdownOptions } from './shutdown.ts';
 import type { ClusterJobs, QueuedJobs } from './typed.ts';
 
 type Assemble = (cluster: Handle, options: ConnectOptions, seams: Seams, hold: () => () => void) => ClusterParts;
@@ -92,6 +93,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   readonly #wakeUps: WakeUps;
   readonly #queues: Queues;
   #closing: Promise<void> | undefined;
+  #shutdown: Promise<boolean> | undefined;
 
   /** Made by `connect`. */
   constructor(options: ConnectOptions, seams: Seams, hold: () => () => void) {
@@ -437,6 +439,19 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       throw badOptions(text);
     }
     await this.#coordinator.keepAlive(() => current.whenSurelyDead(counter));
+  }
+
+  /**
+   * Stops taking work, lets it finish for up to `timeout` (20 s), and then closes. First `server` stops listening and answers its requests, then
+   * the requests of this handle finish, and then the background jobs of `Cluster.local`. Until then the handle accepts calls, since unfinished
+   * work may need them. Resolves with whether everything has finished in time. A second call joins the first; `close()` cuts it short.
+   * @example
+   * process.on('SIGTERM', () => cluster.shutdown({ server }));
+   * @throws ClusterError `bad_options`
+   */
+  async shutdown(options: ShutdownOptions = {}): Promise<boolean> {
+    this.#shutdown ??= this.#operations.shutdown(this.#coordinator, options, () => this.close());
+    return this.#shutdown;
   }
 
   /**

@@ -31,7 +31,7 @@ export async function open<Jobs>(options: ConnectOptions): Promise<Cluster<Jobs>
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note, willClose, closing } = options.seams ?? {};
+    const { note, finishing, willClose, closing } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -48,6 +48,7 @@ export async function open<Jobs>(options: ConnectOptions): Promise<Cluster<Jobs>
         transport,
         spawn: (events) => spawn(events, openWaiting),
         ...(note && { note }),
+        ...(finishing && { finishing }),
         ...(willClose && { willClose }),
         ...(closing && { closing }),
         closed,

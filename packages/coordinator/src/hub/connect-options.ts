@@ -100,6 +100,8 @@ export interface Seams {
   readonly spawn: SpawnGuardian;
   /** Receives the events in the coordinator's history: casts, kills, ends, sessions. Default: none. */
   readonly note?: Note;
+  /** Called by `shutdown()` when the requests have finished, with the milliseconds that are left. @internal */
+  readonly finishing?: (ms: number) => Promise<void>;
   /** Called by `close()` at once, before it waits for reminders. Default: none. */
   readonly willClose?: () => void;
   /** Called before a handle that closes ends its jobs, which waits for the result. Default: none. */

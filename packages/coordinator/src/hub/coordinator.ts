@@ -74,7 +74,10 @@ export class Coordinator {
   readonly follower: MapFollower;
   /** Undefined: it was declared dead, and nothing has begun since. */
   incarnation: Incarnation | undefined;
-  readonly #seams: Seams;
+  readonly seams: Seams;
+  /** Aborted when the handle begins to shut down or close. */
+  readonly leaving: AbortController = new AbortController();
+  readonly #holds: Set<() => void> = new Set();
   readonly #owner: CoordinatorOwner;
   readonly #secret: Uint8Array;
   readonly #objects: ClusterObjects;
@@ -91,7 +94,7 @@ export class Coordinator {
     const source = isNodeSource(options.nodes) ? options.nodes : undefined;
     this.#list = source === undefined ? checkNodes(options.nodes) : [];
     this.options = options;
-    this.#seams = seams;
+    this.seams = seams;
     this.#owner = owner;
     this.constants = tableOf({
       ...options.constants,
@@ -160,12 +163,20 @@ export class Coordinator {
 
   /** Keeps the process alive until the returned function is called. */
   hold(): () => void {
-    return this.#owner.hold();
+    const letGo = this.#owner.hold();
+    const release = (): void => (this.#holds.delete(release), letGo());
+    this.#holds.add(release);
+    return release;
+  }
+
+  /** Whether a request or other work is in flight. Monitors and links do not count, since they have no end of their own. */
+  get isBusy(): boolean {
+    return this.#holds.size > 0 || (this.incarnation?.admission.running ?? 0) > 0;
   }
 
   /** Keeps the process alive during the work. */
   async keepAlive<T>(work: () => Promise<T>): Promise<T> {
-    const release = this.#owner.hold();
+    const release = this.hold();
     try {
       return await work();
     } finally {
@@ -185,7 +196,8 @@ export class Coordinator {
   }
 
   willClose(): void {
-    this.#seams.willClose?.();
+    this.leaving.abort();
+    this.seams.willClose?.();
   }
 
   close(): Promise<void> {
@@ -194,11 +206,11 @@ export class Coordinator {
       this.nodeRequests.close();
       this.discovery?.stop();
       try {
-        if (this.#seams.closing !== undefined) await this.#seams.closing();
+        if (this.seams.closing !== undefined) await this.seams.closing();
         await this.incarnation?.close();
       } finally {
         this.#objects.close();
-        await this.#seams.closed?.();
+        await this.seams.closed?.();
       }
     });
     this.#closer.abort();
@@ -213,7 +225,7 @@ export class Coordinator {
   #begin(): Incarnation {
     const { options } = this;
     const { events, hold } = this.#owner;
-    const { clock, entropy, transport, spawn, note } = this.#seams;
+    const { clock, entropy, transport, spawn, note } = this.seams;
     const incarnation: Incarnation = new Incarnation({
       list: this.#list,
       isDynamic: isNodeSource(options.nodes),
@@ -253,7 +265,7 @@ export class Coordinator {
   }
 
   #discover(source: NodeSource): Discovery {
-    const { clock, entropy } = this.#seams;
+    const { clock, entropy } = this.seams;
     return new Discovery({
       source,
       clock,

@@ -35,7 +35,7 @@ const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from st
 export const secretFlag = { secret: option('FILE', secretHelp) };
 
 /** The flags of every command that reaches nodes. `subject`: what its certificate must say. */
-function reachFlags(subject: string, usualNodes = 'the nodes of muster dev in this folder') {
+function reachFlags(subject: string, usualNodes = "this project's muster dev or Cluster.local") {
   return {
     ...group('Nodes', {
       nodes: option(
@@ -116,7 +116,11 @@ export async function clusterOf(
 }
 
 function nodeList(args: Reach): string {
-  return needed(args, 'nodes', '; name them, set MUSTER_NODES, or start muster dev in this folder');
+  return needed(
+    args,
+    'nodes',
+    '; name them, set MUSTER_NODES, or start muster dev in this folder (or a service with Cluster.local)',
+  );
 }
 
 /** `roles`: options of `muster certs` that make them. @throws ClusterError `bad_options` for some of them without the others. */

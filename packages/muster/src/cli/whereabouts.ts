@@ -2,7 +2,9 @@
 /** Finds the nodes and the secret that a command line leaves out. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { badUsage } from '@muster/base/cli';
 import { livenessOf } from '@muster/base/os';
+import { localClusters } from '../local/announcement.ts';
 
 /** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
 export interface DevNodes {
@@ -31,20 +33,31 @@ function runningDev(): DevNodes | undefined {
   }
 }
 
+/** The `Cluster.local` of this project that has these nodes, or else its only one. @throws ClusterError `bad_options` if it has several */
+function runningLocal(named: string | undefined): DevNodes | undefined {
+  const all = localClusters();
+  if (named !== undefined) return all.find(({ nodes }) => named.split(',').some((one) => nodes.includes(one)));
+  if (all.length <= 1) return all[0];
+  const choices = all.map(({ pid, nodes }) => `--nodes ${nodes.join()} (PID ${pid})`);
+  throw badUsage(`This project runs ${all.length} local clusters. Choose one: ${choices.join(', or ')}.`);
+}
+
 /** The flags that say where to look. A command has only some of them. */
 type Places = Partial<Record<'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data', string | undefined>>;
 
 /**
- * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev`. The secret of `muster dev` goes with
- * its nodes, and with no others. `dev`: null leaves it out.
+ * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev` or `Cluster.local`, whose secret goes with
+ * their nodes, and with no others. `running`: null leaves both out.
  */
 export function located<Arguments extends Places>(
   args: Arguments,
-  dev: DevNodes | null | undefined = runningDev(),
+  running: DevNodes | null | undefined = runningDev(),
   env: NodeJS.ProcessEnv = process.env,
 ): Arguments {
   const isElsewhere = (args.through ?? args.logs ?? args.data) !== undefined;
-  const nodes = args.nodes ?? (isElsewhere ? undefined : env['MUSTER_NODES'] || dev?.nodes.join());
+  const named = args.nodes ?? (env['MUSTER_NODES'] || undefined);
+  const dev = running === undefined && !isElsewhere ? runningLocal(named) : running;
+  const nodes = isElsewhere ? args.nodes : (named ?? dev?.nodes.join());
   const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address.trim())) === true;
   const needsSecret = (nodes ?? args.through) !== undefined && args['role-key'] === undefined;
   const found = (isDev && dev?.secret) || env['MUSTER_SECRET_FILE'] || undefined;

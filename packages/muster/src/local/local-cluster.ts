@@ -1,4 +1,4 @@
-/* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
+/* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the nodes */
 import {
   anInteger,
   anything,
@@ -7,16 +7,21 @@ import {
   checkOptions,
   ClusterError,
   isObject,
+  messageOf,
+  orUndefined,
+  pause,
   shown,
+  systemClock,
+  warn,
   warnOfUnknown,
 } from '@muster/base';
-import { expectNode } from '@muster/base/files';
+import { expectNode, privateDirectory } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
-import type { LaneOptions, NodeOptions } from '@muster/worker';
-import { removeTree } from '@muster/worker';
+import type { LaneOptions, NodeOptions, Supervisor } from '@muster/worker';
+import { checkLimits, removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, writeFile } from 'node:fs/promises';
@@ -24,8 +29,14 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expectNoSelfStart } from '../self-start.ts';
+import { announcement, announcementFile } from './announcement.ts';
 import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from './kept-directory.ts';
+import type { NodeProcessOptions } from './node-process.ts';
 import { NodeProcess } from './node-process.ts';
+import type { Logger } from './report.ts';
+import { print, report } from './report.ts';
+import { superviseNode } from './supervise-node.ts';
+import { followSaves, watched } from './watcher.ts';
 
 /** Options of `Cluster.local`. */
 export interface LocalOptions {
@@ -47,7 +58,7 @@ export interface LocalOptions {
   readonly shards?: ShardMap | readonly Shard[];
   /** Milliseconds for each request that has no `timeout` of its own, as in `connect`. Default: none. */
   readonly timeout?: number;
-  /** How many jobs of a lane each node runs and queues. */
+  /** How many jobs of a lane each node runs and queues, and their limits. */
   readonly lanes?: Readonly<Record<string, LaneOptions>>;
   /** The most processes for jobs on each node. Default: as many as the machine allows, at most 64. */
   readonly executors?: number;
@@ -82,6 +93,13 @@ export interface LocalOptions {
   readonly snapshots?: Exclude<NodeOptions['snapshots'], string | undefined>;
   /** Show what jobs print on standard error. Default: true. */
   readonly output?: boolean;
+  /**
+   * Gets the warnings and errors of the nodes, and `ctx.log` at the level `info`. It has pino's interface. Default: warnings and errors go to
+   * standard error.
+   * @example
+   * logger: app.log
+   */
+  readonly logger?: Logger;
   /** Changes to the constants of the protocol, for nodes and service alike. */
   readonly constants?: Partial<Constants>;
 }
@@ -108,6 +126,11 @@ const rules: Rules<LocalOptions> = {
   dataDir: aDirectory,
   nodes: anInteger(1, mostNodes),
   output: aSwitch,
+  logger: {
+    holds: (logger) =>
+      (['info', 'warn', 'error'] as const).every((level) => typeof (logger as Logger | null)?.[level] === 'function'),
+    is: 'a logger with the methods info, warn and error, like that of pino',
+  },
   env: someTexts,
   execArgv: someTexts,
   logs: aStore,
@@ -120,10 +143,12 @@ const stores = ['logs', 'snapshots'] as const;
 
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
 const startTime = 35_000;
+const queueLookMs = 100;
 
 /**
  * Starts worker nodes on this machine and connects to them: for tests, scripts and small services. `close()`, or the end of an `await using` scope,
- * ends them; so does the end of your process. While you write jobs, the command `muster dev` loads them again whenever you save.
+ * ends them; so does the end of your process. A node that dies restarts with its name and data, up to 10 times in 10 minutes. Under
+ * `node --watch` and `tsx watch`, the nodes load the jobs again whenever you save them.
  * @example
  * const cluster = await Cluster.local<typeof jobs>({ jobs: new URL('jobs.js', import.meta.url), nodes: 2 });
  * console.log(await cluster.jobs.add({ a: 1, b: 2 }));
@@ -135,9 +160,9 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   expectNode();
   const { nodes: count = 2, shards, timeout, constants } = checked(options);
   expectNoSelfStart('Cluster.local', options.jobs);
-  const nodes = new LocalNodes(await temporaryDirectory());
+  const nodes = new LocalNodes(await temporaryDirectory(), options);
   try {
-    await nodes.start(count, options);
+    await nodes.start(count);
     // The nodes load their own code meanwhile.
     const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
     const keeps = (options.dataDir ?? options.snapshots) !== undefined;
@@ -150,14 +175,16 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
         ...(keeps && { willClose: () => nodes.announceEnd(), closing: () => nodes.leaveQueues() }),
+        finishing: (ms: number) => nodes.finishQueues(cluster as Cluster, ms),
         closed: () => nodes.stop(),
       },
     };
-    const cluster = await connectWhen<Jobs>(
-      nodes.ready(options).then((addresses) => ({ ...others, nodes: addresses })),
+    const cluster: Cluster<Jobs> = await connectWhen<Jobs>(
+      nodes.ready().then((addresses) => ({ ...others, nodes: addresses })),
     );
     // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
     new LogKeepers(cluster).expectNoOthers();
+    await nodes.supervise(cluster as Cluster);
     return cluster;
   } catch (error) {
     await nodes.stop();
@@ -179,21 +206,34 @@ class LocalNodes {
   readonly secret: string = randomBytes(32).toString('hex');
   readonly #dir: string;
   readonly #nodes: NodeProcess[] = [];
+  readonly #options: LocalOptions;
+  /** How each node was started. */
+  readonly #setups: NodeProcessOptions[] = [];
+  /** The texts of the files in the directory, by path. */
+  readonly #files: Map<string, string> = new Map();
+  readonly #ending: AbortController = new AbortController();
+  #supervisors: readonly Supervisor[] = [];
+  #addresses: readonly string[] = [];
+  #module = '';
+  /** Background jobs that would be lost with the directory, as a shutdown has counted them last. */
+  #unfinished = 0;
   #stopped: Promise<void> | undefined;
 
-  constructor(dir: string) {
+  constructor(dir: string, options: LocalOptions) {
     this.#dir = dir;
+    this.#options = { ...options };
   }
 
-  async start(count: number, { jobs, ...options }: LocalOptions): Promise<void> {
+  async start(count: number): Promise<void> {
+    const { jobs, ...options } = this.#options;
     const secretFile = join(this.#dir, 'secret');
-    await writeFile(secretFile, this.secret, { mode: 0o600 });
+    await this.#write(secretFile, this.secret);
     const module = sourceOf(jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs);
     const args = [...sourceMapsOf(module), ...argsOf(options)];
     // In files, because all users see a command line.
     for (const name of stores.filter((each) => options[each] !== undefined)) {
       const file = join(this.#dir, `${name}.json`);
-      await writeFile(file, JSON.stringify(options[name], withAbsoluteDirectory), { mode: 0o600 });
+      await this.#write(file, JSON.stringify(options[name], withAbsoluteDirectory));
       args.push(`--${name}`, file);
     }
     const drainMs = options.constants?.drain;
@@ -202,22 +242,105 @@ class LocalNodes {
       kept = await keptDirectory(options.dataDir, count, 'nodes', drainMs);
       if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
     }
+    const service = { logger: options.logger, cwd: orUndefined(() => process.cwd()), env: { ...process.env } };
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);
-      this.#nodes.push(new NodeProcess({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args, drainMs }));
+      this.#setups.push({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args, drainMs, service });
     }
+    for (const setup of this.#setups) this.#nodes.push(new NodeProcess(setup));
+    this.#module = resolve(module);
+    this.#followSaves();
   }
 
   /** Resolves with their addresses when all are ready. */
-  async ready({ output = true, snapshots, constants }: LocalOptions): Promise<string[]> {
-    const addresses = await Promise.all(this.#nodes.map(ready));
+  async ready(): Promise<string[]> {
+    const { snapshots, constants } = this.#options;
+    const addresses = (this.#addresses = await Promise.all(this.#nodes.map(ready)));
     // By now, the nodes of the program's last run have noticed its end. No actor starts before ours know each other.
     if (snapshots !== undefined) await whenSnapshotsAreStored(this.#dir, tableOf(constants).drain);
-    for (const node of this.#nodes) node.meet(addresses);
-    // What a node prints before it fails to start is part of the error.
-    if (output) for (const node of this.#nodes) node.show(print);
+    for (const node of this.#nodes) this.#admit(node);
+    await this.#write(join(this.#dir, announcementFile), announcement(addresses, this.#module));
     return addresses;
+  }
+
+  async supervise(cluster: Cluster): Promise<void> {
+    const gaveUp = (node: string, trouble: ClusterError): void => {
+      this.#report('error', trouble.text, { node });
+      const info = orUndefined(() => cluster.nodes())?.find(({ id }) => id === node);
+      if (info !== undefined) cluster.emit('trouble', { ...info, trouble });
+    };
+    const supervised = this.#setups.map((setup, at) =>
+      superviseNode(this.#nodes[at] as NodeProcess, {
+        restart: (signal) => this.#restart(setup, at, signal),
+        warn: (message, facts) => this.#report('warn', message, { node: setup.id, ...facts }),
+        gaveUp: (error) => gaveUp(setup.id, error),
+      }),
+    );
+    this.#supervisors = await Promise.all(supervised);
+  }
+
+  /** The node gets its old address, which the service, its guardian and the other nodes keep dialling. */
+  async #restart(setup: NodeProcessOptions, at: number, signal: AbortSignal): Promise<NodeProcess> {
+    // Systems remove old temporary files, also those of a running service.
+    await privateDirectory(this.#dir);
+    for (const [path, text] of this.#files) if (!existsSync(path)) await this.#write(path, text);
+    signal.throwIfAborted();
+    const args = [...(setup.args ?? []), `--listen=${this.#addresses[at]}`];
+    const node = (this.#nodes[at] = new NodeProcess({ ...setup, args }));
+    try {
+      await ready(node);
+      signal.throwIfAborted();
+    } catch (error) {
+      await node.stop();
+      throw error;
+    }
+    this.#admit(node);
+    return node;
+  }
+
+  #admit(node: NodeProcess): void {
+    node.meet(this.#addresses);
+    // What a node prints before it fails to start is part of the error.
+    if (this.#options.output !== false) node.show(print);
+  }
+
+  #followSaves(): void {
+    const answer = watched();
+    if (answer === 'no') return;
+    const what = answer === 'yes' ? 'the nodes load it again' : 'the old code runs until "muster reload --all"';
+    const saved = (): void => {
+      this.#report('warn', `the jobs module has changed; ${what}`, { module: this.#module });
+      if (answer === 'yes') for (const node of this.#nodes) void whenStarted(node).then(() => node.reload());
+    };
+    followSaves(this.#module, this.#ending.signal, saved).catch((error: unknown) =>
+      this.#report('warn', 'changes of the jobs module are no longer noticed', { why: messageOf(error) }),
+    );
+  }
+
+  #write(path: string, text: string): Promise<void> {
+    this.#files.set(path, text);
+    return writeFile(path, text, { mode: 0o600 });
+  }
+
+  #report(level: 'warn' | 'error', msg: string, facts: object): void {
+    report({ level, msg, ...facts }, this.#options.logger);
+  }
+
+  /** Lets running background jobs finish. If the queues go with the nodes, those that wait run too. */
+  async finishQueues(cluster: Cluster, ms: number): Promise<void> {
+    const { dataDir, logs } = this.#options;
+    const { queuesAt } = await import('@muster/queue/client');
+    const isKept = logs === undefined ? dataDir !== undefined : logs.kind !== 'memory';
+    const queues = isKept ? [] : queuesAt(cluster.nodes()).map((name) => cluster.queue(name));
+    while (!this.#ending.signal.aborted) {
+      const all = await Promise.all(queues.map((queue) => queue.stats())).catch(() => undefined);
+      if (all) this.#unfinished = all.reduce((sum, one) => sum + one.waiting + one.delayed + one.running, 0);
+      if (all?.every(({ waiting, running, isPaused }) => running === 0 && (waiting === 0 || isPaused))) break;
+      await pause(queueLookMs, { clock: systemClock });
+    }
+    // The shutdown's own deadline must come first, or killed jobs would count as finished.
+    await this.leaveQueues(ms + 1_000);
   }
 
   /** May be called twice. */
@@ -226,16 +349,26 @@ class LocalNodes {
   }
 
   announceEnd(): void {
+    void this.#stopRestarting();
     for (const node of this.#nodes) node.announceEnd();
   }
 
-  async leaveQueues(): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
+  async leaveQueues(ms?: number): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.leaveQueues(ms)));
+  }
+
+  async #stopRestarting(): Promise<void> {
+    this.#ending.abort();
+    await Promise.all(this.#supervisors.map((supervisor) => supervisor.close()));
   }
 
   async #stop(): Promise<void> {
+    const unsupervised = this.#stopRestarting();
+    if (this.#unfinished > 0)
+      this.#report('warn', 'unfinished background jobs are lost; set dataDir to keep them', { jobs: this.#unfinished });
     await this.leaveQueues();
     await Promise.all(this.#nodes.map((node) => node.stop()));
+    await unsupervised;
     await removeTree(this.#dir);
   }
 }
@@ -267,16 +400,12 @@ function sourceMapsOf(module: string): string[] {
   }
 }
 
-/** A service whose error stream nobody reads any more goes on. Without a listener, a failed write would end it. */
-function print(text: string): void {
-  const { stderr } = process;
-  stderr.write(text, (error) => {
-    if (error && stderr.listenerCount('error') === 0) stderr.once('error', () => undefined);
-  });
+async function whenStarted(node: NodeProcess): Promise<void> {
+  if (node.address === '') await node.line(({ event }) => event === 'ready', startTime);
 }
 
 async function ready(node: NodeProcess): Promise<string> {
-  await node.line(({ event }) => event === 'ready', startTime);
+  await whenStarted(node);
   if (node.address === '') {
     const { endedBy, refused } = node;
     const errors = node.errors.replace(` (node ${node.id})`, '').trim();
@@ -301,7 +430,7 @@ function argsOf({
   const given = { executors, spares, objects: objectBudget };
   return [
     '--log-level',
-    'warn',
+    options.logger === undefined ? 'warn' : 'info',
     '--peers',
     'parent',
     ...(inline ? ['--inline'] : []),
@@ -311,11 +440,25 @@ function argsOf({
     ...execArgv.map((option) => `--node-options=${option.replaceAll(/[\s"\\]/g, '\\$&')}`),
     ...Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
     ...Object.entries(constants).flatMap(([name, value]) => ['--set', `${name}=${value}`]),
-    ...Object.entries(lanes).flatMap(([name, { concurrency = 64, queue }]) => [
+    ...Object.entries(lanes).flatMap(([name, { concurrency = 64, queue, limits = {} }]) => [
       '--lane',
       `${name}=${concurrency}${queue === undefined ? '' : `,${queue}`}`,
+      ...limitArgs(name, limits),
     ]),
   ];
+}
+
+/** A wrong limit only gets a warning, because released versions have started with it. */
+function limitArgs(lane: string, limits: NonNullable<LaneOptions['limits']>): string[] {
+  return Object.entries<number | undefined>({ ...limits }).flatMap(([name, most]) => {
+    try {
+      checkLimits({ [name]: most }, `The lane "${lane}"`);
+    } catch (error) {
+      warn(`${messageOf(error)} The limit is ignored.`);
+      return [];
+    }
+    return most === undefined ? [] : `--limit=${lane}:${name}=${name === 'cpu' ? most : Math.floor(most)}`;
+  });
 }
 
 function checked(options: LocalOptions): LocalOptions {
@@ -324,8 +467,7 @@ function checked(options: LocalOptions): LocalOptions {
   for (const [name, lane] of Object.entries(options.lanes ?? {})) {
     if (!isObject(lane))
       throw new ClusterError('bad_options', `The lane "${name}" must be like { concurrency: 4 }; got ${shown(lane)}.`);
-    // `argsOf` does not pass the limits of a lane on.
-    warnOfUnknown(lane as Omit<LaneOptions, 'limits'>, ['concurrency', 'queue'], 'a lane of Cluster.local');
+    warnOfUnknown(lane, ['concurrency', 'queue', 'limits'], 'a lane of Cluster.local');
   }
   return options;
 }

@@ -10,6 +10,8 @@ import { initOfChildren } from '@muster/worker';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Latest } from './latest.ts';
+import type { Logger, LogLine } from './report.ts';
+import { report } from './report.ts';
 
 /** One line of a node's history, as `muster-worker --json` prints it. */
 export interface HistoryLine {
@@ -36,6 +38,12 @@ export interface NodeProcessOptions {
   readonly args?: readonly string[];
   /** The constant `drain`, if they change it. */
   readonly drainMs?: number | undefined;
+  /** The service that hears of its warnings, and the surroundings in which that has started its first nodes. @internal */
+  readonly service?: {
+    readonly logger: Logger | undefined;
+    readonly cwd: string | undefined;
+    readonly env: NodeJS.ProcessEnv;
+  };
 }
 
 const command = new URL('./node-main.js', import.meta.url);
@@ -44,8 +52,8 @@ const command = new URL('./node-main.js', import.meta.url);
 const jsonFd = 4;
 
 /**
- * How the codes of warnings begin, such as of what this system cannot do and of files that others can read. Nobody reads the log of such a
- * node, so they become warnings of this process.
+ * How the codes of warnings begin, such as of what this system cannot do and of files that others can read. Without a logger,
+ * they become warnings of this process.
  */
 const warningPrefix = 'MUSTER_';
 
@@ -74,6 +82,9 @@ const losses: ReadonlyMap<string, string> = new Map([
 export class NodeProcess {
   readonly id: string;
   readonly dataDir: string;
+  /** Resolves when its process has exited. Those of its jobs may still hold its pipes. @internal */
+  readonly exited: Promise<unknown>;
+  readonly #service: NodeProcessOptions['service'];
   readonly #history: Latest<HistoryLine> = new Latest(mostLines);
   #address = '';
   readonly #child: ChildProcess;
@@ -88,8 +99,13 @@ export class NodeProcess {
   #show: ((text: string) => void) | undefined;
 
   constructor(options: NodeProcessOptions) {
-    warnOfUnknown(options, ['id', 'dataDir', 'temporary', 'secretFile', 'jobs', 'args', 'drainMs'], 'NodeProcess');
-    const { id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [], drainMs } = options;
+    warnOfUnknown(
+      options,
+      ['id', 'dataDir', 'temporary', 'secretFile', 'jobs', 'args', 'drainMs', 'service'],
+      'NodeProcess',
+    );
+    const { id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [], drainMs, service } = options;
+    this.#service = service;
     this.id = id;
     this.dataDir = dataDir;
     this.#savingMs = args.includes('--snapshots') ? (drainMs ?? constants().drain) : 0;
@@ -98,6 +114,8 @@ export class NodeProcess {
     const init = initOfChildren();
     this.#child = fork(ownFile(command), [temporary, ...own, ...args], {
       detached: true,
+      cwd: service?.cwd,
+      env: service?.env,
       ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
       ...(init && { execPath: init.path }),
       execArgv: init === undefined ? [] : [init.node],
@@ -108,6 +126,7 @@ export class NodeProcess {
     this.#closed = once(this.#child, 'close')
       .catch((error: unknown) => this.#fail(error))
       .then(() => (this.#warnOfDeath(), this.#wake()));
+    this.exited = new Promise((resolve) => this.#child.once('exit', resolve));
     this.#listen();
   }
 
@@ -177,14 +196,19 @@ export class NodeProcess {
     if (this.#child.connected) this.#child.send({ do: 'announce-end' }, () => undefined);
   }
 
-  /** Lets such a node give its queued jobs back, while the others still run. */
-  async leaveQueues(): Promise<void> {
+  /** Lets such a node load its jobs module again. @internal */
+  reload(): void {
+    if (this.#child.connected) this.#child.send({ do: 'reload' }, () => undefined);
+  }
+
+  /** Lets such a node give its queued jobs back, while the others still run. Running ones first get `ms` to finish. */
+  async leaveQueues(ms: number = 0): Promise<void> {
     if (this.#address === '' || !this.#child.connected) return;
     for (const held of this.#holding) held.ref();
     // Under `node --watch`, Node sends messages of its own.
     const left = new Promise<void>((done) => this.#child.on('message', (word) => word === 'left-queues' && done()));
-    this.#child.send({ do: 'leave-queues' }, () => undefined);
-    await within(Promise.race([left, this.#closed]), { ms: leavingPatience, clock: systemClock });
+    this.#child.send({ do: 'leave-queues', ms }, () => undefined);
+    await within(Promise.race([left, this.#closed]), { ms: ms + leavingPatience, clock: systemClock });
   }
 
   /** Ends it, and everything that it has started. */
@@ -217,7 +241,7 @@ export class NodeProcess {
   #warnOfDeath(): void {
     if (this.#savingMs === 0 || this.#address === '' || this.#child.exitCode === 0) return;
     const text = `The node ${this.id} has ended with ${this.endedBy}. Its actors may lack what they did after their last snapshots.`;
-    warnOnce(`death ${this.pid}`, text, 'MUSTER_ACTOR');
+    this.#logged({ level: 'warn', msg: text, code: 'MUSTER_ACTOR' }, `death ${this.pid}`);
   }
 
   /** Standard output, standard error, and the descriptor for JSON lines. They are sockets, whatever their types say. */
@@ -244,16 +268,24 @@ export class NodeProcess {
   #heard(text: string): void {
     const line = parsed(text);
     if (line === undefined) return;
-    if (!('event' in line)) {
-      if (typeof line.code === 'string' && line.code.startsWith(warningPrefix)) warnOnce(line.msg, line.msg, line.code);
-      // New executors run other code from now on.
-      if (line.msg.includes('their copies fail')) warnOnce(line.msg, line.msg, 'MUSTER_COPIES');
-      return this.#note(`${line.msg}\n`);
+    if (isLogLine(line)) {
+      if (line.level !== 'info') this.#note(`${line.msg}\n`);
+      return this.#logged(line);
     }
     if (line.event === 'ready') this.#address = line.address ?? '';
-    if (this.#savingMs > 0) warnOfLoss(line);
+    if (this.#savingMs > 0 && this.#service?.logger === undefined) warnOfLoss(line);
     this.#history.add(line);
     this.#wake();
+  }
+
+  /** `key`: what makes two warnings of the process the same. */
+  #logged(line: LogLine, key: string = line.msg): void {
+    const logger = this.#service?.logger;
+    // New executors run other code from now on.
+    const code = line.msg.includes('their copies fail') ? 'MUSTER_COPIES' : line['code'];
+    if (logger === undefined && typeof code === 'string' && code.startsWith(warningPrefix))
+      warnOnce(key, line.msg, code);
+    else if (this.#service !== undefined) report(line, logger);
   }
 
   #wake(): void {
@@ -269,9 +301,8 @@ function warnOfLoss({ event, ...facts }: HistoryLine): void {
   warnOnce(`${event} ${actor.split('/')[0]}`, `The actor ${actor} ${what}: ${cause ?? line}`, 'MUSTER_ACTOR');
 }
 
-interface LogLine {
-  readonly msg: string;
-  readonly code?: unknown;
+function isLogLine(line: HistoryLine | LogLine): line is LogLine {
+  return !('event' in line);
 }
 
 /** The last line of a node that was killed may be incomplete. */

@@ -18,6 +18,8 @@ export interface ActorContext {
   after(ms: number, run: () => unknown): Timer;
   record(event: readonly Fact[]): void;
   saved(): Promise<void>;
+  /** Writes to the node's log. Nodes of earlier builds lack it. */
+  warn?(what: 'failed' | 'trouble', facts: Readonly<Record<string, string | undefined>>): void;
 }
 
 /** A queue as its module has exported it. */
@@ -31,6 +33,7 @@ export interface Declared {
 
 const sweepMs = 1_000;
 const warnMs = 60_000;
+const maxReasonLength = 1_000;
 /** More than a queue can start, so the clock stays ahead of its fences. They are safe integers for a thousand years. */
 const fencesPerMs = 256;
 
@@ -56,9 +59,10 @@ export class Life {
       minFence: wallClock() * fencesPerMs,
       now: () => ({ monotonic: systemClock.now(), wall: wallClock() }),
       after: (ms, run) => ctx.after(ms, run),
-      record(facts) {
+      record: (facts) => {
         ctx.record(facts);
         figures.count(facts);
+        for (const fact of facts) this.#reportFailure(fact);
       },
     }));
     figures.show(owner);
@@ -138,9 +142,18 @@ export class Life {
     this.#ctx.after(ms, () => void this.#values.sweep().then(next, () => undefined));
   }
 
+  /** Nobody may be waiting for a job that has used up its attempts. */
+  #reportFailure(fact: Fact): void {
+    if (!((fact[0] === 'end' && fact[4] === 'failed') || (fact[0] === 'finish' && fact[3] === 'failed'))) return;
+    const [id, error] = [fact[1], fact[0] === 'end' ? fact[6] : fact[4]];
+    const why = error?.message.slice(0, maxReasonLength);
+    this.#ctx.warn?.('failed', { queue: this.#name, job: this.#table.find(id)?.name, id, why });
+  }
+
   #warn(text: string): void {
     if (systemClock.now() - this.#warnedAt < warnMs) return;
     this.#warnedAt = systemClock.now();
+    if (this.#ctx.warn) return this.#ctx.warn('trouble', { queue: this.#name, why: text });
     // oxlint-disable-next-line no-console -- what an actor prints is in the log of its node
     console.warn(`Queue ${this.#name}: ${text}`);
   }

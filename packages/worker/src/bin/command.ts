@@ -54,7 +54,7 @@ async function obey(signals: Signals): Promise<void> {
   const terminal = new Terminal();
   const node = await start(options, output);
   obeySignals(signals, { node, output, terminal, options }); // Set before the ready message, because its reader may end the node at once.
-  obeyParent(node, options);
+  obeyParent(node, options, output);
   reportEarlyExit(node);
   const { id, address, incarnation, jobs, health, metricsUrl: metrics } = node;
   const places = [
@@ -99,7 +99,9 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
     ...(options.snapshots !== undefined &&
       isStoreFile(options.snapshots) && { snapshots: readStoreFile('snapshots', options.snapshots) }),
     ...(options.logs !== undefined && isStoreFile(options.logs) && { logs: readStoreFile('logs', options.logs) }),
-    ...(hasParent(options) && { peers: new Promise((resolve) => fromParent('peers', resolve)) }),
+    ...(hasParent(options) && {
+      peers: new Promise((resolve) => fromParent('peers', ({ peers = [] }) => resolve(peers))),
+    }),
     savesAtClose: hasParent(options) && options.snapshots !== undefined,
     secret,
     log,
@@ -112,17 +114,24 @@ function hasParent({ peers }: WorkerOptions): boolean {
   return peers === 'parent' && process.send !== undefined;
 }
 
-function fromParent(order: 'peers' | 'leave-queues', obey: (peers: readonly string[]) => void): void {
-  process.on('message', (message: { readonly do?: string; readonly peers?: readonly string[] }) => {
-    if (message.do === order) obey(message.peers ?? []);
+interface ParentOrder {
+  readonly do?: 'peers' | 'leave-queues' | 'reload';
+  readonly peers?: readonly string[];
+  readonly ms?: number;
+}
+
+function fromParent(order: ParentOrder['do'], obey: (message: ParentOrder) => void): void {
+  process.on('message', (message: ParentOrder) => {
+    if (message.do === order) obey(message);
   });
 }
 
-function obeyParent(node: WorkerNode, options: WorkerOptions): void {
+function obeyParent(node: WorkerNode, options: WorkerOptions, output: Output): void {
   const answer = (): void => void process.send?.('left-queues', () => undefined);
-  const leave = (then: () => void): void => void node.leaveQueues().then(then);
+  const leave = (then: () => void, ms?: number): void => void node.leaveQueues(ms).then(then);
   if (!hasParent(options)) return;
-  fromParent('leave-queues', () => leave(answer));
+  fromParent('leave-queues', ({ ms }) => leave(answer, ms));
+  fromParent('reload', () => reloadAll(node, options, output));
   // The parent has died.
   process.on('muster:leave-queues', leave);
 }

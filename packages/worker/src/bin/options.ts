@@ -239,7 +239,10 @@ function limit(text: string): LaneLimit {
       `it must be NAME=VALUE or LANE:NAME=VALUE, with a NAME of ${Object.keys(limitKinds).join(', ')}`,
     );
   const known = name as LimitName;
-  const max = (limitKinds[known].unit === 'bytes' ? byteSize : whole(0))(value, 'limit', text);
+  const isFraction = known === 'cpu' && /^\d+\.\d+$/.test(value);
+  const max = isFraction
+    ? Number(value)
+    : (limitKinds[known].unit === 'bytes' ? byteSize : whole(0))(value, 'limit', text);
   try {
     checkLimits({ [known]: max }, 'It');
   } catch (error) {

@@ -57,6 +57,8 @@ export interface ActorContext {
   record(...events: readonly unknown[]): void;
   /** Waits for the log of a durable actor, like `saved` in a handler. */
   saved(): Promise<void>;
+  /** How a queue writes a warning to the node's log. @internal */
+  warn?(what: 'failed' | 'trouble', fields: { readonly queue: string }): void;
 }
 
 /** Changes the state of a durable actor. */

@@ -129,13 +129,13 @@ export class QueueRunner {
   }
 
   /** Lets the jobs finish within their share of a drain. The runner stays, to carry logs away. Undefined: there is none. */
-  finish(drainMs: number): Promise<unknown> | undefined {
+  finish(drainMs: number, share: number = drainShare): Promise<unknown> | undefined {
     const { clock, constants } = this.#around;
     const runner = this.#respawner.current;
     this.#isLeaving = true;
     this.#respawner.stopRestarting();
     if (runner === undefined) return undefined;
-    const ms = drainShare * drainMs;
+    const ms = share * drainMs;
     send(runner.child, { do: 'finish', ms });
     return within(runner.finished, { ms: ms + constants.killGrace + reportMs, clock, holdsProcess: true });
   }

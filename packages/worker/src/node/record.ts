@@ -24,6 +24,8 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
   ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],
   ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
   ['actor-said', ['warn', 'an actor reported a problem']],
+  ['queue-said', ['warn', 'a queue reported a problem']],
+  ['queued-job-failed', ['error', 'a background job has failed for good']],
   ['poisoned', ['warn', 'a job repeatedly killed its executors, and is refused with these arguments for a while']],
 ]);
 

@@ -41,9 +41,9 @@ export interface WorkerNode {
   drain(ms?: number): Promise<void>;
   /**
    * Kills the node's queued jobs, gives them back to their queues, and takes no more. `close` does so too. Call it first for all nodes that
-   * close together, so that each can still reach the queues.
+   * close together, so that each can still reach the queues. Running jobs first get `ms` milliseconds to finish; default 0.
    */
-  leaveQueues(): Promise<void>;
+  leaveQueues(ms?: number): Promise<void>;
   /**
    * Ends links, jobs and executors at once. Actors have only 500 ms for their last snapshots, so `drain` a node with such actors. Resolves when
    * no process of the node is left. May be called twice.
@@ -86,7 +86,7 @@ export async function startNodeBeside(work: () => void, options: NodeOptions): P
     metrics: () => tree.metrics(),
     reloadTls: async () => listener.reload?.(),
     drain: (ms = constants.drain) => tree.drain(ms),
-    leaveQueues: () => tree.leaveQueues(),
+    leaveQueues: (ms) => tree.leaveQueues(ms),
     close: () => tree.close(),
     closed: tree.ended,
   };

@@ -177,7 +177,8 @@ export class NodeTree {
     this.#log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
   }
 
-  async leaveQueues(): Promise<void> {
+  async leaveQueues(ms: number = 0): Promise<void> {
+    if (ms > 0) await this.#runner.finish(ms, 1);
     this.agent.jobs.termination.isLenient = this.#options.savesAtClose === true;
     await this.#runner.close();
   }

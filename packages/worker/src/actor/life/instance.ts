@@ -28,7 +28,7 @@ export interface InstanceOptions {
   /** Handles the log operations of a durable actor. */
   readonly operate: (operation: string, payload: Uint8Array) => Promise<Uint8Array>;
   /** Receives log lines of the actor. */
-  readonly said: (line: unknown) => void;
+  readonly said: (event: string, facts: object) => void;
   readonly clock: Clock;
   /** Called synchronously when its state is ready. */
   readonly up: (instance: Instance) => void;
@@ -368,7 +368,7 @@ export class Instance implements Running {
         else this.executor.answer(request, false, noObjects);
       },
       notice: (task, { lines }) => {
-        for (const line of lines) this.#options.said(textOf(line));
+        for (const line of lines) this.#options.said(...eventOf(line));
         this.executor.noted(task, true);
       },
       printed: () => undefined,
@@ -382,10 +382,15 @@ export class Instance implements Running {
 }
 
 /** User code shares the executor, so a line may be any value. */
-function textOf(line: Uint8Array): string {
+function eventOf(line: Uint8Array): [event: string, facts: object] {
   try {
-    return JSON.stringify(lineCodec.unpack(line)).slice(0, maxLineLength);
+    const said = lineCodec.unpack(line) as { readonly message?: unknown; readonly fields?: Record<string, unknown> };
+    const { queue, job, id, why } = said.fields ?? {};
+    if (queue === undefined) return ['actor-said', { line: JSON.stringify(said).slice(0, maxLineLength) }];
+    const short = (value: unknown): unknown => (typeof value === 'string' ? value.slice(0, maxLineLength) : undefined);
+    const facts = { queue: short(queue), job: short(job), id: short(id), why: short(why) };
+    return [said.message === 'failed' ? 'queued-job-failed' : 'queue-said', facts];
   } catch {
-    return 'an invalid line';
+    return ['actor-said', { line: 'an invalid line' }];
   }
 }

@@ -352,7 +352,7 @@ export class LiveActor {
       checked: (instance, cause) => this.#checked(instance, cause),
       storeSnapshot: (snapshot) => (this.#core.saved(), this.#persistence.snapshots.store(snapshot)),
       operate: (operation, payload) => this.#persistence.operate(operation, payload),
-      said: (line) => note('actor-said', { actor: this.name, line }),
+      said: (event, facts) => note(event, { actor: this.name, ...facts }),
     };
   }
 

@@ -436,6 +436,7 @@ export class ActorTask extends RunningTask {
       after: (ms, run) => ((this.#usesTimers = true), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
       saved: () => this.saved(this),
+      warn: (message, fields) => this.#log(message, fields),
     };
   }
 

@@ -1,0 +1,59 @@
+import { anInteger, checkOptions, isDoneWithin, pause, type Clock, type Rules } from '@muster/base';
+import { Server } from 'node:net';
+import type { Coordinator } from '../hub/coordinator.ts';
+import { cutConnections, drainServer } from './drain-server.ts';
+
+/** Options of `cluster.shutdown`. */
+export interface ShutdownOptions {
+  /**
+   * Your HTTP server, or several: what `listen` of Express or Koa or `serve` of Hono returns, or Fastify's `app.server`. It stops listening, and
+   * answers its requests before the cluster closes. Default: none.
+   */
+  readonly server?: Server | readonly Server[];
+  /** Milliseconds after which unfinished work is stopped. Default 20,000. */
+  readonly timeout?: number;
+}
+
+const rules: Rules<ShutdownOptions> = {
+  server: {
+    holds: (given) => [given].flat().every((server) => server instanceof Server),
+    is: 'a server of Node, or a list of them (with Fastify: app.server)',
+  },
+  timeout: anInteger(0, 2 ** 30),
+};
+
+const lookMs = 25;
+
+/** Does the work of `cluster.shutdown`. @throws ClusterError `bad_options`, at once */
+export function shutdown(
+  coordinator: Coordinator,
+  options: ShutdownOptions,
+  close: () => Promise<void>,
+): Promise<boolean> {
+  checkOptions(options, rules, { of: 'shutdown' });
+  const { timeout: ms = 20_000, server = [] } = options;
+  const servers = [server].flat();
+  const { seams, closed: signal } = coordinator;
+  const { clock } = seams;
+  const deadline = clock.now() + ms;
+  coordinator.leaving.abort();
+
+  // In this order, because an HTTP request may still call a job, and either may wait for a queued one.
+  const finish = async (): Promise<void> => {
+    await Promise.all(servers.map((one) => drainServer(one, clock, signal)));
+    await whenIdle(coordinator, clock);
+    if (!signal.aborted) await seams.finishing?.(Math.max(0, deadline - clock.now()));
+    await whenIdle(coordinator, clock);
+  };
+  return isDoneWithin(finish(), { ms, clock, signal, holdsProcess: true })
+    .finally(close)
+    .finally(() => servers.forEach(cutConnections));
+}
+
+/** It looks twice, since a caller that was just answered may make its next request. */
+async function whenIdle(coordinator: Coordinator, clock: Clock): Promise<void> {
+  for (let idleLooks = 0; idleLooks < 2 && !coordinator.closed.aborted;) {
+    await pause(lookMs, { clock });
+    idleLooks = coordinator.isBusy ? 0 : idleLooks + 1;
+  }
+}

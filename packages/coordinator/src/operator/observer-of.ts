@@ -1,0 +1,18 @@
+import { coordinatorOf } from '../children/errand.ts';
+import { isNodeSource } from '../members/node-source.ts';
+import { operate, type Operator } from './operator.ts';
+
+/**
+ * An observer of the nodes of a cluster handle, and a signal that is aborted when that handle begins to shut down or close. Undefined: the
+ * handle does not suffice, because an observer needs its own certificate and its own source of nodes.
+ */
+export function observerOf(
+  cluster: object,
+): { readonly observer: Operator; readonly leaving: AbortSignal } | undefined {
+  const coordinator = coordinatorOf.get(cluster);
+  if (coordinator === undefined) return undefined;
+  const { nodes, secret, tls, constants = {} } = coordinator.options;
+  if (tls !== undefined || isNodeSource(nodes)) return undefined;
+  const addresses = nodes.flatMap((node) => [node].flat().slice(0, 1));
+  return { observer: operate({ nodes: addresses, secret, constants }), leaving: coordinator.leaving.signal };
+}

@@ -1,0 +1,49 @@
+/* oxlint-disable no-restricted-globals -- this shell tells where its process runs */
+// How commands find a `Cluster.local`. The file is in the cluster's temporary directory, which is private and goes with the nodes. The
+// project's folder may be read-only, or watched.
+import { orUndefined } from '@muster/base';
+import { ownUser } from '@muster/base/files';
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { markedIn } from './marks.ts';
+
+export const announcementFile = 'cluster.json';
+
+interface Announcement {
+  readonly pid: number;
+  readonly nodes: readonly string[];
+  readonly projects: readonly unknown[];
+}
+
+/** The text of the file. The cluster belongs to the projects of its jobs module and of the service's main module. */
+export function announcement(nodes: readonly string[], jobs: string): string {
+  const projects = [jobs, process.argv[1] ?? jobs].map((file) =>
+    orUndefined(() => projectOf(dirname(realpathSync(file)))),
+  );
+  return JSON.stringify({ pid: process.pid, nodes, projects } satisfies Announcement);
+}
+
+/** The running clusters of this user that belong to the project of the working directory. `secret`: the path of a file. */
+export function localClusters(): (Announcement & { readonly secret: string })[] {
+  const names = orUndefined(() => readdirSync(tmpdir()))?.filter((name) => name.startsWith('muster-local-')) ?? [];
+  return names.flatMap((name) => {
+    const dir = join(tmpdir(), name);
+    const found = orUndefined(() => announcedIn(dir));
+    return found === undefined ? [] : { ...found, secret: join(dir, 'secret') };
+  });
+}
+
+function announcedIn(dir: string): Announcement | undefined {
+  const { uid } = lstatSync(dir);
+  if (uid !== (ownUser() ?? uid) || markedIn(dir, 'serving') === undefined) return undefined;
+  const found = JSON.parse(readFileSync(join(dir, announcementFile), 'utf8')) as Announcement;
+  return found.projects.includes(projectOf(realpathSync('.'))) ? found : undefined;
+}
+
+/** The nearest folder with a package.json, or else the folder itself. */
+function projectOf(folder: string): string {
+  for (let dir = folder; dir !== dirname(dir); dir = dirname(dir))
+    if (existsSync(join(dir, 'package.json'))) return dir;
+  return folder;
+}

@@ -1,0 +1,38 @@
+import { printable } from '@muster/base/text';
+
+/** The part of pino's interface that `Cluster.local` uses. Fastify's `app.log` and `console` have it too. */
+export interface Logger {
+  info(fields: object, message: string): void;
+  warn(fields: object, message: string): void;
+  error(fields: object, message: string): void;
+}
+
+/** A line of a node's log, or about a node. */
+export interface LogLine {
+  readonly level: string;
+  readonly msg: string;
+  readonly [fact: string]: unknown;
+}
+
+/** Passes on warnings and errors, and to a logger also what jobs log. */
+export function report({ level, msg, time: _, ...facts }: LogLine, logger: Logger | undefined): void {
+  const isProblem = level === 'warn' || level === 'error';
+  // The node's own line about a failed job has a reference too, and a code.
+  if (!isProblem && !('ref' in facts && !('code' in facts))) return;
+  try {
+    if (logger !== undefined) return logger[isProblem ? level : 'info'](facts, msg);
+  } catch {
+    // Its stream may have ended before the cluster. That must not crash the service.
+  }
+  const details = Object.entries(facts).map(([name, value]) => ` ${name}=${JSON.stringify(value)}`);
+  if (isProblem) print(`muster: ${printable(msg + details.join(''))}\n`);
+}
+
+/** A service whose error stream nobody reads any more goes on. Without a listener, a failed write would end it. */
+export function print(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- this shell prints what nodes and jobs say
+  const { stderr } = process;
+  stderr.write(text, (error) => {
+    if (error && stderr.listenerCount('error') === 0) stderr.once('error', () => undefined);
+  });
+}

@@ -1,0 +1,178 @@
+import { Cluster, type LocalOptions } from 'muster';
+import { dashboard } from '@muster/dashboard';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { Agent, createServer, get, type IncomingMessage } from 'node:http';
+import { createRequire } from 'node:module';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { spawnNode } from '../harness/child.ts';
+import { Lab } from '../harness/lab.ts';
+import { root } from '../harness/root.ts';
+import { failureOf, until } from '../harness/wait.ts';
+
+const lab = new Lab({ timeouts: 'real' });
+afterAll(() => lab.close());
+
+const built = (file: string): string => join(root, 'packages/muster/dist', file);
+const plainJobs = `
+  import { existsSync, writeFileSync } from 'node:fs';
+  import { setTimeout as sleep } from 'node:timers/promises';
+  export const pid = async (_, ctx) => (ctx.log('asked'), process.ppid);
+  export const fail = async () => { throw new Error('no paper'); };
+  export const long = async () => 'x'.repeat(200_000);
+  export async function pass(gate) {
+    writeFileSync(gate + '.reached', '');
+    while (!existsSync(gate)) await sleep(20);
+    await sleep(300);
+    writeFileSync(gate + '.passed', '');
+    return 'passed';
+  }`;
+const withQueue = `${plainJobs}
+  import { queue } from '${pathToFileURL(built('queue.js')).href}';
+  export const work = queue({ attempts: 1, concurrency: 1 });`;
+
+function project(code: string): string {
+  const folder = mkdtempSync(join(lab.dir, 'project-'));
+  writeFileSync(join(folder, 'package.json'), '{}');
+  writeFileSync(join(folder, 'jobs.mjs'), code);
+  return folder;
+}
+
+async function embed(code: string, options: Partial<LocalOptions> = {}) {
+  const folder = project(code);
+  const lines: string[] = [];
+  const at = (level: string) => (fields: object, message: string) =>
+    void lines.push(`${level} ${message} ${JSON.stringify(fields)}`);
+  const logger = { info: at('info'), warn: at('warn'), error: at('error') };
+  const cluster = await Cluster.local({ jobs: join(folder, 'jobs.mjs'), nodes: 1, spares: 0, logger, ...options });
+  onTestFinished(() => cluster.close());
+  const logged = (pattern: RegExp) =>
+    until(`the log has ${pattern}`, () => lines.find((line) => pattern.test(line)), 40_000);
+  return { cluster, folder, logged, gate: join(folder, 'gate') };
+}
+
+describe('Cluster.local in a service', () => {
+  it('restarts a killed node with its queue, and tells the logger and commands what goes wrong', async () => {
+    const { cluster, folder, logged } = await embed(withQueue);
+    const queue = cluster.queue('work');
+    await queue.pause();
+    const { id } = await queue.add('fail', undefined);
+    process.kill((await cluster.call('pid')) as number, 'SIGKILL');
+    await logged(/^warn a node is down, and restarts.*n1.*SIGKILL/);
+    await queue.resume();
+    expect(await logged(/^error a background job has failed for good.*"job":"fail".*no paper/)).toContain(id);
+    await cluster.call('pid');
+    await logged(/^info asked .*"job":"pid"/);
+
+    const command = async (name: string, cwd: string): Promise<string> => {
+      const child = spawnNode([built('bin/muster.js'), name, '--timeout', '30000'], { cwd });
+      await child.ended;
+      return child.output + child.errors;
+    };
+    expect(await command('errors', folder)).toContain('no paper');
+    expect(await command('queue', folder)).toMatch(/^work +0/m);
+    expect(await command('status', project(''))).toContain('--nodes is missing');
+  }, 120_000);
+
+  it('applies the limits of a lane, and has a dashboard that closes with it', async () => {
+    const { cluster } = await embed(plainJobs, { lanes: { default: { limits: { bytes: 100_000, cpu: 30.5 } } } });
+    expect(await failureOf(cluster.call('long'))).toMatchObject({ code: 'limit', detail: 'bytes' });
+    const page = dashboard({ cluster });
+    const ask = (): Promise<Response> => page.fetch(new Request('http://127.0.0.1/ops/api/jobs'));
+    expect(await (await ask()).json()).toMatchObject({ missing: [] });
+    await cluster.close();
+    expect((await ask()).status).toBe(503);
+  });
+
+  it.each([
+    ['node --watch', ['--watch']],
+    ['tsx watch', [createRequire(import.meta.url).resolve('tsx-for-tests/cli'), 'watch']],
+  ])(
+    'runs saved jobs under %s, and says so on standard error',
+    async (_, watcher) => {
+      const cwd = project(`export { version } from './version.mjs';`);
+      const save = (version: string): void =>
+        writeFileSync(join(cwd, 'version.mjs'), `export const version = async () => '${version}';`);
+      save('first');
+      writeFileSync(
+        join(cwd, 'main.mjs'),
+        `import { Cluster } from '${pathToFileURL(built('index.js')).href}';
+      const cluster = await Cluster.local({ jobs: 'jobs.mjs', nodes: 1, spares: 0 });
+      for (;;) console.log(await cluster.call('version'), await new Promise((go) => setTimeout(go, 100)));`,
+      );
+      const service = spawnNode([...watcher, 'main.mjs'], { cwd, env: lab.env });
+      onTestFinished(async () => void (service.signal('SIGTERM'), await service.ended));
+      await until('it runs', () => service.output.includes('first'), 50_000);
+      save('second');
+      await until('it runs the new code', () => service.output.includes('second'), 50_000);
+      expect(service.errors).toContain('muster: the jobs module has changed');
+    },
+    120_000,
+  );
+});
+
+describe('A shutdown', () => {
+  const timeout = 50_000;
+
+  it('answers a request that needs further calls, and one that follows on its connection', async () => {
+    const { cluster, gate } = await embed(plainJobs);
+    const server = createServer(
+      (_, res) =>
+        void cluster
+          .call('pass', gate)
+          .then(() => cluster.call('pass', gate))
+          .catch(String)
+          .then((value) => res.end(value)),
+    );
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const to = {
+      host: '127.0.0.1',
+      port: (server.address() as AddressInfo).port,
+      agent: new Agent({ keepAlive: true, maxSockets: 1 }),
+    };
+    const ask = async (): Promise<string> => {
+      const [response] = (await once(get(to), 'response')) as [IncomingMessage];
+      return `${await text(response)} ${response.headers.connection}`;
+    };
+    const answers = Promise.all([ask(), ask()]);
+    await once(server, 'request');
+    const shutdown = cluster.shutdown({ server, timeout });
+    expect(server.listening).toBe(false);
+    writeFileSync(gate, '');
+    expect([await answers, await shutdown]).toEqual([['passed keep-alive', 'passed close'], true]);
+    expect(await failureOf(cluster.call('pid'))).toMatchObject({ code: 'closed' });
+  });
+
+  it('stops a request that outlasts its timeout, and can follow one with a wrong option', async () => {
+    const { cluster, gate } = await embed(plainJobs);
+    const failure = failureOf(cluster.call('pass', gate));
+    expect(await failureOf(cluster.shutdown({ server: {} as never }))).toMatchObject({ code: 'bad_options' });
+    expect(await Promise.all([cluster.shutdown({ timeout: 500 }), cluster.shutdown()])).toEqual([false, false]);
+    expect(await failure).toMatchObject({ code: 'closed' });
+  });
+
+  it('lets a running background job finish', async () => {
+    const { cluster, gate } = await embed(withQueue, { dataDir: join(lab.dir, 'kept') });
+    await cluster.queue('work').add('pass', gate);
+    await until('it runs', () => existsSync(`${gate}.reached`), timeout);
+    const shutdown = cluster.shutdown({ timeout });
+    writeFileSync(gate, '');
+    expect([await shutdown, existsSync(`${gate}.passed`)]).toEqual([true, true]);
+  });
+
+  it('runs the waiting jobs of a temporary queue, and warns of those that are not due', async () => {
+    const { cluster, gate, logged } = await embed(withQueue);
+    const queue = cluster.queue('work');
+    await queue.add('pid', undefined, { delay: 3_600_000 });
+    const gates = [gate, `${gate}2`];
+    for (const one of gates) await queue.add('pass', one);
+    const shutdown = cluster.shutdown({ timeout });
+    for (const one of gates) writeFileSync(one, '');
+    expect([await shutdown, existsSync(`${gate}2.passed`)]).toEqual([true, true]);
+    await logged(/^warn unfinished background jobs are lost.*"jobs":1/);
+  });
+});
