@@ -35,11 +35,11 @@ describe('The program in', () => {
   });
 
   it('the guide to services answers, says when it cannot, answers again, and ends by itself on SIGTERM', async () => {
-    const page = 'docs/guides/embed-in-a-service.md';
-    const node = await lab.node('service', { jobs: printed.path(page, 'jobs.mjs') });
+    const page = 'docs/guides/http.md';
+    const node = await lab.node('service', { jobs: printed.path(page, 'jobs.ts') });
     const port = await freePort();
     const env = { NODES: node.address, SECRET: lab.secretFile, PORT: String(port) };
-    const service = start([printed.path(page, 'service.mjs')], env);
+    const service = start([printed.path(page, 'service.ts')], env);
     const ask = (): Promise<Response | undefined> =>
       fetch(`http://127.0.0.1:${port}/cities?q=Ber`).catch(() => undefined);
     const answer = await until('the service answers', ask);
@@ -52,7 +52,7 @@ describe('The program in', () => {
     await until('the service says that its node is lost', () => service.errors.includes('is dialling'));
     // It waits for the node as long as it may, which is less than the 5 s after which a node counts as lost.
     expect((await ask())?.status).toBe(504);
-    const again = { jobs: printed.path(page, 'jobs.mjs'), args: ['--listen', node.address] };
+    const again = { jobs: printed.path(page, 'jobs.ts'), args: ['--listen', node.address] };
     await lab.node('service', again);
     await until('the service answers again', async () => (await ask())?.ok);
     service.signal('SIGTERM');

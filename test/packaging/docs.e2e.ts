@@ -40,7 +40,7 @@ const runApart = [
   'docs/guides/background-jobs.md: reports.mjs',
   'docs/guides/beyond-one-machine.md: main.mjs',
   'docs/guides/dashboard.md: service.mjs',
-  'docs/guides/embed-in-a-service.md: service.mjs',
+  'docs/guides/http.md: service.ts',
   'docs/guides/look-into-a-cluster.md: look.mjs',
   'docs/guides/monitor-a-cluster.md: telemetry.mjs',
   'docs/guides/nodes-that-dial.md: service.mjs',

@@ -22,10 +22,10 @@ async function service(project: string, env: NodeJS.ProcessEnv = {}) {
   return { ask, program };
 }
 
-async function end(program: Child): Promise<void> {
+async function end(program: Child, errors: unknown = ''): Promise<void> {
   program.signal('SIGTERM');
   const { code } = await within('the service has ended', 25_000, program.ended);
-  expect([program.errors, code]).toEqual(['', 0]);
+  expect([program.errors, code]).toEqual([errors, 0]);
 }
 
 const rowsOf = (body: string) =>
@@ -68,6 +68,7 @@ describe('The example log-search', () => {
 
 describe('The example uploads', () => {
   it('archives an accepted upload, although its attempts fail and the service is killed', async () => {
+    expect(compile('uploads')).toBe('');
     const folder = join(copies, 'uploads');
     writeFileSync(join(folder, 'OFFLINE'), '');
     const first = await service('uploads');
@@ -87,7 +88,7 @@ describe('The example uploads', () => {
     expect(await ask(`/uploads/${empty.id}/progress`)).toMatch(/"failed","errors":\["The upload is empty."\]}\n$/);
     expect(await ask('/uploads/nothing/progress')).toContain('never added');
     expect(JSON.parse(await ask('/uploads'))).toMatchObject({ failed: 1, schedules: [{ name: 'nightly' }] });
-    await end(program);
+    await end(program, expect.stringMatching(/^{.*The upload is empty.*failed for good"}\n$/));
   });
 });
 

@@ -19,8 +19,4 @@ const server = createServer(async (req, res) => {
 });
 server.listen(Number(PORT), '127.0.0.1', () => console.log(`http://127.0.0.1:${PORT}/home`));
 
-for (const signal of ['SIGTERM', 'SIGINT'])
-  process.once(signal, async () => {
-    server.close();
-    await cluster.close();
-  });
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => void cluster.shutdown({ server }));

@@ -1,13 +1,13 @@
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import type { JobContext } from 'muster';
 import { queue } from 'muster/queue';
 
-const folder = fileURLToPath(new URL('archive', import.meta.url));
-const offline = new URL('OFFLINE', import.meta.url);
+const folder = 'archive';
 const steps = 10;
 
 export const uploads = queue({
@@ -19,30 +19,36 @@ export const uploads = queue({
 });
 
 /** Compresses an upload into the archive. It may run again after a crash, so it always writes the same file. */
-export async function archive({ bytes }, ctx) {
+export async function archive({ path }: { path: string }, ctx: JobContext) {
+  const bytes = await readFile(path);
   if (bytes.length === 0) throw Object.assign(new Error('The upload is empty.'), { final: true }); // no retry
-  if (existsSync(offline)) throw new Error('The archive is offline.');
+  if (existsSync('OFFLINE')) throw new Error('The archive is offline.');
 
   for (let step = 0; step < steps; step += 1) {
     ctx.progress({ percent: (100 * step) / steps });
     await sleep(200); // stands for your slow work
   }
   const packed = gzipSync(bytes);
-  const file = `${ctx.queued.id}.gz`;
+  const file = `${ctx.queued?.id}.gz`;
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, `${file}.part`), packed, { flush: true });
   await rename(join(folder, `${file}.part`), join(folder, file));
   return { file, bytes: packed.length };
 }
 
-/** Removes what is older than so many days. */
-export async function tidy({ days }) {
+export async function checksum(bytes: Uint8Array) {
+  return { sha256: createHash('sha256').update(bytes).digest('hex') };
+}
+
+/** Removes uploads and archives that are older than so many days. */
+export async function tidy({ days }: { days: number }) {
   let removed = 0;
-  for (const name of existsSync(folder) ? await readdir(folder) : []) {
-    const { mtimeMs } = await stat(join(folder, name));
-    if (Date.now() - mtimeMs < days * 86_400_000) continue;
-    await rm(join(folder, name));
-    removed += 1;
-  }
+  for (const dir of ['incoming', folder].filter((one) => existsSync(one)))
+    for (const name of await readdir(dir)) {
+      const { mtimeMs } = await stat(join(dir, name));
+      if (Date.now() - mtimeMs < days * 86_400_000) continue;
+      await rm(join(dir, name));
+      removed += 1;
+    }
   return { removed };
 }

@@ -1,0 +1,152 @@
+import { operate } from '@muster/coordinator';
+import { freePort } from '@muster/rigs/servers';
+import { processesWith } from '@muster/testkit/chaos';
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { Agent, request, type IncomingMessage } from 'node:http';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { afterAll, expect, it } from 'vitest';
+import { examplesIn } from '../harness/examples.ts';
+import { Lab } from '../harness/lab.ts';
+import { until } from '../harness/wait.ts';
+
+const lab = new Lab({ timeouts: 'real' });
+afterAll(() => lab.close());
+const { copies, node, wordsOf, compile } = examplesIn(lab);
+
+const port = await freePort();
+const agent = new Agent({ keepAlive: true });
+const large = Buffer.alloc(20_000_000, 'an upload');
+const accepted: string[] = [];
+let answered = 0;
+
+/** Makes the service print its live memory at SIGUSR2. */
+const probe = `process.on('SIGUSR2', () => (gc(), setTimeout(() => {
+  gc();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  console.log('memory', heapUsed + arrayBuffers);
+}, 200)));`;
+
+async function startService() {
+  const words = ['--expose-gc', '--import', `data:text/javascript,${encodeURIComponent(probe)}`, ...wordsOf('uploads')];
+  const service = node('uploads', words, { PORT: String(port), NODE_OPTIONS: '' });
+  await until('the service listens', () => service.output.includes('/uploads'), 60_000);
+  return service;
+}
+
+const send = (path: string, body: Buffer) =>
+  request({ host: '127.0.0.1', port, path, method: 'POST', agent }).end(body);
+
+async function post(
+  path: string,
+  body: Buffer,
+): Promise<{ status?: number | undefined; id?: string; sha256?: string }> {
+  const [response] = (await once(send(path, body), 'response')) as [IncomingMessage];
+  answered += 1;
+  return { status: response.statusCode, ...((await json(response)) as object) };
+}
+
+async function checksum(body: Buffer, mayBeDown = false): Promise<void> {
+  const answer = await post('/checksum', body);
+  if (mayBeDown && answer.status === 503) return;
+  assert.deepEqual(answer, { status: 200, sha256: createHash('sha256').update(body).digest('hex') });
+}
+
+async function upload(): Promise<void> {
+  const { status, id = '' } = await post('/uploads', large);
+  assert.equal(status, 202);
+  accepted.push(id);
+}
+
+async function leave(body: Buffer): Promise<void> {
+  const sent = send('/checksum', body).on('error', () => undefined);
+  await once(sent, 'finish');
+  sent.destroy();
+}
+
+const clients = (run: () => Promise<unknown>): Promise<unknown> => Promise.all(Array.from({ length: 8 }, run));
+
+/** 5,000 small requests, three large ones, and clients that leave. `kill` is called in the middle. */
+async function round(kill?: () => void): Promise<void> {
+  let next = 0;
+  const small = clients(async () => {
+    for (let n = next++; n < 5_000; n = next++) {
+      if (n === 2_500) kill?.();
+      if (n % 100 === 0) await leave(Buffer.from('never mind'));
+      await checksum(Buffer.from(`request ${n}`), kill !== undefined);
+    }
+  });
+  await Promise.all([small, upload(), checksum(large, kill !== undefined), leave(large)]);
+}
+
+const agents = (): number[] =>
+  processesWith(lab.mark).flatMap(({ pid, command }) => (command.includes('node-main') ? pid : []));
+const areArchived = (): boolean => accepted.every((id) => existsSync(join(copies, `uploads/archive/${id}.gz`)));
+const descriptorsOf = (pid: number): number => readdirSync(`/proc/${pid}/fd`).length;
+const residentMb = (pid: number): number =>
+  Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1e3;
+
+async function whenNoObjectIsLeft(): Promise<void> {
+  const dir = join(lab.temporary, readdirSync(lab.temporary).find((name) => name.startsWith('muster-local-')) ?? '');
+  const { nodes } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8')) as { nodes: string[] };
+  await using observer = operate({ nodes, secret: readFileSync(join(dir, 'secret'), 'utf8') });
+  const counts = async (): Promise<string> =>
+    (await observer.objects()).answers.map(({ value }) => value.objects).join();
+  await until('both nodes have no object', async () => (await counts()) === '0,0', 60_000);
+}
+
+async function usageOf(service: Awaited<ReturnType<typeof startService>>) {
+  await until('all uploads are archived', areArchived, 120_000);
+  await whenNoObjectIsLeft();
+  const from = service.output.length;
+  service.signal('SIGUSR2');
+  const bytes = await until('it tells its memory', () => /memory (\d+)\n/.exec(service.output.slice(from))?.[1]);
+  return {
+    serviceMb: Number(bytes) / 1e6,
+    serviceFiles: descriptorsOf(service.pid),
+    nodeMb: Math.max(...agents().map(residentMb)),
+    nodeFiles: Math.max(...agents().map(descriptorsOf)),
+  };
+}
+
+it('The example uploads stays flat over 50,000 requests, outlives a node, and fails no request at SIGTERM', async () => {
+  expect(compile('uploads')).toBe('');
+  const service = await startService();
+  for (let n = 0; n < 3; n += 1) await round();
+  const warm = await usageOf(service);
+  await round(() => process.kill(agents()[0] as number, 'SIGKILL'));
+  await until('the service has heard of it', () => service.errors.includes('a node is down, and restarts'));
+  for (let n = 0; n < 6; n += 1) await round();
+  const late = await usageOf(service);
+  console.log({ answered, warm, late });
+
+  // Each client goes on until the port is closed. Any other failure counts.
+  const before = answered;
+  const untilRefused = clients(async () => {
+    try {
+      for (;;) await checksum(Buffer.from('last'));
+    } catch (error) {
+      assert.equal((error as NodeJS.ErrnoException).code, 'ECONNREFUSED', error as Error);
+    }
+  });
+  const inFlight = Promise.all([untilRefused, upload(), checksum(large)]);
+  await until('all are connected', () => answered > before + 50);
+  service.signal('SIGTERM');
+  await inFlight;
+  expect(await service.ended).toMatchObject({ code: 0 });
+
+  const next = await startService();
+  await round();
+  await until('no accepted upload is lost', areArchived, 120_000);
+  next.signal('SIGTERM');
+  expect([await next.ended, agents()]).toMatchObject([{ code: 0 }, []]);
+
+  expect(late.serviceMb - warm.serviceMb).toBeLessThan(5);
+  expect(late.serviceFiles - warm.serviceFiles).toBeLessThan(8);
+  // A node's figures include garbage, and the pipes of executors that come and go.
+  expect(late.nodeMb - warm.nodeMb).toBeLessThan(80);
+  expect(late.nodeFiles - warm.nodeFiles).toBeLessThan(24);
+}, 900_000);
