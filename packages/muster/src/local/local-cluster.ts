@@ -175,7 +175,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
         ...(keeps && { willClose: () => nodes.announceEnd(), closing: () => nodes.leaveQueues() }),
-        finishing: (ms: number) => nodes.finishQueues(cluster as Cluster, ms),
+        finishing: (ms: number) => nodes.finishQueues(cluster, ms),
         closed: () => nodes.stop(),
       },
     };
@@ -184,7 +184,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
     );
     // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
     new LogKeepers(cluster).expectNoOthers();
-    await nodes.supervise(cluster as Cluster);
+    await nodes.supervise(cluster);
     return cluster;
   } catch (error) {
     await nodes.stop();

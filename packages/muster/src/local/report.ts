@@ -15,7 +15,8 @@ export interface LogLine {
 }
 
 /** Passes on warnings and errors, and to a logger also what jobs log. */
-export function report({ level, msg, time: _, ...facts }: LogLine, logger: Logger | undefined): void {
+export function report({ level, msg, ...facts }: LogLine, logger: Logger | undefined): void {
+  delete facts['time']; // A logger adds its own.
   const isProblem = level === 'warn' || level === 'error';
   // The node's own line about a failed job has a reference too, and a code.
   if (!isProblem && !('ref' in facts && !('code' in facts))) return;
