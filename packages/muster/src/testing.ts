@@ -12,7 +12,8 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-type Plain = 'signal' | 'ref' | 'node' | 'trace' | 'shard' | 'queued' | 'groupLevel' | 'deadline' | 'dataDir';
+type Plain =
+  'signal' | 'ref' | 'node' | 'trace' | 'shard' | 'queued' | 'groupLevel' | 'deadline' | 'dataDir' | 'tmpDir';
 
 /** Fields of the context that a test sets, and what stands in for the cluster. */
 export interface TestContextOptions<Part = unknown, Row = unknown>
@@ -33,6 +34,8 @@ interface Seen {
   readonly logs: { readonly message: string; readonly fields?: Readonly<Record<string, unknown>> }[];
   readonly progress: unknown[];
   readonly events: unknown[];
+  /** The promises of `ctx.waitUntil`, for the test to await. */
+  readonly lateWork: PromiseLike<unknown>[];
   /** Those that are set now, by name. */
   readonly reminders: Map<string, { readonly when: number | Date; readonly message: unknown }>;
   /** What `ctx.after` has planned, and nobody has cancelled. The test calls `run`. */
@@ -78,7 +81,15 @@ const usual = { ref: 'test', node: 'test', key: 'test', isDryRun: false, attempt
 
 function checked(options: TestContextOptions): TestContextOptions {
   const any = { holds: () => true, is: 'any value' };
-  const names = [...Object.keys({ ...absent, ...usual }), 'signal', 'dataDir', 'document', 'part', 'startAfter'];
+  const names = [
+    ...Object.keys({ ...absent, ...usual }),
+    'signal',
+    'dataDir',
+    'tmpDir',
+    'document',
+    'part',
+    'startAfter',
+  ];
   const rules = { ...Object.fromEntries(names.map((name) => [name, any])), jobs: anObject, apply: aFunction };
   checkOptions(options, rules, { of: 'testContext' });
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
@@ -87,18 +98,31 @@ function checked(options: TestContextOptions): TestContextOptions {
 function contextOf(options: TestContextOptions, node: Node): TestContext<unknown, unknown> {
   const { jobs, apply, signal = new AbortController().signal, ...given } = options;
   const { store, locals } = node;
-  const seen: Seen = { logs: [], progress: [], events: [], reminders: new Map(), timers: [], isDeleted: false };
+  const seen: Seen = {
+    logs: [],
+    progress: [],
+    events: [],
+    lateWork: [],
+    reminders: new Map(),
+    timers: [],
+    isDeleted: false,
+  };
   const user = { title: 'a test', isKept: false, isOver: false };
   const codec = new ValueCodec({ refs: refHook(store) });
   // As on a cluster, it is a copy, and throws for what cannot travel.
   const sent = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
   const child = (): JobContext => contextOf({ signal, node: given.node ?? usual.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
+  let { tmpDir } = given;
   return {
     ...{ ...absent, ...usual, part: undefined, startAfter: undefined, ...given, signal, document, seen },
     get dataDir() {
       return (node.dataDir ??= mkdtempSync(join(tmpdir(), 'muster-test-')));
     },
+    get tmpDir() {
+      return (tmpDir ??= mkdtempSync(join(tmpdir(), 'muster-test-')));
+    },
+    waitUntil: (promise) => void seen.lateWork.push(promise),
     store: { put: (value) => store.put(value), ref: (from) => store.ref(from) },
     cluster: clusterOf(jobs, child, sent),
     log: (message, fields) => void seen.logs.push(sent({ message, ...(fields && { fields }) })),

@@ -23,7 +23,10 @@ import { readRestAtOnce, readSpool, Spool } from './spool.ts';
 export { textOf };
 
 /** The context of a checkpoint: that of a job, and the document. */
-export interface CheckpointContext extends Omit<JobContext, 'log' | 'progress' | 'part' | 'startAfter' | 'groupLevel'> {
+export interface CheckpointContext extends Omit<
+  JobContext,
+  'log' | 'progress' | 'part' | 'startAfter' | 'groupLevel' | 'waitUntil'
+> {
   /** The document of the run. Changes become visible to others when the checkpoint completes, all or none. */
   readonly document: Transaction;
   /** Nothing of what the document gets will be kept. Change nothing outside of it either. */
@@ -147,6 +150,9 @@ export async function perform(
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
     ...{ signal, ref, trace, node, shard, deadline, dataDir, store, document, isDryRun, attempt: attempt.attempt },
+    get tmpDir() {
+      return ctx.tmpDir;
+    },
     get cluster() {
       return ctx.cluster;
     },

@@ -4,7 +4,7 @@ import type { FromExecutor, RunMessage } from '../wire/messages.ts';
 /** The messages about one task. */
 export type TaskMessage = Exclude<
   FromExecutor,
-  { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' }
+  { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' }
 >;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 
@@ -58,6 +58,8 @@ export function dispatch(events: ExecutorEvents, message: TaskMessage): void {
       return events.request(task, message.request, message.operation, message.payload);
     case 'reply':
       return events.reply(task, message.value, message.keys);
+    case 'answered':
+      return events.answered?.(task, message.value, message.keys);
     case 'last':
       return events.last(task, message.value, message.keys);
     case 'failed':

@@ -133,10 +133,12 @@ export interface ExecutorEvents {
   /** `keys` are the object references in the value. Their ownership moves with them. */
   reply(task: number, value: Uint8Array, keys: readonly string[]): void;
   last(task: number, value: Uint8Array, keys: readonly string[]): void;
+  /** The same for a job whose work goes on, until `stopped`. Actors and their messages have no such work. */
+  answered?(task: number, value: Uint8Array, keys: readonly string[]): void;
   /** The object references in the rows that were just sent. */
   rowKeys(task: number, keys: readonly string[]): void;
   failed(task: number, failure: Failure): void;
-  /** The job ended after an abort, without a result. */
+  /** The job ended after an abort, without a result, or after `answered`. */
   stopped(task: number): void;
   /**
    * Must be confirmed with `noted(task, …)`. Until then, at most one more arrives, directly before the end of the task.

@@ -3,17 +3,17 @@ import { join } from 'node:path';
 import type { Breach } from './limits.ts';
 import type { Make } from './executor.ts';
 
-const file = 'heap.json';
+export const heapFile = 'heap.json';
 
 /** The options that make Node write a report when its heap is full, because its exit looks like any other abort. */
 export function heapReport(dir: string): string[] {
-  return ['--report-on-fatalerror', '--report-compact', `--report-directory=${dir}`, `--report-filename=${file}`];
+  return ['--report-on-fatalerror', '--report-compact', `--report-directory=${dir}`, `--report-filename=${heapFile}`];
 }
 
 /** The usage of a full heap. Undefined: there is no such report. A job could forge it, but that only affects itself. */
 export function heapBreach(dir: string, { heap }: Make): Breach | undefined {
   try {
-    const report = JSON.parse(readFileSync(join(dir, file), 'utf8')) as Report;
+    const report = JSON.parse(readFileSync(join(dir, heapFile), 'utf8')) as Report;
     const { usedMemory, memoryLimit } = report.javascriptHeap;
     if (report.header.trigger !== 'OOMError') return undefined;
     return { limit: 'heap', used: Number(usedMemory), most: heap ?? Number(memoryLimit) };

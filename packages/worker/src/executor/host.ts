@@ -21,6 +21,9 @@ export interface HostedTask extends Holder {
   /** The number of ticks of `BusySigns` at its last step. */
   steppedAt: number;
   readonly notices: Notices;
+  /** Whether promises of `ctx.waitUntil` are pending. */
+  readonly hasLatePromises: boolean;
+  waitUntil(promise: PromiseLike<unknown>): void;
   keepObjects(keys: readonly string[]): void;
   report(report: Pick<Report, 'is'> & Partial<Report>): void;
 }
@@ -76,6 +79,12 @@ export interface Host {
   spoil(why: string): void;
   /** Returns a function that says what the only job has opened from now on, and has not closed. `allowsPools`: not connections. */
   watchWork(allowsPools: boolean): (() => Promise<string>) | undefined;
+  /** False: the agent is too old for work after a reply. */
+  readonly allowsLateWork: boolean;
+  /** Whether HTTP requests of the job are in flight. */
+  hasRequests(task: HostedTask): boolean;
+  /** Calls `then` when the HTTP requests that user code has just begun can be seen, still in this turn. */
+  afterRequests(then: () => void): void;
   /** A job has got on, which shows that the process is not blocked. */
   step(task: HostedTask): void;
   /** Runs internal code whose store operations belong to the job. */

@@ -11,7 +11,9 @@ import { startWatchdog } from '../watchdog/watchdog.ts';
 ignoreSignals();
 // An agent of the first release names no directory: it has started this process in the right one.
 const [workIn, addon = '', compiled = '', scratch = process.cwd()] = process.argv.splice(2);
+let project = scratch;
 try {
+  project = process.cwd();
   if (workIn !== undefined) process.chdir(workIn);
 } catch (error) {
   // The reaper removes the directory of a node that has died, and then nobody needs to be told.
@@ -21,4 +23,4 @@ try {
 const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
 const { serve } = await import('./serve.ts');
-serve(watchdog);
+serve(watchdog, { scratch, project, isTemporary: (workIn ?? scratch) === scratch });

@@ -64,6 +64,8 @@ export interface RuntimeOptions {
   readonly escapes?: boolean;
   /** False: the agent lacks the capability `large-values`. */
   readonly sendsLarge?: boolean;
+  /** False: the agent lacks the capability `late-work`. */
+  readonly allowsLateWork?: boolean;
   /** The CPU time of the process in ms. Default: the clock's time. */
   readonly cpuMs?: () => number;
   send(message: FromExecutor): void;
@@ -74,7 +76,19 @@ export interface RuntimeOptions {
 
 /** Checks whether a job has left something behind. The optional functions are only needed if anyone uses the result. */
 export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
-  Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections' | 'ended' | 'watchWork' | 'hasPrograms' | 'endPrograms'>>;
+  Partial<
+    Pick<
+      LeftoverCheck,
+      | 'keeping'
+      | 'hasConnections'
+      | 'ended'
+      | 'watchWork'
+      | 'hasPrograms'
+      | 'endPrograms'
+      | 'hasRequests'
+      | 'afterRequests'
+    >
+  >;
 
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
@@ -91,6 +105,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly store: Store;
   readonly locals: Locals;
   readonly sendsLarge: boolean;
+  readonly allowsLateWork: boolean;
   readonly transmit: (message: FromExecutor) => void;
   readonly flush: () => void;
   readonly cpuMs: () => number;
@@ -129,6 +144,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.dataDir = dataDir;
     this.clock = clock;
     this.turn = turn;
+    this.allowsLateWork = options.allowsLateWork ?? true;
     this.transmit = send;
     this.flush = flush;
     this.cpuMs = cpuMs;
@@ -239,6 +255,15 @@ export class Runtime implements Host, Tenants, Crowd {
     return this.#quiet.watchWork?.(allowsPools);
   }
 
+  hasRequests(task: HostedTask): boolean {
+    return this.#quiet.hasRequests?.(task) === true;
+  }
+
+  afterRequests(then: () => void): void {
+    if (this.#quiet.afterRequests === undefined) then();
+    else this.#quiet.afterRequests(then);
+  }
+
   get untracked(): Holder | undefined {
     return this.#untracked?.isOver === false ? this.#untracked.holder : undefined;
   }
@@ -290,7 +315,7 @@ export class Runtime implements Host, Tenants, Crowd {
   #endsPrograms(task: RunningTask): boolean {
     if (task.alone || this.#quiet.hasPrograms?.(task) !== true) return false;
     // What still runs after a return most likely works for a neighbour, through a library that they share.
-    if (!task.hasFailed && this.#tasks.size > 1) return false;
+    if (!task.hasFailed && (this.#tasks.size > 1 || task.hasLatePromises)) return false;
     return task.ofQueue || task.context.queued !== undefined;
   }
 
@@ -312,7 +337,7 @@ export class Runtime implements Host, Tenants, Crowd {
   #checkLeftovers(task: RunningTask): void {
     this.#quiet.check((verdict, why, hasOpened) => {
       if (hasOpened) this.#blame.leftConnections(task);
-      this.send({ type: 'fit', verdict, why });
+      this.send({ type: 'fit', verdict, why: why && why.replace(/^a job/, () => task.title) });
     });
   }
 

@@ -22,11 +22,14 @@ import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
 import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
+import { explainMissingFile } from './tasks/missing-file.ts';
+import type { Directories } from './working-directory.ts';
+import { findLostFiles, findUnreadEnv, useDirectories } from './working-directory.ts';
 import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
-import type { FromExecutor, Init } from '../wire/messages.ts';
+import type { FromExecutor, Init, Warning } from '../wire/messages.ts';
 import { announced } from '../wire/messages.ts';
 import { codecsFor } from '../wire/message-codec.ts';
 
@@ -65,6 +68,7 @@ const leftovers = new LeftoverCheck({
   descendants: (view) => view.membersOf(tree),
   detached: (pid, hasEnded) => processes.detached(tree, pid, hasEnded),
   found: (why) => runtime?.spoil(why),
+  idle: () => warn(findLostFiles()),
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
 });
 const backlog = new Backlog({
@@ -93,6 +97,10 @@ function read(size: number): boolean {
 
 function send(message: FromExecutor): void {
   codecs.fromExecutor.write(outbox, message);
+}
+
+function warn(warning: Warning | undefined): void {
+  if (warning !== undefined) send(warning);
 }
 
 function congested(again: () => void): boolean {
@@ -161,6 +169,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
     keepCompiled();
     formatsWritten(); // Reads the environment now, so that no job seems to have read it.
+    const unread = anew ? findUnreadEnv(process.env) : undefined;
     leftovers.setBaseline();
     await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers });
     runtime = new Runtime({
@@ -173,6 +182,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
       lazyValues: lazies,
       sendsLarge: codecs.understands('large-values'),
       escapes: codecs.understands('escaped-keys'),
+      allowsLateWork: codecs.understands('late-work'),
       cpuMs: () => {
         const { user, system } = process.cpuUsage();
         return (user + system) / 1_000;
@@ -183,6 +193,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     });
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
     send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), unkept, understands: announced });
+    warn(unread);
   } catch (error) {
     giveUp(brokenMessage(await withPosition(error, jobs)), 1);
   }
@@ -220,9 +231,13 @@ const loadingFrame = /^ +at (?:<anonymous> \()?((?:file:|(?!.*node_modules)(?:\/
 
 /** Adds the line that threw to the message, because a reload shows only the message. */
 function brokenMessage(error: unknown): FromExecutor {
+  explainMissingFile(error);
   const { message, stack } = described(error);
   const [, where] = loadingFrame.exec(stack) ?? [];
-  return { type: 'broken', message: where === undefined ? message : `${message} (${where})`, stack };
+  const placed = where === undefined ? message : `${message} (${where})`;
+  // Many modules check their variables while they load.
+  const unread = error instanceof SyntaxError ? undefined : findUnreadEnv(process.env);
+  return { type: 'broken', message: unread === undefined ? placed : `${placed}. ${unread.text}`, stack };
 }
 
 function uncaught(error: unknown): void {
@@ -237,7 +252,8 @@ function uncaught(error: unknown): void {
  * Handles the agent's messages from now on. The process ends with its agent. If the main thread is blocked, the
  * watchdog ends it.
  */
-export function serve({ watching, killProcess }: Watchdog): void {
+export function serve({ watching, killProcess }: Watchdog, directories: Directories): void {
+  useDirectories(directories);
   const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
     if (message.type !== 'init') return backlog.handle(message);

@@ -14,6 +14,8 @@ import { LoopWatch } from './loop-watch.ts';
 export interface InlineOptions {
   readonly node: string;
   readonly dataDir: string;
+  /** Receives warnings about jobs. Default: nobody does. */
+  readonly warn?: (line: string) => void;
   readonly pid: number;
   readonly clock: Clock;
   readonly jobs: ReadonlyMap<string, LoadedJob>;
@@ -141,6 +143,7 @@ export class InlineExecutor implements Executor {
   };
 
   #handle(message: FromExecutor, now: number): void {
+    if (message.type === 'warning') return this.#options.warn?.(message.text);
     if (!('task' in message)) return;
     const running = isEnd(message) ? this.#forget(message.task, now) : this.#running.get(message.task);
     if (running === undefined) {

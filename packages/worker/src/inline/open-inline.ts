@@ -37,6 +37,7 @@ export async function openInline(executors: Executors, options: OpenInlineOption
       jobs: table,
       held,
       ignored,
+      warn,
     });
     const outdated = (): void =>
       warn('The jobs module was reloaded: inline jobs run in executors until the node is restarted.');

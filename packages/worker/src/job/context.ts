@@ -70,8 +70,10 @@ export interface JobContext<Jobs = any, Types extends ContextTypes = ContextType
   readonly groupLevel: number | undefined;
   /** When the job's time is up, on the clock of `performance.now()`. Undefined: never. */
   readonly deadline: number | undefined;
-  /** A directory of the node, for files that must stay. The working directory is temporary. */
+  /** A directory of the node, for files that must stay. */
   readonly dataDir: string;
+  /** An empty directory for this job alone. It is created on first use, and removed with its files when the job and its late work have ended. */
+  readonly tmpDir: string;
   readonly store: JobStore;
   /**
    * Runs other jobs of this cluster, with the options and errors that a service has. They end with this job, have at most the time that it has
@@ -95,6 +97,17 @@ export interface JobContext<Jobs = any, Types extends ContextTypes = ContextType
    * @throws ClusterError `not_serializable`; `limit` if it is too large.
    */
   progress(value: Types['progress']): void;
+  /**
+   * Lets work go on for up to 30 s after the job has succeeded, while the caller already has the result. The job keeps its slot and its limits.
+   * The work can use `signal`, `log`, `local` and `tmpDir`, but not `cluster`. It is killed with its service, and never retried. If it fails or is
+   * killed, the node logs a warning. A job that fails or is cancelled gets no such time.
+   *
+   * A queued job and its children report their results only after this work. In a message to an actor, the work lasts as long as the actor.
+   * @example
+   * ctx.waitUntil(fetch(webhook, { method: 'POST', body }));
+   * @throws ClusterError `bad_options` for a function
+   */
+  waitUntil(promise: PromiseLike<unknown>): void;
   /** Says that the job is alive although it has nothing to send. Resets the caller's `messageTimeout`. */
   ping(): void;
   /**

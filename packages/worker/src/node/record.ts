@@ -17,6 +17,7 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
   ['fence', ['info', 'a coordinator has ended, and so have its jobs']],
   ['start', ['debug', 'a job has started']],
   ['exit', ['info', 'a job has failed']],
+  ['late-work-lost', ['warn', 'work that went on after the reply of a job was killed']],
   ['actor-up', ['debug', 'an actor has started']],
   ['actor-crashed', ['warn', 'an actor has crashed']],
   ['actor-over', ['debug', 'an actor has ended']],

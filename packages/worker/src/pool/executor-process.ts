@@ -22,7 +22,7 @@ import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
 import { announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { readEntries } from '../job/job-entries.ts';
-import type { Broken, Capability, Fit, FromExecutor, Init, Loaded, ToExecutor } from '../wire/messages.ts';
+import type { Broken, Capability, Fit, FromExecutor, Init, Loaded, ToExecutor, Warning } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType } from '../wire/message-codec.ts';
 
@@ -33,6 +33,7 @@ export interface ExecutorProcessOptions {
   readonly clock: Clock;
   readonly treeKiller: TreeKiller;
   readonly keeper: ExecutorListener;
+  readonly warn?: (warning: Warning) => void;
   /** Lowers its priority. */
   readonly lower?: (() => void) | undefined;
 }
@@ -73,6 +74,7 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #clock: Clock;
   readonly #treeKiller: TreeKiller;
   readonly #keeper: ExecutorListener;
+  readonly #warn: ExecutorProcessOptions['warn'];
   readonly #outbox: Outbox;
   readonly #aside: Outbox;
   /** Before the executor has sent its capabilities, only the messages of the first release are used. */
@@ -94,7 +96,7 @@ export class ExecutorProcess implements PooledExecutor {
   #isIgnored = false;
   #lastTask: number | undefined;
 
-  constructor({ id, make, spawned, clock, treeKiller, keeper, lower }: ExecutorProcessOptions) {
+  constructor({ id, make, spawned, clock, treeKiller, keeper, warn, lower }: ExecutorProcessOptions) {
     this.id = id;
     this.#tree = spawned.prey;
     this.#make = make;
@@ -103,6 +105,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#clock = clock;
     this.#treeKiller = treeKiller;
     this.#keeper = keeper;
+    this.#warn = warn;
     this.lower = lower;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the turn.
@@ -339,6 +342,8 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'counted') return this.#keeper.counted?.(message.growth);
     if (message.type === 'busy') return this.#handleBusy(message.progress);
     if (message.type === 'stray') return this.#handleStray(message.runs);
+    if (message.type === 'warning') return this.#warn?.(message);
+    if (message.type === 'answered') this.#keeper.delayed('asks');
     // Its answer may fill the socket, so a recall must come first.
     if (message.type === 'request') this.#keeper.delayed('asks');
     const events = this.#events.get(message.task);

@@ -1,4 +1,4 @@
-import { mkdir, rmdir } from 'node:fs/promises';
+import { mkdir, readdir, rmdir } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -11,6 +11,8 @@ import { startReaper } from '../reaper/reaper.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
 import type { Make } from '../contract/executor.ts';
+import { lostFiles } from '../contract/lost-files.ts';
+import type { Warning } from '../wire/messages.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';
 import { beginLife } from './life.ts';
@@ -51,6 +53,9 @@ interface Around {
 /** The compile cache is emptied after so many starts. Node keeps an entry for each URL, and each release or executor may import others. */
 const startsPerCache = 64;
 
+/** Bounds the length of a warning and the number of their keys, since user code can write to an executor's socket. */
+const warningBound = 1_000;
+
 /** Starts executors, each with its directory, its process and its reaper. */
 export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #options: LaunchOptions;
@@ -65,6 +70,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #pairs: SocketPairs | undefined = processes.handsOnSockets ? new SocketPairs() : undefined;
   /** Directories of the imprints: that of each executor, and the one for new executors. */
   readonly #imprints: Map<number, string> = new Map();
+  readonly #warned: Set<string> = new Set();
   #lastOnDisk: Promise<unknown> = Promise.resolve();
   #imprint = '';
   #ids = 0;
@@ -130,6 +136,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       clock: this.#around.clock,
       treeKiller: this.#treeKiller,
       keeper,
+      warn: this.#warn,
       lower: niceness > 0 ? lower : undefined,
     };
     return new ExecutorProcess({ id, make, spawned, ...around });
@@ -174,10 +181,23 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#reaper.forget(pid);
     const imprint = this.#imprints.get(id);
     this.#imprints.delete(id);
+    void this.#warnOfFiles(this.#dir(id));
     // Whoever waits for the executor's end hears of it first.
     await new Promise<void>((resolve) => this.#around.clock.soon(resolve));
     await Promise.all([removeGroups(prey, this.#around.clock), this.#remove(this.#dir(id)), this.#drop(imprint)]);
   }
+
+  async #warnOfFiles(dir: string): Promise<void> {
+    if (this.#options.directory !== undefined) return;
+    const warning = lostFiles(await this.#inTurn(() => readdir(dir)).catch(() => []));
+    if (warning !== undefined) this.#warn(warning);
+  }
+
+  readonly #warn = ({ text, once }: Warning): void => {
+    if (this.#warned.has(once)) return;
+    if (once !== '' && this.#warned.size < warningBound) this.#warned.add(once.slice(0, warningBound));
+    this.#around.warn(text.slice(0, warningBound));
+  };
 
   /** Most jobs leave no files, and an empty directory goes in one step. */
   #remove(dir: string): Promise<void> {
@@ -203,6 +223,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
 
   async close(): Promise<void> {
     this.#pairs?.close();
+    // The directories of the last executors are still being read.
+    await this.#lastOnDisk;
     await this.#reaper.close();
     await removeTree(this.#life.scratch).finally(this.#life.end);
   }

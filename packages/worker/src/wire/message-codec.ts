@@ -109,6 +109,8 @@ export const fromExecutor: Layouts<FromExecutor> = {
     },
     payload: 'error',
   },
+  answered: { since: 'late-work', fields: { task: u48, keys: texts }, payload: 'value' },
+  warning: { since: 'late-work', fields: { text, once: text } },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

@@ -26,6 +26,7 @@ const capabilities: Readonly<
     | 'finish'
     | 'idempotency-keys'
     | 'stray'
+    | 'late-work'
     | 'batches'
     | 'reports'
     | 'queue-children'
@@ -43,6 +44,7 @@ const capabilities: Readonly<
   'idempotency-keys':
     'The executor reads an idempotency key in the `shard` of a message to an actor. An earlier one would ignore it.',
   stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
+  'late-work': 'The executor sends `warning`, and `answered` for a job whose work goes on after its value.',
   batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
   'large-values':
@@ -207,6 +209,19 @@ export interface Last {
   readonly value: Uint8Array;
 }
 
+/** The value of a job whose work goes on, in place of `reply` or `last`. The task ends later, with `stopped`. */
+interface Answered extends Omit<Reply, 'type'> {
+  readonly type: 'answered';
+}
+
+/** A line for the node's log. */
+export interface Warning {
+  readonly type: 'warning';
+  readonly text: string;
+  /** The node logs only the first warning with this key. Empty: each one. */
+  readonly once: string;
+}
+
 export interface Failed {
   readonly type: 'failed';
   readonly task: number;
@@ -308,4 +323,6 @@ export type FromExecutor =
   | Counted
   | Busy
   | Stray
+  | Answered
+  | Warning
   | Reported;

@@ -161,7 +161,7 @@ async function alone<T>(
     peers: 'none',
     jobs: jobs?.module ?? import.meta.resolve('@muster/engine/jobs'),
     // A command that only looks needs the first executor, and no other.
-    pool: jobs === undefined ? { spares: 0 } : { directory: jobs.directory },
+    pool: jobs === undefined ? { spares: 0, directory: dir } : { directory: jobs.directory },
   }).catch(async (error: unknown) => {
     if (!(error instanceof ClusterError && error.text.includes('is used by the running node'))) throw error;
     // Two commands that start together may both give way.

@@ -11,6 +11,8 @@ export interface Belonging {
   readonly isDoubtful?: boolean;
   /** It is a request that began after its holder had ended, as tracers send their spans. Its traffic does not count. Default: no. */
   readonly isLate?: boolean;
+  /** It is an HTTP request. Default: no. */
+  readonly isRequest?: boolean;
   /** Once false, it is forgotten. */
   isOpen(): boolean;
   /** Whether it counts as work at the moment. Default: yes. */
@@ -45,6 +47,7 @@ const sweepFrom = 64;
 /** Knows who has started what in an executor, and decides whether the work of an ended job goes on. */
 export class Belongings {
   readonly #all: Set<Belonging> = new Set();
+  readonly #requests: WeakMap<Holder, Set<Belonging>> = new WeakMap();
   #limit = sweepFrom;
   /** Belongings of ended holders: when the first look found them, and how many have. */
   #suspects: Map<Belonging, { readonly since: number; readonly looks: number }> = new Map();
@@ -57,7 +60,14 @@ export class Belongings {
   }
 
   add(belonging: Belonging): void {
+    const { holder, isRequest } = belonging;
+    if (isRequest === true) this.#requests.set(holder, (this.#requests.get(holder) ?? new Set()).add(belonging));
     if (this.#all.add(belonging).size >= this.#limit) this.#sweep();
+  }
+
+  hasRequests(holder: Holder): boolean {
+    const requests = this.#requests.get(holder);
+    return requests !== undefined && [...requests].some((request) => request.isOpen());
   }
 
   /** A holder that has ended does something. */
@@ -119,7 +129,11 @@ export class Belongings {
   }
 
   #sweep(): void {
-    for (const belonging of this.#all) if (!belonging.isOpen()) this.#all.delete(belonging);
+    for (const belonging of this.#all) {
+      if (belonging.isOpen()) continue;
+      this.#all.delete(belonging);
+      this.#requests.get(belonging.holder)?.delete(belonging);
+    }
     this.#limit = Math.max(sweepFrom, 2 * this.#all.size);
   }
 }

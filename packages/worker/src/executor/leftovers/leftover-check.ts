@@ -13,7 +13,7 @@ import type { Follower } from './belongings.ts';
 import { Belongings } from './belongings.ts';
 import { Connections } from './connections.ts';
 import { writeLogsAtOnce } from './log-writes.ts';
-import { followRequests } from './requests.ts';
+import { followRequests, mayRequest } from './requests.ts';
 import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
 import { Programs } from './programs.ts';
@@ -66,6 +66,8 @@ export interface LeftoverOptions {
   readonly detached?: (pid: number, hasEnded: boolean) => void;
   /** A look has found something, so the executor must be replaced. */
   readonly found: (why: string) => void;
+  /** A look has found that no job runs, for the first time since one has ended. */
+  readonly idle?: () => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
   readonly stray?: (runs: boolean) => void;
 }
@@ -183,6 +185,16 @@ export class LeftoverCheck {
     this.#lookAfter(lookMs.soon);
   }
 
+  hasRequests(holder: Holder): boolean {
+    return this.#belongings.hasRequests(holder);
+  }
+
+  /** Clients such as axios begin a request after a few promises, and Node publishes it one tick later. */
+  afterRequests(then: () => void): void {
+    if (mayRequest()) process.nextTick(() => process.nextTick(then));
+    else then();
+  }
+
   hasPrograms(holder: Holder): boolean {
     return this.#programs.hasStarted(holder);
   }
@@ -281,6 +293,7 @@ export class LeftoverCheck {
   #lookNow(): void {
     const { clock, found } = this.#options;
     const isIdle = this.#anybody.isOver;
+    if (isIdle && this.#received === undefined) this.#options.idle?.();
     // What ran while jobs did may have been theirs.
     if (!isIdle || this.#received === undefined) this.#belongings.forgive(this.#anybody);
     const hasConnections = isIdle && this.#lookAtConnections();

@@ -24,6 +24,19 @@ type Requesting = ClientRequest & {
   readonly upgradeOrConnect?: boolean;
 };
 
+// oxlint-disable-next-line no-restricted-globals -- it follows what user code loads
+const node: NodeJS.Process & { readonly moduleLoadList?: readonly string[] } = process;
+let modulesSeen = 0;
+let hasHttp = false;
+
+/** Whether user code has loaded a client for HTTP. `fetch` and HTTP/2 load this module too. */
+export function mayRequest(): boolean {
+  const loaded = node.moduleLoadList ?? [];
+  hasHttp ||= loaded.includes('NativeModule http', modulesSeen);
+  modulesSeen = loaded.length;
+  return hasHttp;
+}
+
 /**
  * Reports the HTTP requests and the servers of user code. A connection that was upgraded is no request any more. Returns what must be
  * called before a socket connects.
@@ -37,6 +50,7 @@ export function followRequests(follower: Follower): () => void {
     follower.add({
       holder,
       what: 'an HTTP request',
+      isRequest: true,
       isLate,
       isDoubtful: isLate,
       grace: isLate ? lateGrace : 0,
@@ -111,8 +125,6 @@ function followUdp(socket: UdpSocket, follower: Follower): void {
 
 /** Node 20 publishes no streams of HTTP/2, and to load that module would slow every start. So it is followed once user code has loaded it. */
 function followHttp2(started: (isOpen: () => boolean) => void): () => void {
-  // oxlint-disable-next-line no-restricted-globals -- it follows what user code loads
-  const node: NodeJS.Process & { readonly moduleLoadList?: readonly string[] } = process;
   let isFollowed = false;
   return () => {
     if (isFollowed || node.moduleLoadList?.includes('NativeModule http2') !== true) return;

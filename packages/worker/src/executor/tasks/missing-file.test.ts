@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { explainMissingFile } from './missing-file.ts';
+import { useDirectories } from '../working-directory.ts';
+
+useDirectories({ scratch: resolve(), project: tmpdir(), isTemporary: true });
 
 const failureOf = (run: () => unknown): Promise<Error> =>
   Promise.resolve()
@@ -16,6 +19,7 @@ const failureOf = (run: () => unknown): Promise<Error> =>
 describe('A file that a job does not find', () => {
   it.each<[string, () => unknown]>([
     ['readFile', () => readFile('cities.csv')],
+    ['a read of the resolved path', () => readFile(resolve('cities.csv'))],
     ['readFileSync', () => readFileSync('cities.csv')],
   ])('is named with the place where %s has looked for it, and with what to use instead', async (_what, read) => {
     const error = await failureOf(read);

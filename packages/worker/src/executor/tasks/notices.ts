@@ -76,6 +76,12 @@ export class Notices {
     this.#closed = true;
   }
 
+  /** Work goes on after the job's reply, with which the agent has forgotten the unconfirmed notices. */
+  reopen(): void {
+    this.#closed = false;
+    this.confirm(true);
+  }
+
   /** The job was aborted. The remaining notices are dropped, and none may follow its end. */
   abort(): void {
     this.#closed = true;

@@ -7,9 +7,10 @@ import { asError, failure, notSerializable, thrown } from './failure.ts';
 import type { Failure } from '../../contract/executor.ts';
 import type { Host, HostedActor, HostedTask } from '../host.ts';
 import type { Holder } from '../job-contexts.ts';
+import { LateWork } from './late-work.ts';
 import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
-import type { FromExecutor, RunMessage } from '../../wire/messages.ts';
+import type { FromExecutor, Last, Reply, RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { emptyReport } from '../../wire/report.ts';
 
@@ -19,6 +20,7 @@ import { emptyReport } from '../../wire/report.ts';
 //   abort      asks it to end early
 //   conclude   packs its value and sends it
 //   fail       sends its error, as failure.ts describes it
+//   #answer    sends its value early, if `LateWork` goes on
 
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
 const maxUnreportedLines = 256;
@@ -68,6 +70,11 @@ export abstract class RunningTask implements HostedTask {
   #unreportedLines = 0;
   /** How it has ended, while its owned and borrowed objects are being released. */
   #outcome: FromExecutor | undefined;
+  #late: LateWork | undefined;
+  /** It has succeeded, and what it has started is no leftover yet. */
+  #goesOn = false;
+  /** The engine has rules of its own for what a checkpoint leaves behind. */
+  #isCheckpoint = false;
 
   constructor({ host, message, job, args, part, actor }: RunOptions) {
     this.host = host;
@@ -92,7 +99,15 @@ export abstract class RunningTask implements HostedTask {
   }
 
   get isOver(): boolean {
-    return this.state === 'ended';
+    return this.state === 'ended' && !this.#goesOn;
+  }
+
+  get hasLatePromises(): boolean {
+    return this.#late?.hasPromises === true;
+  }
+
+  waitUntil(promise: PromiseLike<unknown>): void {
+    (this.#late ??= new LateWork(this)).add(promise);
   }
 
   /** Reports besides its rows and value. */
@@ -127,6 +142,7 @@ export abstract class RunningTask implements HostedTask {
 
   /** Aborts the job. However it ends, it is reported as `stopped`. */
   abort(reason: string): void {
+    if (this.#goesOn) return this.#giveUp(new ClusterError('cancelled', reason));
     if (this.state !== 'open') return;
     this.state = 'aborting';
     this.#signal(new ClusterError('cancelled', reason));
@@ -150,11 +166,20 @@ export abstract class RunningTask implements HostedTask {
 
   /** The job fails because of an uncaught error. Its later output is ignored. */
   blame(error: unknown): void {
+    if (this.#goesOn) return this.#late?.failed(error);
     if (this.state === 'ended') return;
     this.context.onUncaught?.(error);
     this.fail(thrown(error, this.host.codec));
     this.#signal(asError(error));
     this.unwind();
+  }
+
+  /** Its late work is killed. */
+  #giveUp(reason: Error): void {
+    this.#goesOn = false;
+    this.hasFailed = true;
+    this.#signal(reason);
+    this.#late?.end();
   }
 
   /** Aborts the job's signal. The listeners are code of the job. */
@@ -179,6 +204,7 @@ export abstract class RunningTask implements HostedTask {
 
   /** Nothing is reported after an abort, which is no failure. */
   report(report: Pick<Report, 'is'> & Partial<Report>): void {
+    this.#isCheckpoint ||= report.is === 'began';
     if (this.state === 'open') this.host.send({ type: 'report', task: this.id, ...emptyReport, ...report });
   }
 
@@ -207,14 +233,38 @@ export abstract class RunningTask implements HostedTask {
     this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
     this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
     this.state = 'ended';
+    // What a message starts belongs to its actor.
+    this.#goesOn =
+      !this.hasFailed &&
+      this.job.actor === undefined &&
+      this.actor === undefined &&
+      !this.#isCheckpoint &&
+      this.host.allowsLateWork;
     this.context.close();
-    this.host.release(this, () => this.#reportOutcome());
+    const report = (): void => this.#reportOutcome();
+    this.host.release(this, this.#goesOn ? () => this.host.afterRequests(report) : report);
   }
 
   #reportOutcome(): void {
     const outcome = this.#outcome;
     if (outcome === undefined) return;
     this.#outcome = undefined;
+    if (this.#goesOn && (this.hasLatePromises || this.host.hasRequests(this))) this.#answer(outcome as Reply | Last);
+    else this.#leave(outcome);
+  }
+
+  #answer({ task, keys, value }: Reply | Last): void {
+    this.host.send({ type: 'answered', task, keys, value });
+    // Late work may compute for long.
+    this.host.flush();
+    this.#notices?.reopen();
+    (this.#late ??= new LateWork(this)).wait(() => this.#leave({ type: 'stopped', task }));
+  }
+
+  #leave(outcome: FromExecutor): void {
+    this.#goesOn = false;
+    this.#notices?.close();
+    this.context.removeFiles();
     this.host.send(outcome);
     this.host.ended(this);
     this.actor?.left(this);

@@ -13,8 +13,12 @@ export class TaskCluster {
    */
   readonly #held: Disposable[] = [];
   readonly #escorts: Set<Escort> = new Set();
+  readonly #task: HostedTask;
+  /** Each rejects one of the open requests. */
+  readonly #open: Set<(error: Error) => void> = new Set();
 
   constructor(task: HostedTask) {
+    this.#task = task;
     const { host, context } = task;
     const refs: RefHook = {
       ...refHook(host.store),
@@ -26,12 +30,10 @@ export class TaskCluster {
       codec: gatheredCodec(holding),
       holds: heldBy(task),
       escorts: this.#escorts,
-      ask(operation, payload) {
-        if (task.state !== 'ended') return whileRunning(task, host.ask(task, operation, payload));
-        const text =
-          'The job has ended, and its open requests were cancelled. Await all requests before the job returns.';
-        return Promise.reject(new ClusterError('closed', text, { job: task.job.name, ref: context.ref }));
-      },
+      ask: (operation, payload) =>
+        task.state === 'ended'
+          ? Promise.reject(ended(task))
+          : whileRunning(task, host.ask(task, operation, payload), this.#open),
       ending: () => context.signal,
       inherited: () => ({
         trace: context.trace,
@@ -41,6 +43,8 @@ export class TaskCluster {
   }
 
   close(): void {
+    // Late work would otherwise wait for them until its time is up.
+    if (this.#task.hasLatePromises && !this.#task.isOver) for (const reject of this.#open) reject(ended(this.#task));
     for (const escort of this.#escorts) escort.close();
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
@@ -53,12 +57,22 @@ function heldBy({ actor, job }: HostedTask): ChildBegin['holds'] {
   return { kind, key: actor.key, handler: job.name.slice(kind.length + 1), concurrent: actor.concurrent };
 }
 
+function ended({ job, context }: HostedTask): ClusterError {
+  const text = 'The job has ended, and its open requests were cancelled. Await all requests before the job returns.';
+  return new ClusterError('closed', text, { job: job.name, ref: context.ref });
+}
+
 /** The answer while the job runs. Afterwards the promise stays pending, because nobody should handle it. */
-function whileRunning(task: HostedTask, answer: Promise<Uint8Array>): Promise<Uint8Array> {
+function whileRunning(
+  task: HostedTask,
+  answer: Promise<Uint8Array>,
+  open: Set<(error: Error) => void>,
+): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
+    open.add(reject);
     answer.then(
-      (payload) => task.state !== 'ended' && resolve(payload),
-      (error: Error) => task.state !== 'ended' && reject(isUnknown(error) ? oldNode() : error),
+      (payload) => open.delete(reject) && task.state !== 'ended' && resolve(payload),
+      (error: Error) => open.delete(reject) && task.state !== 'ended' && reject(isUnknown(error) ? oldNode() : error),
     );
   });
 }

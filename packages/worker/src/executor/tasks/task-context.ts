@@ -1,3 +1,4 @@
+import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf } from '@muster/rexi';
 import type { MessageContext } from '../../job/actor.ts';
@@ -6,6 +7,7 @@ import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
 import type { HostedActor, HostedTask } from '../host.ts';
 import { packCancellation, packReminder } from '../actor/reminders.ts';
+import { makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { shownLines } from '../../wire/report.ts';
@@ -50,6 +52,7 @@ export class TaskContext implements MessageContext<unknown> {
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
   #store: JobStore | undefined;
+  #tmpDir: string | undefined;
   #cluster: TaskCluster | undefined;
 
   constructor(task: HostedTask, { ref, timeLeft, shard, trace }: RunMessage, part?: unknown) {
@@ -67,6 +70,24 @@ export class TaskContext implements MessageContext<unknown> {
 
   get dataDir(): string {
     return this.#task.host.dataDir;
+  }
+
+  get tmpDir(): string {
+    return (this.#tmpDir ??= makeTmpDir());
+  }
+
+  get waitUntil(): JobContext['waitUntil'] {
+    const task = this.#task;
+    return (promise) => {
+      if (typeof promise === 'function')
+        throw new ClusterError(
+          'bad_options',
+          `ctx.waitUntil needs a promise; got ${shown(promise)}. Call it, and pass its result.`,
+        );
+      if (!task.host.allowsLateWork)
+        throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.waitUntil; restart it.');
+      task.waitUntil(promise);
+    };
   }
 
   get signal(): AbortSignal {
@@ -123,7 +144,7 @@ export class TaskContext implements MessageContext<unknown> {
   get log(): JobContext['log'] {
     const { host, notices } = this.#task;
     return (message, fields) => {
-      if (this.#open) notices.log(packLine(host.plainCodec, String(message), fields));
+      if (!this.#task.isOver) notices.log(packLine(host.plainCodec, String(message), fields));
     };
   }
 
@@ -225,6 +246,11 @@ export class TaskContext implements MessageContext<unknown> {
   close(): void {
     this.#store = undefined;
     this.#cluster?.close();
+  }
+
+  /** Its late work has ended too. */
+  removeFiles(): void {
+    if (this.#tmpDir !== undefined) removeTmpDir(this.#tmpDir);
   }
 
   get #open(): boolean {

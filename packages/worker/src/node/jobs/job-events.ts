@@ -42,6 +42,7 @@ export class JobEvents implements ExecutorEvents {
 
   rows(_task: number, count: number, batch: Uint8Array): void {
     if (!this.#isAlive()) return;
+    if (this.#job.isAnswered) throw new InvalidMessage('rows after the value');
     if (count < 1) throw new InvalidMessage('rows without a row');
     this.#jobs.streams.rows(this.#job, count, batch);
   }
@@ -50,17 +51,23 @@ export class JobEvents implements ExecutorEvents {
     this.#jobs.streams.outOfCredit(this.#job, seen);
   }
 
-  reply(_task: number, value: Uint8Array, keys: readonly string[]): void {
+  reply(_task: number, value: Uint8Array, keys: readonly string[], goesOn = false): void {
     if (this.#isAlive()) checkEnd(this.#job, value, 'running');
     const { counter, session } = this.#job;
     const isSole = keys.length === 2 && keys[1] === soleMark && session.supports('sole-keys');
-    this.#jobs.termination.reply(this.#job, { type: 'reply', counter, value: isSole ? marked(value) : value }, keys);
+    this.#jobs.termination.reply(this.#job, { type: 'reply', counter, value: isSole ? marked(value) : value }, keys, goesOn);
   }
 
-  last(_task: number, value: Uint8Array, keys: readonly string[]): void {
+  last(_task: number, value: Uint8Array, keys: readonly string[], goesOn = false): void {
     const { counter, sent } = this.#job;
     if (this.#isAlive()) checkEnd(this.#job, value, 'streaming', 'parked', 'resuming');
-    this.#jobs.termination.reply(this.#job, { type: 'last', counter, rows: sent.rows, value }, keys);
+    this.#jobs.termination.reply(this.#job, { type: 'last', counter, rows: sent.rows, value }, keys, goesOn);
+  }
+
+  answered(task: number, value: Uint8Array, keys: readonly string[]): void {
+    if (!this.#isAlive()) return;
+    if (this.#job.entry.stream) this.last(task, value, keys, true);
+    else this.reply(task, value, keys, true);
   }
 
   rowKeys(_task: number, keys: readonly string[]): void {
@@ -75,7 +82,7 @@ export class JobEvents implements ExecutorEvents {
   }
 
   stopped(): void {
-    if (this.#isAlive()) throw new InvalidMessage('a job stopped without being asked to');
+    if (this.#isAlive() && !this.#job.isAnswered) throw new InvalidMessage('a job stopped without being asked to');
     this.#jobs.termination.finish(this.#job);
   }
 
@@ -138,7 +145,8 @@ function marked(reference: Uint8Array): Uint8Array {
 }
 
 /** Checks whether the job may end in this state, with this value. @throws InvalidMessage; ProtocolError `badValue` */
-function checkEnd({ state, executor }: Job, value: Uint8Array, ...states: readonly JobState[]): void {
+function checkEnd({ state, executor, isAnswered }: Job, value: Uint8Array, ...states: readonly JobState[]): void {
+  if (isAnswered) throw new InvalidMessage('a second value');
   if (!states.includes(state)) throw new InvalidMessage(`a value of a job that is ${state}`);
   // Inline jobs have no socket to write to: the agent itself has packed their values.
   if (executor?.isolation !== 'inline') guard(value, largeLimits);

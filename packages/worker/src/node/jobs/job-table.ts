@@ -29,8 +29,10 @@ export class JobTable {
     return fresh;
   }
 
+  /** Finds a job whose end its coordinator still waits for. */
   get(session: Session, counter: number): Job | undefined {
-    return this.sessions.get(session)?.jobs.get(counter);
+    const job = this.sessions.get(session)?.jobs.get(counter);
+    return job?.isAnswered === true ? undefined : job;
   }
 
   /** Finds a job by its reference in any session. */

@@ -92,6 +92,8 @@ export interface Job extends JobView {
   failures: number;
   /** Undefined: there is nothing to tell, as for most jobs. */
   story: Story | undefined;
+  /** It has succeeded, and only its late work goes on. Its coordinator hears nothing of that. */
+  isAnswered: boolean;
   /** Its executor has confirmed the request to end. */
   isAborting: boolean;
   state: JobState;
@@ -155,6 +157,7 @@ export function newJob(base: Admitted): Job {
     story: undefined,
     hasReturned: false,
     isAborting: false,
+    isAnswered: false,
     state: 'queued',
     isOver: false,
     slotWait: undefined,

@@ -53,6 +53,10 @@ export class Outlets {
 
   /** Handles a notice. @throws InvalidMessage if the executor did not wait for earlier answers. */
   add(job: Job, notice: Notice): void {
+    if (job.isAnswered) {
+      this.#options.said?.(job, notice.lines);
+      return job.executor?.noted(job.task.id, true);
+    }
     // One unanswered notice, and one just before the end.
     if (job.notices > 1) throw new InvalidMessage('it sent notices without waiting for the answers');
     job.notices += 1;

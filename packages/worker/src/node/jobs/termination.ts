@@ -11,7 +11,7 @@ import { killExecutor, Stopping } from './stopping.ts';
 
 // How a job ends:
 //
-//   reply, fail   it has ended by itself, or with its executor
+//   reply, fail   it has ended by itself, or with its executor. With late work, it stays after its reply
 //   end           it is killed: `cancel`, `kill`, `drain`, `endSession`, timeouts and limits all lead here
 //   Stopping      aborts it, and kills its executor if it does not end in time. `end` does so itself if it is alone and has no grace
 //   notRecalled   does the same for a job that was sent ahead, and has got its turn there after all
@@ -25,6 +25,14 @@ const maxCastDelay = 100;
 const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
 const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
 const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
+
+/** How long the work of `ctx.waitUntil` may go on after the job's value, in ms. */
+const maxLateMs = 30_000;
+const tooLate: Reason = {
+  code: 'deadline',
+  detail: '',
+  message: `ctx.waitUntil allows ${maxLateMs / 1_000} s; use a queue for longer work.`,
+};
 
 /** How long after the end of a drain a node still waits for last snapshots, in ms. */
 export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
@@ -49,16 +57,37 @@ export class Termination {
     this.#stopping = new Stopping(jobs, (job) => this.#lenientMs(job));
   }
 
-  /** Sends the job's value. `keys`: the objects that it refers to. Each step may end the job. */
-  reply(job: Job, message: Reply | Last, keys: readonly string[]): void {
+  /** Sends the job's value. `keys`: the objects that it refers to. `goesOn`: it has late work. Each step may end the job. */
+  reply(job: Job, message: Reply | Last, keys: readonly string[], goesOn: boolean = false): void {
     const { limiter, outlets, port, table } = this.#jobs;
     if (job.state !== 'dying') limiter.allows(job, { bytes: message.value.length });
     if (job.state !== 'dying') outlets.flush(job);
-    if (job.repliesWhenClean && job.state !== 'dying' && job.executor !== undefined)
-      return this.#replyWhenClean(job, job.executor, message, keys);
-    if (job.state !== 'dying' && this.sendOrEnd(job, message)) port.adopt(job.session, keys);
-    if (table.count(job.session) === 1) port.hurry(job.session);
-    this.finish(job);
+    // The next job of a queue's key must not meet late work either.
+    const isHeld = job.repliesWhenClean || (goesOn && (job.partKind === 'queued' || job.task.ofQueue === true));
+    if (isHeld && job.state !== 'dying' && job.executor !== undefined)
+      this.#replyWhenClean(job, job.executor, message, keys);
+    else if (job.state !== 'dying' && this.sendOrEnd(job, message)) port.adopt(job.session, keys);
+    if (!isHeld && table.count(job.session) === 1) port.hurry(job.session);
+    if (!goesOn) this.finish(job);
+    else if (job.state !== 'dying') this.#awaitLateWork(job);
+  }
+
+  /** The job stays in the table, with its slot and its limits. So a drain waits for it, and it ends with its session. */
+  #awaitLateWork(job: Job): void {
+    const { clock, outlets, parents } = this.#jobs;
+    job.isAnswered = true;
+    job.state = 'running';
+    outlets.forget(job);
+    parents.over(job);
+    job.wait?.cancel();
+    job.deadline?.cancel();
+    job.deadline = clock.after(maxLateMs, () => this.end(job, tooLate));
+  }
+
+  /** The job has succeeded all the same, so only the log tells of this. */
+  #lateWorkLost({ entry, task }: Job, reason: Reason | undefined): void {
+    const why = reason?.message ?? 'Its service or node has stopped it.';
+    this.#jobs.port.note('late-work-lost', { job: entry.name, ref: task.ref, why });
   }
 
   #replyWhenClean(job: Job, executor: Executor, message: Reply | Last, keys: readonly string[]): void {
@@ -75,16 +104,15 @@ export class Termination {
       }
     };
     port.adopt(session, keys);
-    this.finish(job);
-    if (executors.whenClean === undefined) send();
-    else executors.whenClean(executor, send);
+    job.exitListeners.push(() => (executors.whenClean === undefined ? send() : executors.whenClean(executor, send)));
   }
 
   /** Reports the failure. Nothing of the job runs any more. */
   fail(job: Job, reason: Reason): void {
     const { exits, outlets } = this.#jobs;
     if (job.state !== 'dying') outlets.flush(job);
-    if (job.state !== 'dying') {
+    if (job.state !== 'dying' && job.isAnswered) this.#lateWorkLost(job, reason);
+    else if (job.state !== 'dying') {
       exits.ended(job, reason, true);
       exits.send(job.session, job.counter, reason);
       this.#throttle(job); // The error may be as large as a value.
@@ -122,9 +150,10 @@ export class Termination {
     const recalled = this.#recalled.get(job);
     if (recalled !== undefined) return void (recalled.grace = Math.min(recalled.grace, grace));
     if (job.state === 'dying') return this.#stopping.askAgain(job, grace, surely);
-    if (reason !== undefined) jobs.exits.send(job.session, job.counter, reason);
+    if (reason !== undefined && !job.isAnswered) jobs.exits.send(job.session, job.counter, reason);
     const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
-    jobs.exits.ended(job, cause ?? cancelled, cause?.code === 'maintenance');
+    if (job.isAnswered) this.#lateWorkLost(job, reason);
+    else jobs.exits.ended(job, cause ?? cancelled, cause?.code === 'maintenance');
     const wasHandedOver = isHandedOver(job);
     this.stopWaiting(job);
     jobs.outlets.forget(job);
