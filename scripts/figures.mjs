@@ -19,7 +19,7 @@ const head = `# All figures
 \`npm run figures\` measures and writes this page. [Figures](figures.md#how-to-read-them) says how to read it. A ratio of 2 means that Muster is twice as
 good, whether more is better or less.
 
-Many results are not for default jobs, but for another [isolation](../guides/write-a-job.md#options):
+Many results are not for default jobs, but for another [isolation](../guides/isolation.md):
 
 - \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, and by \`scatter\` and
   \`gather/fan-out\` without \`processes\` or \`exclusive\`, and in parts of \`metrics\`.

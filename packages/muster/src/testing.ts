@@ -4,7 +4,7 @@ import type { Transaction } from '@muster/engine';
 import { Document } from '@muster/engine';
 import type { CheckpointContext } from '@muster/engine/jobs';
 import type { Caller } from '@muster/rexi';
-import { JobError, RowReader, rowsName, ValueCodec, verbsOf } from '@muster/rexi';
+import { JobError, RowReader, rowsName, ValueCodec, verbsOf, withConversion } from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals, loadJobs } from '@muster/worker';
 import type { ActorContext, JobContext, MessageContext } from '@muster/worker/jobs';
@@ -110,7 +110,8 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
   const user = { title: 'a test', isKept: false, isOver: false };
   const codec = new ValueCodec({ refs: refHook(store) });
   // As on a cluster, it is a copy, and throws for what cannot travel.
-  const sent = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
+  const stored = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
+  const sent = <T>(value: T): T => withConversion(true, () => stored(value));
   const child = (): JobContext => contextOf({ signal, node: given.node ?? usual.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
   let { tmpDir } = given;
@@ -131,11 +132,11 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
     local: (key, load, how) => locals.get(user, key, load, how),
     dropLocal: (key) => locals.drop(user, key),
     record(...events) {
-      seen.events.push(...sent(events));
-      for (const event of sent(events)) apply?.(event as never);
+      seen.events.push(...stored(events));
+      for (const event of stored(events)) apply?.(event as never);
     },
     saved: () => Promise.resolve(),
-    remind: (name, when, message) => void seen.reminders.set(name, { when, message: sent(message) }),
+    remind: (name, when, message) => void seen.reminders.set(name, { when, message: stored(message) }),
     cancelReminder: (name) => void seen.reminders.delete(name),
     delete() {
       seen.isDeleted = true;

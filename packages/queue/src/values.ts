@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import { ValueCodec } from '@muster/rexi';
+import { ValueCodec, withConversion } from '@muster/rexi';
 import { isHolding, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
 import { maxValueBytes } from './protocol.ts';
 
@@ -10,8 +10,7 @@ let codec: ValueCodec | undefined;
  * @throws ClusterError `not_serializable`, also for a reference whose object would be gone before the job is
  */
 export function packValue(value: unknown, root: string): Uint8Array {
-  codec ??= lastingCodec();
-  return codec.pack(value, root);
+  return withConversion(true, () => (codec ??= lastingCodec()).pack(value, root));
 }
 
 function lastingCodec(): ValueCodec {

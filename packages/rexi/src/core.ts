@@ -36,6 +36,7 @@ export * from './row-reader.ts';
 export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
+export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';
 export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';

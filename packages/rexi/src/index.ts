@@ -139,6 +139,7 @@ export type { ResumeAnswer, ResumeOptions } from './channel/resume.ts';
 export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
+export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';
 export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';

@@ -2,7 +2,7 @@ import { badOptions, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions, Queues } from '@muster/queue/client';
 import type { MapStream, RowReader } from '@muster/rexi';
-import { parseRef, verbsOf } from '@muster/rexi';
+import { parseRef, verbsOf, withConversion } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
 import { EventEmitter } from 'node:events';
@@ -396,7 +396,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * @throws ClusterError `not_serializable`, `version_mismatch`; StoreError `full` if such values exceed 1 GiB together
    */
   async put<T>(value: T): Promise<ObjectRef<Wire<T>>> {
-    return this.#coordinator.put(value) as ObjectRef<Wire<T>>;
+    return withConversion(true, () => this.#coordinator.put(value)) as ObjectRef<Wire<T>>;
   }
 
   /**

@@ -290,6 +290,10 @@ export function checkWire(): void {
     i: BigInt64Array;
     b: Buffer;
   }>();
+  expectTypeOf<Wire<{ link: URL; user: { secret: string; toJSON(): { home: URL } } }>>().toEqualTypeOf<{
+    link: string;
+    user: { home: string };
+  }>();
   expectTypeOf<Wire<unknown>>().toEqualTypeOf<unknown>();
 }
 

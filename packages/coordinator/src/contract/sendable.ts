@@ -22,10 +22,13 @@ type Atom = string | number | bigint | boolean | null | undefined | Date | Error
 type Ref = ObjectRef<unknown> | Owned<unknown> | Borrowed<unknown>;
 
 /**
- * `T` as it arrives at the other end of a wire. What cannot travel (functions, symbols, promises, class instances with
- * methods) becomes `never`, so that using it does not compile.
+ * `T` as it arrives at the other end of a wire. An object with `toJSON` becomes what that returns, so a `URL` is a string. What does not
+ * arrive (functions, methods, symbols, promises) becomes `never`, so that using it does not compile.
  */
-export type Wire<T> = unknown extends T
+export type Wire<T> = Arriving<T, true>;
+
+/** `Converts`: whether `toJSON` counts. */
+type Arriving<T, Converts> = unknown extends T
   ? T
   : T extends Atom | Ref
     ? T
@@ -37,15 +40,17 @@ export type Wire<T> = unknown extends T
               symbol | Promise<unknown> | WeakMap<object, unknown> | WeakSet<object> | DataView | SharedArrayBuffer
           ? never
           : T extends ReadonlyMap<infer K, infer V>
-            ? Map<Wire<K>, Wire<V>>
+            ? Map<Arriving<K, false>, Arriving<V, Converts>>
             : T extends ReadonlySet<infer I>
-              ? Set<Wire<I>>
-              : T extends object
-                ? { [K in keyof T]: Wire<T[K]> }
-                : never;
+              ? Set<Arriving<I, Converts>>
+              : [T, Converts] extends [{ toJSON(): infer Json }, true]
+                ? Arriving<Json, [Json] extends [T] ? false : true>
+                : T extends object
+                  ? { [K in keyof T]: Arriving<T[K], Converts> }
+                  : never;
 
-/** `T` if all of it can travel, otherwise a type that no value fits. */
-export type Sendable<T> = [T] extends [Wire<T>] ? T : Wire<T>;
+/** `T` if all of it arrives as it is, otherwise a type that no value fits. A job that declares a `URL` would get a string. */
+export type Sendable<T> = [T] extends [Arriving<T, false>] ? T : Arriving<T, false>;
 
 /** The first parameter, with `undefined` if it is optional. */
 export type FirstOf<All extends readonly unknown[]> = All extends []

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { BatchReply, MapPort, Settled } from '@muster/rexi';
-import { batchPart, MapStream, noticesOf } from '@muster/rexi';
+import { batchPart, MapStream, noticesOf, withConversion } from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ByKey, MapOptions, RetryPolicy } from '../contract/options.ts';
@@ -54,7 +54,7 @@ export function mapItems(
       const reply = await call(all, index, signal, retry, batchPart);
       return outcomesOf(coordinator, { job, trace: options.trace }, reply, all.length);
     },
-    pack: (item) => repeatable(() => coordinator.codec.large().pack(item, 'args')),
+    pack: (item) => repeatable(() => withConversion(true, () => coordinator.codec.large().pack(item, 'args'))),
     unpack: (item) => coordinator.codec.large().unpack(item),
     closed: coordinator.closed,
     hold: () => coordinator.hold(),

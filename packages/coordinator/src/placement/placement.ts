@@ -1,6 +1,6 @@
 import { badOptions, type ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { placeOf, rendezvous, storedPart } from '@muster/rexi';
+import { placeOf, rendezvous, storedPart, withConversion } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
 import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
 import type { Range } from '../cover/filling.ts';
@@ -141,7 +141,8 @@ export class Placement {
   #packed(parts: readonly unknown[]): Uint8Array[] {
     const values: Uint8Array[] = [];
     try {
-      for (const [i, part] of parts.entries()) values.push(handOver(() => this.#codec.pack({ part }, `parts[${i}]`)));
+      for (const [i, part] of parts.entries())
+        values.push(handOver(() => withConversion(true, () => this.#codec.pack({ part }, `parts[${i}]`))));
       return values;
     } catch (error) {
       for (const value of values) takeBack(value);

@@ -1,6 +1,6 @@
 import type { Trace } from '@muster/base';
 import { CallerContext, ClusterError } from '@muster/base';
-import { maxCounter } from '@muster/rexi';
+import { maxCounter, withConversion } from '@muster/rexi';
 import { Escort, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
@@ -176,7 +176,9 @@ export function specOf<T>(
     const isChild = args instanceof ChildArgs;
     // A job passes on what is left of its own time. Orders, such as monitors and links, last as long as their actors.
     const defaultTimeout = isChild || overrides.isOrder === true ? undefined : coordinator.options.timeout;
-    packed = isChild ? args.packed : handOver(() => coordinator.codec.large().pack(args, 'args'));
+    packed = isChild
+      ? args.packed
+      : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
     const escorts = escortsOf(job, packed, overrides.parts);
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     return {

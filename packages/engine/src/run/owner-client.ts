@@ -1,7 +1,7 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
 import { callWithRetry, isRetryable } from '@muster/own-actor';
 import type { NodeInfo } from '@muster/coordinator';
-import { defaults, valueLimits } from '@muster/rexi';
+import { defaults, valueLimits, withConversion } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
 import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
@@ -62,7 +62,9 @@ export class OwnerClient implements DocumentPort {
   /** @throws EngineError, ClusterError */
   async call(handler: string, args?: unknown): Promise<{ readonly value: unknown } | { readonly again: true }> {
     try {
-      return valueOf(await this.#repeated(() => this.#actor.call(handler, args, { timeout: Infinity })));
+      return valueOf(
+        await this.#repeated(() => withConversion(false, () => this.#actor.call(handler, args, { timeout: Infinity }))),
+      );
     } catch (error) {
       throw explained(error);
     }

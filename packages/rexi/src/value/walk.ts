@@ -1,3 +1,4 @@
+import { flawOf, hasJsonForm, holdsCode, isConverting, isInternal } from './conversion.ts';
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
 import { SHARED_BYTES, fitsBig, forms, isInt64, realms } from './forms.ts';
 import { excess } from './limits.ts';
@@ -169,6 +170,7 @@ export class Walk implements Snapshot {
   #record(value: object, depth: number): unknown {
     // The copy comes first. It can be checked without getters or Proxies changing it.
     const tree: Record<string, unknown> = { ...value };
+    if (this.#converts && hasJsonForm(tree)) return this.#instead((value as typeof tree).toJSON(), depth);
     let shape = this.#context.shapes.root;
     let size = 0;
     for (const key in tree) {
@@ -243,8 +245,35 @@ export class Walk implements Snapshot {
     if (own === Object.prototype) return this.#record(value, depth);
     if (own === Array.prototype && Array.isArray(value)) return this.#array(value, depth);
     const form = own && forms.get(own);
-    if (form === undefined) return this.refuse(`${describe(value)} cannot be sent`, undefined, depth);
-    return form(this, value as never, depth);
+    if (form !== undefined) return form(this, value as never, depth);
+    if (this.#converts) return this.#asData(value, prototype, depth);
+    return this.refuse(`${describe(value)} cannot be sent`, undefined, depth);
+  }
+
+  /** Instances among the fields of an error stay behind: those of HTTP clients hold credentials. */
+  get #converts(): boolean {
+    return isConverting() && this.#inOwn.length === 0;
+  }
+
+  /** Sends an instance as the plain data that it stands for. */
+  #asData(value: object, prototype: object, depth: number): unknown {
+    const json = hasJsonForm(value) ? value.toJSON() : value;
+    if (json !== value) return this.#instead(json, depth);
+    const flaw = flawOf(value, prototype);
+    if (flaw !== undefined)
+      this.refuse(
+        `${describe(value)} cannot be sent, since ${flaw}; send plain data, or an object with toJSON()`,
+        undefined,
+        depth,
+      );
+    if (Array.isArray(value)) return this.#array(value, depth);
+    const fields = Object.entries(value).filter(([name, item]) => !isInternal(name) || !holdsCode(item));
+    return this.#record(Object.fromEntries(fields), depth);
+  }
+
+  /** Sends `value` in place of the object at `depth`. */
+  #instead(value: unknown, depth: number): unknown {
+    return this.plain(value) ? value : this.convert(value, this.#trail.steps[depth - 1] ?? '', depth - 1);
   }
 
   /** The error's other fields, names and values in turn. Fields that cannot be sent are left out. */

@@ -1,8 +1,9 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, ValueCodec, withConversion } from '@muster/rexi';
 import { isObjectRef } from '@muster/store';
 import { types } from 'node:util';
 import { largestValue } from './values.ts';
 
+const codec = new ValueCodec();
 const cannotTravel = (what: string): ClusterError => new ClusterError('not_serializable', `${what} cannot travel.`);
 
 /** Errors keep their built-in base class and all their own fields. */
@@ -47,7 +48,9 @@ export function copyOf<T>(value: T, largest: number = largestValue): T {
     if (ArrayBuffer.isView(one) || types.isArrayBuffer(one)) count(one.byteLength);
     if (ArrayBuffer.isView(one) || types.isArrayBuffer(one) || one instanceof Date) return structuredClone(one);
     const prototype: unknown = Object.getPrototypeOf(one);
-    if (prototype !== null && prototype !== Object.prototype) throw cannotTravel(`A ${one.constructor.name}`);
+    // There is no obvious way for these.
+    if ((prototype !== null && prototype !== Object.prototype) || 'toJSON' in one)
+      return codec.unpack(withConversion(true, () => codec.pack(one)));
     return Object.fromEntries(Object.entries(one).map(([key, of]) => [key, copy(of)]));
   };
   return copy(value) as T;

@@ -2,7 +2,9 @@ import { systemClock } from '@muster/base';
 import { MemoryConnector, Store } from '@muster/store';
 import type { JobContext } from '@muster/worker/jobs';
 import { internals } from '@muster/worker/testing';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { copyOf } from './copy.ts';
 
 type Given = Pick<JobContext, 'shard' | 'node' | 'part' | 'signal'>;
@@ -12,6 +14,7 @@ export function plainContext(given: Given): JobContext {
   const store = new Store({ name: 'plain', connector: new MemoryConnector() });
   const locals = new internals.Locals(systemClock);
   const user = { title: 'the job', isOver: false };
+  let tmpDir: string | undefined;
   return {
     ...given,
     ref: '0000000000000000-1',
@@ -20,6 +23,10 @@ export function plainContext(given: Given): JobContext {
     groupLevel: undefined,
     deadline: undefined,
     dataDir: tmpdir(),
+    get tmpDir() {
+      return (tmpDir ??= mkdtempSync(join(tmpdir(), 'muster-plain-')));
+    },
+    waitUntil: (promise) => void Promise.resolve(promise).catch(() => undefined),
     store,
     log: (_, fields) => void copyOf(fields),
     progress: (value) => void copyOf(value),

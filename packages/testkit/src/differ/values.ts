@@ -119,7 +119,7 @@ const kinds: Readonly<Record<Kind, (size: number) => unknown>> = {
   odd: (size: number) => odd[size % odd.length]?.(),
   function: () => ({ inner: [() => 1] }),
   symbol: () => Symbol('none'),
-  instance: () => [new URL('http://localhost/')],
+  instance: () => [/a pattern/],
   cycle: () => {
     const list: unknown[] = [];
     list.push(list);

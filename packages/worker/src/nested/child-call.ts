@@ -1,6 +1,6 @@
 import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
-import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
+import { ClusterError, isObject, onAbort, shown, withConversion } from '@muster/rexi';
 import { Escort, escortOf, handOver, takeBack } from '@muster/store';
 import type { AskFrame } from './pieces.ts';
 import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './pieces.ts';
@@ -89,7 +89,7 @@ export class ChildCall {
       pieces: true,
       holds: this.#port.holds,
     };
-    const body = handOver(() => this.#port.argsCodec.pack(args, 'args'));
+    const body = handOver(() => withConversion(true, () => this.#port.argsCodec.pack(args, 'args')));
     this.#endWith(signal, this.#port.ending());
     return this.#await(this.#start(begin, body));
   }
@@ -99,7 +99,9 @@ export class ChildCall {
     let head: Uint8Array = empty;
     try {
       const carries = escortOf(body)?.texts;
-      head = handOver(() => codec.pack(carries === undefined ? begin : { ...begin, carries }, 'options'));
+      head = handOver(() =>
+        withConversion(true, () => codec.pack(carries === undefined ? begin : { ...begin, carries }, 'options')),
+      );
       if ((escortOf(head) ?? escortOf(body)) !== undefined) this.#escort([head, body]);
       if (!fitsWhole({ head, body })) {
         await sendPieces(this.#aside, this.#number, head, codec);

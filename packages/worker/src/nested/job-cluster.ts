@@ -12,6 +12,7 @@ import {
   systemClock,
   systemEntropy,
   verbsOf,
+  withConversion,
 } from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import type { ChildPort, Options, ChildTarget } from './child-call.ts';
@@ -123,7 +124,7 @@ export class JobCluster implements Caller {
       concurrency: () => mapConcurrency,
       call: async (item, index, signal, retry) =>
         this.call(job, item, { ...ofCalls, ...noticesOf(ofCalls, index), signal, retry }),
-      pack: (item) => repeatable(() => this.#port.argsCodec.pack(item, 'args')),
+      pack: (item) => repeatable(() => withConversion(true, () => this.#port.argsCodec.pack(item, 'args'))),
       unpack: (item) => this.#port.argsCodec.unpack(item),
     });
   }

@@ -1,4 +1,5 @@
 import type { ClusterError } from '@muster/rexi';
+import { withConversion } from '@muster/rexi';
 import type { DurableState } from './durable-state.ts';
 import type { Failure } from '../../contract/executor.ts';
 import { failure } from '../tasks/failure.ts';
@@ -92,7 +93,7 @@ export class KeyedTask extends FunctionTask {
 
   #kept(is: 'value' | 'error', value: unknown): Pick<Reply, 'is' | 'bytes'> {
     try {
-      return { is, bytes: this.host.plainCodec.pack(value, 'result') };
+      return { is, bytes: withConversion(true, () => this.host.plainCodec.pack(value, 'result')) };
     } catch {
       return { is: 'forgotten' }; // Its caller gets the error, or the objects that can have only one owner.
     }

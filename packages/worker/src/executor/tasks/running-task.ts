@@ -1,5 +1,5 @@
 import type { AsyncResource } from 'node:async_hooks';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, withConversion } from '@muster/rexi';
 import { escortOf, handOver, isHolding, isObjectRef, soleMark } from '@muster/store';
 import type { LoadedJob } from '../../job/load.ts';
 import type { Thrown } from './failure.ts';
@@ -277,7 +277,7 @@ export abstract class RunningTask implements HostedTask {
     if (inlineUpTo === undefined || isObjectRef(value) || isHolding(value)) return this.#sendResult(type, value);
     const small = inlineUpTo === 0 ? undefined : this.#packed(value, inlineUpTo);
     if (small !== undefined) return this.finish({ type, task: this.id, ...small });
-    const kept = host.as(this, () => host.store.put(value));
+    const kept = host.as(this, () => withConversion(this.converts, () => host.store.put(value)));
     kept.then(
       (ref) => this.#sendResult(type, ref, host.sendsLarge),
       (error: unknown) => this.#notStored(error),
@@ -300,11 +300,16 @@ export abstract class RunningTask implements HostedTask {
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
     const encode = (): Packed => {
-      const snapshot = codec.snapshot(value, 'result');
+      const snapshot = withConversion(this.converts, () => codec.snapshot(value, 'result'));
       const keys = snapshot.refs.length === 0 ? snapshot.refs : [...new Set(snapshot.refs)];
       return { keys, value: codec.packSnapshot(snapshot) };
     };
     return handOver(encode, this.unsent, true);
+  }
+
+  /** Whether instances in its output become plain data. That of a checkpoint is stored, and must come back as it was. */
+  protected get converts(): boolean {
+    return !this.#isCheckpoint;
   }
 
   /** What becomes of owned and borrowed objects in a value that cannot be sent. Only an actor can still use them. */

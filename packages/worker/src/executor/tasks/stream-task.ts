@@ -1,5 +1,6 @@
 import type { ShuffleOrder, Timer } from '@muster/rexi';
 import { handOver } from '@muster/store';
+import { withConversion } from '@muster/rexi';
 import type { Failure, Totals } from '../../contract/executor.ts';
 import type { Thrown } from './failure.ts';
 import { described, failure, notSerializable, thrown } from './failure.ts';
@@ -181,7 +182,10 @@ export class StreamTask extends RunningTask {
   #addRow(row: unknown): boolean {
     try {
       const bytes = this.#write(row);
-      this.#flow.hold(bytes ?? handOver(() => this.#rows.add(row), this.unsent, true), bytes !== undefined);
+      this.#flow.hold(
+        bytes ?? handOver(() => withConversion(this.converts, () => this.#rows.add(row)), this.unsent, true),
+        bytes !== undefined,
+      );
     } catch (error) {
       this.fail(notSerializable(error));
       this.#endGenerator();

@@ -1,6 +1,6 @@
 import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
-import { ClusterError, isQueuedPart, queuedOf } from '@muster/rexi';
+import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
 import type { MessageContext } from '../../job/actor.ts';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { TaskCluster } from './task-cluster.ts';
@@ -144,7 +144,8 @@ export class TaskContext implements MessageContext<unknown> {
   get log(): JobContext['log'] {
     const { host, notices } = this.#task;
     return (message, fields) => {
-      if (!this.#task.isOver) notices.log(packLine(host.plainCodec, String(message), fields));
+      if (!this.#task.isOver)
+        notices.log(withConversion(true, () => packLine(host.plainCodec, String(message), fields)));
     };
   }
 
@@ -152,7 +153,7 @@ export class TaskContext implements MessageContext<unknown> {
     const { host, notices } = this.#task;
     return (value) => {
       if (!this.#open) return;
-      const { packed, keys } = packProgress(host.plainCodec, value);
+      const { packed, keys } = withConversion(true, () => packProgress(host.plainCodec, value));
       this.#task.keepObjects(keys);
       notices.progress(packed);
     };

@@ -55,7 +55,12 @@ export class JobEvents implements ExecutorEvents {
     if (this.#isAlive()) checkEnd(this.#job, value, 'running');
     const { counter, session } = this.#job;
     const isSole = keys.length === 2 && keys[1] === soleMark && session.supports('sole-keys');
-    this.#jobs.termination.reply(this.#job, { type: 'reply', counter, value: isSole ? marked(value) : value }, keys, goesOn);
+    this.#jobs.termination.reply(
+      this.#job,
+      { type: 'reply', counter, value: isSole ? marked(value) : value },
+      keys,
+      goesOn,
+    );
   }
 
   last(_task: number, value: Uint8Array, keys: readonly string[], goesOn = false): void {
