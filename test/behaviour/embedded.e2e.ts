@@ -73,6 +73,7 @@ describe('Cluster.local in a service', () => {
       await child.ended;
       return child.output + child.errors;
     };
+    expect(await command('status', folder)).toMatch(/^n1 /m);
     expect(await command('errors', folder)).toContain('no paper');
     expect(await command('queue', folder)).toMatch(/^work +0/m);
     expect(await command('status', project(''))).toContain('--nodes is missing');

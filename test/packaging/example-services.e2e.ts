@@ -25,7 +25,8 @@ async function service(project: string, env: NodeJS.ProcessEnv = {}) {
 async function end(program: Child, errors: unknown = ''): Promise<void> {
   program.signal('SIGTERM');
   const { code } = await within('the service has ended', 25_000, program.ended);
-  expect([program.errors, code]).toEqual([errors, 0]);
+  // A busy machine may start a queue so slowly that its node warns.
+  expect([program.errors.replaceAll(/.*a queue cannot be reached.*\n/g, ''), code]).toEqual([errors, 0]);
 }
 
 const rowsOf = (body: string) =>

@@ -1,6 +1,5 @@
 // What a service needs of this package until it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
 export { readSecret } from './bin/secret.ts';
-export { checkLimits } from './contract/limits.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
 export { removeTree } from './reaper/remove-tree.ts';

@@ -51,14 +51,18 @@ export function usage(columns?: number): string {
     forms: { 'muster COMMAND [options]': '', 'muster COMMAND --help': 'shows the options of a command' },
     terms: Object.fromEntries(Object.entries(groups).map(([title, some]) => [title, rowsOf(some)])),
     flags: { version: toggle('prints the version') },
-    notes: ['Exit codes: 0 done; 1 something could not be reached or done; 2 wrong options.'],
+    notes: [
+      'muster status is another name for muster nodes.',
+      'Exit codes: 0 done; 1 something could not be reached or done; 2 wrong options.',
+    ],
   };
   return helpText(help, columns);
 }
 
 /** Runs a command line; resolves with the exit code. */
 export async function main(argv: readonly string[], terminal: Terminal, version: () => string): Promise<number> {
-  const [name = '', ...rest] = argv;
+  const [word = '', ...rest] = argv;
+  const name = word === 'status' ? 'nodes' : word;
   if (name === '--help') return say(terminal, usage(terminal.columns));
   if (name === '--version') return say(terminal, version());
   const command = Object.hasOwn(commands, name) ? commands[name] : undefined;

@@ -21,7 +21,7 @@ import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { LaneOptions, NodeOptions, Supervisor } from '@muster/worker';
-import { checkLimits, removeTree } from '@muster/worker';
+import { removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, writeFile } from 'node:fs/promises';
@@ -230,6 +230,8 @@ class LocalNodes {
     await this.#write(secretFile, this.secret);
     const module = sourceOf(jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs);
     const args = [...sourceMapsOf(module), ...argsOf(options)];
+    for (const [name, { limits }] of Object.entries(options.lanes ?? {}))
+      if (limits) args.push(...(await limitArgs(name, limits)));
     // In files, because all users see a command line.
     for (const name of stores.filter((each) => options[each] !== undefined)) {
       const file = join(this.#dir, `${name}.json`);
@@ -440,16 +442,17 @@ function argsOf({
     ...execArgv.map((option) => `--node-options=${option.replaceAll(/[\s"\\]/g, '\\$&')}`),
     ...Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
     ...Object.entries(constants).flatMap(([name, value]) => ['--set', `${name}=${value}`]),
-    ...Object.entries(lanes).flatMap(([name, { concurrency = 64, queue, limits = {} }]) => [
+    ...Object.entries(lanes).flatMap(([name, { concurrency = 64, queue }]) => [
       '--lane',
       `${name}=${concurrency}${queue === undefined ? '' : `,${queue}`}`,
-      ...limitArgs(name, limits),
     ]),
   ];
 }
 
 /** A wrong limit only gets a warning, because released versions have started with it. */
-function limitArgs(lane: string, limits: NonNullable<LaneOptions['limits']>): string[] {
+async function limitArgs(lane: string, limits: NonNullable<LaneOptions['limits']>): Promise<string[]> {
+  // That module loads a whole node.
+  const checkLimits: (limits: unknown, whose: string) => void = (await import('@muster/worker')).checkLimits;
   return Object.entries<number | undefined>({ ...limits }).flatMap(([name, most]) => {
     try {
       checkLimits({ [name]: most }, `The lane "${lane}"`);

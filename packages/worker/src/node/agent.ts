@@ -256,6 +256,7 @@ export class Agent {
 
   /** Ends all links, jobs and actors. This takes at most K, or `actorsMs` if actors need that. */
   async close(reason: string, actorsMs: number = 0): Promise<void> {
+    this.#drain.cutShort();
     await this.#closing.run(reason, actorsMs);
     this.#objects.close();
     this.jobs.history.close();

@@ -31,6 +31,7 @@ export class Drain {
   #over: Promise<void> | undefined;
   /** When running jobs are killed. */
   #until = Infinity;
+  #isCutShort = false;
 
   constructor(options: DrainOptions) {
     this.#options = options;
@@ -47,6 +48,11 @@ export class Drain {
     clock.after(ms, () => this.#deadline.abort());
     jobs.termination.drain(ms);
     return (this.#over ??= this.#run());
+  }
+
+  /** The node closes, and its stores with it. A hand-over that fails from now on is no news. */
+  cutShort(): void {
+    this.#isCutShort = true;
   }
 
   /** Tells a coordinator to use other nodes. */
@@ -94,6 +100,7 @@ export class Drain {
     try {
       await one.handOver({ quiet: whenQuiet, late: this.#late.signal, deadline: this.#deadline.signal });
     } catch (error) {
+      if (this.#isCutShort) return;
       this.#options.log.write('warn', 'a part of the node was not handed over', { what: name, why: String(error) });
     }
   }
