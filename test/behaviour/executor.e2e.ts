@@ -164,16 +164,13 @@ describe('a kill', () => {
     },
   );
 
-  it('finds what has cleared its environment and left its parent, where the executor has a cgroup, and only there', async () => {
+  it('finds what has cleared its environment and left its parent', async () => {
     await using rig = await Rig.start();
     const run = await rig.run('stranger');
     await eventually('it has started one', () => run.progress.length > 0);
     const [pid] = run.progress as [number];
     await run.executor.kill('the test says so');
-    const escapes = parentOfGroups() === undefined;
-    expect(isAlive(pid)).toBe(escapes);
-    if (escapes) process.kill(pid, 'SIGKILL');
-    await eventually('it is gone', () => !isAlive(pid));
+    expect(isAlive(pid)).toBe(false);
   });
 
   const lacksCgroups = skipsFor(parentOfGroups() === undefined && 'No cgroup can be made: run as root.');

@@ -2,6 +2,7 @@
  * The watchdog of an executor: a thread that waits for the end of the agent's pipe, and then does what `killOwnTree` does. It takes a
  * few pages of memory; one that runs JavaScript takes 8 MiB.
  */
+#define _GNU_SOURCE
 #include <dirent.h>
 #include <errno.h>
 #include <pthread.h>
@@ -26,6 +27,8 @@ enum {
 
 /* The entry in the environment of this process and its descendants. A copy, since jobs can change the environment. */
 static char marker[1024];
+/* The same as a limit of file locks, which outlasts a cleared environment: see limit-mark.ts. */
+static rlim_t limit_mark;
 static int events;
 
 /* The needed fields of /proc/PID/stat. */
@@ -55,7 +58,21 @@ static bool look_up(pid_t pid, struct process *process) {
   return fields != NULL && sscanf(fields, layout, &process->state, &process->parent, &process->group, &process->start) == 4;
 }
 
+/* Under a hard limit this fails, and the other marks remain. */
+static void set_limit_mark(void) {
+  unsigned long long hash = 0xcbf29ce484222325;
+  for (const unsigned char *byte = (unsigned char *)marker; *byte != 0; byte += 1)
+    if (*byte < 128) hash = (hash ^ *byte) * 0x100000001b3;
+  limit_mark = hash % (1ull << 62) | 1ull << 62;
+  struct rlimit limit;
+  if (prlimit(0, RLIMIT_LOCKS, NULL, &limit) != 0) return;
+  limit.rlim_cur = limit_mark;
+  prlimit(0, RLIMIT_LOCKS, &limit, NULL);
+}
+
 static bool has_marker(pid_t pid) {
+  struct rlimit limit;
+  if (prlimit(pid, RLIMIT_LOCKS, NULL, &limit) == 0 && limit.rlim_cur == limit_mark) return true;
   FILE *file = open_file(pid, "environ", "re");
   if (file == NULL) return false;
   char *entry = NULL;
@@ -128,6 +145,7 @@ static bool start_thread(void) {
 bool start_watchdog(void) {
   const char *mark = getenv(MARKER_NAME);
   if (mark == NULL || snprintf(marker, sizeof marker, MARKER_NAME "=%s", mark) >= (int)sizeof marker) return false;
+  set_limit_mark();
   events = epoll_create1(EPOLL_CLOEXEC);
   if (events < 0) return false;
   struct epoll_event end = {.events = EPOLLIN};

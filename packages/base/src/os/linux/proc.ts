@@ -116,6 +116,12 @@ export function environmentOf(pid: number): string {
   return `\0${text ?? ''}`;
 }
 
+/** The soft limit of a process's file locks. Undefined: it has none. @throws like `statOf` */
+export function lockLimitOf(pid: number): bigint | undefined {
+  const [, soft] = /^Max file locks +(\d+)/m.exec(read(`/proc/${pid}/limits`) ?? '') ?? [];
+  return soft === undefined ? undefined : BigInt(soft);
+}
+
 /** How long to wait for the kernel to load a program. It needs far less, unless the process gets no processor. */
 const maxExecMs = 200;
 const never = new Int32Array(new SharedArrayBuffer(4));

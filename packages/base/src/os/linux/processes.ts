@@ -11,8 +11,9 @@ export function linuxProcesses(): Processes {
     abilities: () => ({
       measures: readOr('/proc/self/stat') === undefined ? [] : ['memory', 'cpu', 'files', 'processes'],
       sampleMs: 100,
-      finds: 'by cgroup if there is one, and by parent, process group and environment in /proc',
-      escapes: 'without cgroups, a process that detaches itself and clears its environment',
+      finds: 'by cgroup if there is one, and by parent, process group, environment and limits in /proc',
+      escapes:
+        'without cgroups, a process that detaches itself, clears its environment and lacks the inherited limit of file locks',
     }),
     leading: { detached: true, windowsHide: false },
     variables: {},

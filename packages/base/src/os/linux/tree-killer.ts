@@ -1,5 +1,6 @@
 import type { Clock } from '../../seams.ts';
 import type { ProcessTree } from '../processes.ts';
+import { markerByLimit } from './limit-mark.ts';
 import { ProcessScan } from './process-scan.ts';
 import { isEmpty, killMembers, membersOf } from './cgroups.ts';
 import { childrenOf, descendantsOf, environmentOf, resetPriority, isAlive, renice, statOf } from './proc.ts';
@@ -40,8 +41,8 @@ const lastPause = 50;
 /**
  * Kills process groups and all descendants of their leaders. It finds them by parent, by group, and by the marker in
  * their environment, which also finds processes that left their group and parent (`setsid`, double fork). It repeats
- * the search until no process is left. A process that clears its environment *and* changes its parent is only found in
- * the executor's cgroup, if there is one.
+ * the search until no process is left. A process that clears its environment *and* changes its parent is found by
+ * the mark in its limits, or in the executor's cgroup.
  *
  * A cgroup is killed at once. Without one, leaders are killed last: an executor has a watchdog that does the same if agent
  * and reaper die during a kill. It ends with its executor, so by then nothing may be left to do.
@@ -250,7 +251,13 @@ function ownerOf(found: ProcessStat, pendingKills: readonly Kill[]): Kill | unde
   const known = older.find((pending) => isKnown(found, pending));
   if (known !== undefined || older.length === 0) return known;
   const environment = environmentOf(found.pid);
-  return older.find(({ tree }) => environment.includes(`\0${tree.marker}\0`));
+  const markers = older.map(({ tree }) => tree.marker);
+  // Most young processes belong to other executors, and say so.
+  const isNamed = markers.some((one) => environment.includes(`\0${one.slice(0, one.indexOf('=') + 1)}`));
+  const marker = isNamed
+    ? markers.find((one) => environment.includes(`\0${one}\0`))
+    : markerByLimit(found.pid, markers);
+  return older.find(({ tree }) => tree.marker === marker);
 }
 
 /** Whether the process is the leader, a known descendant, or in its group. */

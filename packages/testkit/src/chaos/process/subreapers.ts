@@ -8,7 +8,7 @@ import { isAbsolute, join } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';
 import { isAlive } from './machine.ts';
 
-type Options = SpawnOptions & { readonly stdio: [IOType, IOType, IOType, 'ipc' | 'ignore'] };
+type Options = Omit<SpawnOptions, 'stdio'> & { readonly stdio: [IOType, IOType, IOType, 'ipc' | 'ignore'] };
 
 /** Starts a process, like `spawn`. */
 export type Spawn = (command: string, args: readonly string[], options: Options) => ChildProcess;
