@@ -21,3 +21,11 @@ it('Work of ctx.waitUntil outlasts the timeout of its call, and is stopped after
   await world.clock.pass(1_100);
   expect([work.signal?.aborted, world.jobs]).toEqual([true, []]);
 });
+
+it('A shutdown waits for the work of ctx.waitUntil', async () => {
+  const { world, cluster, work } = await scene();
+  const shutdown = cluster.shutdown();
+  await world.clock.pass(1_000);
+  work.finish?.();
+  expect([await world.run(shutdown), work.signal?.aborted]).toEqual([true, false]);
+});

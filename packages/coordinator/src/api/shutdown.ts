@@ -44,10 +44,18 @@ export function shutdown(
     await whenIdle(coordinator, clock);
     if (!signal.aborted) await seams.finishing?.(Math.max(0, deadline - clock.now()));
     await whenIdle(coordinator, clock);
+    while (!signal.aborted && (await hasLateWork(coordinator))) await pause(lookMs, { clock });
   };
   return isDoneWithin(finish(), { ms, clock, signal, holdsProcess: true })
     .finally(close)
     .finally(() => servers.forEach(cutConnections));
+}
+
+/** Only the nodes know whether work goes on after a reply, as with `ctx.waitUntil`. */
+async function hasLateWork({ incarnation, nodeRequests }: Coordinator): Promise<boolean> {
+  const nodes = incarnation?.nodes.filter(({ state }) => state === 'up' || state === 'draining') ?? [];
+  const lists = await Promise.all(nodes.map((node) => nodeRequests.ask(node, 'jobs').catch(() => [])));
+  return (lists.flat() as { readonly late?: true }[]).some(({ late }) => late === true);
 }
 
 /** It looks twice, since a caller that was just answered may make its next request. */

@@ -42,7 +42,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     changes: false,
     says: 'The jobs of this client.',
     takes: 'nothing',
-    answers: 'a list of `{ref, job, state, rows, since}`',
+    answers: 'a list of `{ref, job, state, rows, since}`, with `late: true` if work goes on after the reply',
   },
   errors: {
     from: coordinators,

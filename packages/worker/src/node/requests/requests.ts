@@ -28,12 +28,13 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   ping: () => 'pong',
   stats,
   jobs: ({ agent }, { incarnation }) =>
-    agent.jobs.table.of(incarnation).map(({ task, entry, state, sent, since }) => ({
+    agent.jobs.table.of(incarnation).map(({ task, entry, state, sent, since, isAnswered }) => ({
       ref: task.ref,
       job: entry.name,
       state,
       rows: sent.rows,
       since,
+      ...(isAnswered && { late: true }),
     })),
   errors: ({ agent }, { incarnation }) =>
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
