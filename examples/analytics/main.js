@@ -15,7 +15,12 @@ if (unknown !== undefined) throw new Error(`queries.js has no ${unknown}; it has
 const nodes = ['n1', 'n2', 'n3', 'n4'];
 const map = ring({ shards: 4, replicas: 2, nodes: nodes.slice(0, 3).map((name) => ({ name })) });
 const [folder, official] = await Promise.all([generate(scale, map), officialAnswers(scale)]);
-const cluster = await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), nodes: nodes.length, shards: map });
+const cluster = await Cluster.local({
+  jobs: new URL('jobs.js', import.meta.url),
+  directory: '.',
+  nodes: nodes.length,
+  shards: map,
+});
 await load(cluster, folder, nodes);
 const db = databaseOf(cluster);
 

@@ -9,7 +9,7 @@ const [from = 'photos', to = 'thumbnails'] = process.argv.slice(2);
 const { NODES, SECRET = 'secret' } = process.env;
 const cluster = NODES
   ? await connect({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') })
-  : await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), nodes: 2 });
+  : await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), directory: '.', nodes: 2 });
 
 const names = (await readdir(from)).filter((name) => /\.(jpe?g|png|webp)$/i.test(name)).sort();
 await mkdir(to, { recursive: true });
