@@ -18,7 +18,8 @@ function objects(isClosed: boolean): ClusterObjects {
     find: () => undefined,
     reach: () => Promise.resolve(),
     keepAlive: (work) => work(),
-    own: () => expect.unreachable(), isClosed: () => isClosed,
+    own: () => expect.unreachable(),
+    isClosed: () => isClosed,
   });
 }
 

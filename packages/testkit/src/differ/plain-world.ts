@@ -296,7 +296,8 @@ class PlainActor implements Talker {
     this.#state ??= await init(this.#key);
     try {
       const answer = await handlers[message]?.(this.#state, args);
-      if (typeof answer !== 'object' || answer === null || !(Symbol.asyncIterator in answer)) return largeCopyOf(answer);
+      if (typeof answer !== 'object' || answer === null || !(Symbol.asyncIterator in answer))
+        return largeCopyOf(answer);
       const rows: unknown[] = [];
       for await (const row of answer as AsyncIterable<unknown>) rows.push(copyOf(row));
       return rows;
