@@ -22,8 +22,9 @@ async function objects(): Promise<number> {
   return ((await cluster.request('a', 'stats')) as { objects: { objects: number } }).objects.objects;
 }
 
-const collectedTo = (count: number): Promise<void> =>
-  expect.poll(() => (collect(), objects()), { timeout: 20_000, interval: 100 }).toBe(count);
+async function collectedTo(count: number): Promise<void> {
+  await expect.poll(() => (collect(), objects()), { timeout: 20_000, interval: 100 }).toBe(count);
+}
 
 describe('A value that is larger than 16 MiB', () => {
   const large = randomBytes(17_000_000);

@@ -76,6 +76,9 @@ interface Node {
   dataDir: string | undefined;
 }
 
+/** Copies a value as if it had travelled. `isLarge`: with the limits of arguments and results. */
+type Sent = <T>(value: T, isLarge?: boolean) => T;
+
 const absent = { trace: undefined, shard: undefined, queued: undefined, groupLevel: undefined, deadline: undefined };
 const usual = { ref: 'test', node: 'test', key: 'test', isDryRun: false, attempt: 1, secrets: {} };
 
@@ -110,8 +113,11 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
   const user = { title: 'a test', isKept: false, isOver: false };
   const codec = new ValueCodec({ refs: refHook(store) });
   // As on a cluster, it is a copy, and throws for what cannot travel.
-  const stored = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
-  const sent = <T>(value: T): T => withConversion(true, () => stored(value));
+  const stored: Sent = (value, isLarge = false) => {
+    const used = isLarge ? codec.large() : codec;
+    return used.unpack(used.pack(value)) as typeof value;
+  };
+  const sent: Sent = (value, isLarge) => withConversion(true, () => stored(value, isLarge));
   const child = (): JobContext => contextOf({ signal, node: given.node ?? usual.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
   let { tmpDir } = given;
@@ -151,7 +157,7 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
 }
 
 /** Runs single jobs here, with their schemas. All that needs nodes says so. */
-function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(value: T) => T): JobContext['cluster'] {
+function clusterOf(jobs: object | undefined, child: () => JobContext, sent: Sent): JobContext['cluster'] {
   /** Returns the function that starts the job. */
   const prepare = async (name: string, args: unknown, isStream: boolean): Promise<() => unknown> => {
     const about = { job: name };
@@ -163,14 +169,14 @@ function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(
       const is = job.stream ? 'a generator: it is streamed, not called' : 'a function: it is called, not streamed';
       throw new ClusterError('bad_options', `The job "${name}" is ${is}.`, about);
     }
-    const result = (await job.schema?.['~standard'].validate(sent(args))) ?? { value: sent(args) };
+    const result = (await job.schema?.['~standard'].validate(sent(args, true))) ?? { value: sent(args, true) };
     if (result.issues === undefined) return () => job.run(result.value, child());
     throw new ClusterError('invalid_args', `Invalid arguments for "${name}": ${result.issues[0]?.message}`, about);
   };
   async function call(name: string, args: unknown): Promise<unknown> {
     const start = await prepare(name, args, false);
     const fail = (error: unknown): never => failed(name, error, sent);
-    return sent(await Promise.resolve().then(start).catch(fail));
+    return sent(await Promise.resolve().then(start).catch(fail), true);
   }
   async function* made(name: string, start: () => unknown): AsyncGenerator {
     try {
@@ -207,7 +213,7 @@ function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(
 }
 
 /** Throws what the caller of a job gets for its error. */
-function failed(job: string, error: unknown, sent: <T>(value: T) => T): never {
+function failed(job: string, error: unknown, sent: Sent): never {
   let cause = error;
   try {
     cause = sent(error);

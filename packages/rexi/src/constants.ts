@@ -70,6 +70,9 @@ export const defaults = {
   block: 4_096,
 } as const;
 
+/** The largest message with the arguments or the result of a job, for a peer with the capability `large-values`. */
+export const largeMessage: number = 2 ** 28;
+
 /** Every constant can be configured: `--set lease=2000` on the command line, `{ lease: 2000 }` in code. */
 export type Constants = { readonly [Name in keyof typeof defaults]: number };
 

@@ -1,7 +1,6 @@
-import { defaults, type Constants } from '../constants.ts';
+import { defaults, largeMessage, type Constants } from '../constants.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Peer } from '../seams.ts';
-import { largeMessage } from '../value/limits.ts';
 
 /** The tags of the messages that carry the arguments or the result of a job. */
 const carriers: ReadonlySet<number | undefined> = new Set(

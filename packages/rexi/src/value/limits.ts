@@ -1,4 +1,4 @@
-import { defaults } from '../constants.ts';
+import { defaults, largeMessage } from '../constants.ts';
 
 /** Limits of a packed value or batch of rows. Both ends check them; the sender reports the path. */
 export interface ValueLimits {
@@ -25,9 +25,6 @@ export const valueLimits: ValueLimits = {
   bytes: defaults.message - 65_536,
 };
 
-/** The largest message with the arguments or the result of a job, for a peer with the capability `large-values`. */
-export const largeMessage: number = 2 ** 28;
-
 /** The limits of arguments and results, which are those of the objects of a node. */
 export const largeLimits: ValueLimits = { ...valueLimits, items: 2 ** 26, bytes: largeMessage - 65_536 };
 
@@ -35,6 +32,7 @@ export const largeLimits: ValueLimits = { ...valueLimits, items: 2 ** 26, bytes:
 export function excess(limits: ValueLimits, unit: 'bytes' | 'items'): string {
   const text = `more than ${limits[unit]} ${unit}`;
   if (limits.bytes === valueLimits.bytes) return `${text}; split it, or store it and send its reference`;
-  if (limits.bytes !== largeLimits.bytes) return text;
+  // Smaller limits are not those of users' values, and larger ones are those of such stores.
+  if (limits.bytes < 2 ** 20 || limits.bytes > largeLimits.bytes) return text;
   return `${text}; split it, or keep it in a file or a store of your own (openStore) and send its path or reference`;
 }
