@@ -274,7 +274,8 @@ export class NodeProcess {
     }
     if (line.event === 'ready') this.#address = line.address ?? '';
     if (this.#savingMs > 0 && this.#service?.logger === undefined) warnOfLoss(line);
-    this.#history.add(line);
+    // A service reads nothing else, and the lines of its jobs would take megabytes.
+    if (this.#service === undefined || line.event === 'ready') this.#history.add(line);
     this.#wake();
   }
 
