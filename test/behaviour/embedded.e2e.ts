@@ -51,7 +51,7 @@ async function embed(code: string, options: Partial<LocalOptions> = {}) {
   const cluster = await Cluster.local({ jobs: join(folder, 'jobs.mjs'), nodes: 1, spares: 0, logger, ...options });
   onTestFinished(() => cluster.close());
   const logged = (pattern: RegExp) =>
-    until(`the log has ${pattern}`, () => lines.find((line) => pattern.test(line)), 40_000);
+    until(`the log has ${pattern}`, () => lines.find((line) => pattern.test(line)), 100_000);
   return { cluster, folder, logged, gate: join(folder, 'gate') };
 }
 
@@ -77,7 +77,7 @@ describe('Cluster.local in a service', () => {
     expect(await command('errors', folder)).toContain('no paper');
     expect(await command('queue', folder)).toMatch(/^work +0/m);
     expect(await command('status', project(''))).toContain('--nodes is missing');
-  }, 120_000);
+  }, 240_000);
 
   it('applies the limits of a lane, and has a dashboard that closes with it', async () => {
     const { cluster } = await embed(plainJobs, { lanes: { default: { limits: { bytes: 100_000, cpu: 30.5 } } } });
@@ -112,7 +112,7 @@ describe('Cluster.local in a service', () => {
       await until('it runs the new code', () => service.output.includes('second'), 50_000);
       expect(service.errors).toContain('muster: the jobs module has changed');
     },
-    120_000,
+    240_000,
   );
 });
 

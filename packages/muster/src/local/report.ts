@@ -11,7 +11,7 @@ export interface Logger {
 export interface LogLine {
   readonly level: string;
   readonly msg: string;
-  readonly [fact: string]: unknown;
+  [fact: string]: unknown;
 }
 
 /** Passes on warnings and errors, and to a logger also what jobs log. */
