@@ -58,7 +58,8 @@ it('Short jobs that come together end as they do one by one, over a long life wi
   expect(new Set(fast.begun).size).toBe(fast.begun.length);
 });
 
-it("A logger's write to standard output leaves nothing for which the next job would wait", async () => {
+it("A logger's write to standard output or a file leaves nothing for which the next job would wait", async () => {
   const cluster = await lab.cluster([(await lab.node('logger', { jobs })).address]);
   expect(await cluster.call('logs')).toEqual({ isPending: false, written: 7 });
+  expect(await cluster.call('logs', join(lab.dir, 'lines'))).toEqual({ isPending: false, written: 7 });
 });

@@ -71,3 +71,9 @@ describe('The check after a job', () => {
     expect(settled().find(look({ TCPSocketWrap: 65 })).left).toBe('65 TCPSocketWrap');
   });
 });
+
+it('A request that was running when a value was loaded does not hide one that a job leaves', () => {
+  const resources = settled();
+  resources.adopt(look({}), look({ FSReqCallback: 1 }));
+  expect(resources.find(look({ FSReqCallback: 1 })).left).toBe('1 FSReqCallback');
+});

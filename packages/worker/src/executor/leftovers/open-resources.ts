@@ -38,7 +38,7 @@ export class OpenResources {
 
   /** Resources that were opened between two checks may stay, until their holder is over. */
   adopt(before: Open, after: Open, holder?: Lasting): void {
-    const more = excess(after, before);
+    const more = lasting(excess(after, before));
     if (holder !== undefined && more.size > 0) this.#adopted.set(holder, more);
     this.#own = sum(this.#own, more);
     this.#base = sum(this.#base, more);
@@ -57,8 +57,7 @@ export class OpenResources {
   /** What the running job has opened since `before`. `allowsPools`: not connections and their timers. It remembers nothing. */
   ofJob(before: Open, open: Open, allowsPools: boolean): string {
     const earlier = sum(this.#base, excess(before, this.#base));
-    // A request that was running then, such as the close of a module's file, is long over.
-    const more = excess(open, new Map([...earlier].filter(([kind]) => !kind.includes('Req'))));
+    const more = excess(open, lasting(earlier));
     return allowsPools && this.#isWarm(open, more) ? '' : text(more);
   }
 
@@ -86,6 +85,11 @@ export class OpenResources {
     this.#base = sum(this.#base, more);
     return { left: '', hasOpened: opened > 0 };
   }
+}
+
+/** Without requests, such as the close of a module's file. They are soon over, and would then hide one of a job. */
+function lasting(open: Open): Open {
+  return new Map([...open].filter(([kind]) => !kind.includes('Req')));
 }
 
 function excess(open: Open, base: Open): Open {
