@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
+import { ring } from '@muster/coordinator';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { lacksRelease, released, releasedBuild } from '../harness/released-build.ts';
@@ -106,6 +107,27 @@ describe('a map', () => {
     const seen: unknown[] = [];
     await cluster.map('reports', ['x', 'y'], { onProgress: (value, part) => (seen[part as number] = value) }).toArray();
     expect(seen).toEqual(['x', 'y']);
+  });
+
+  it('holds back slow items with a timeout while the executors have earlier ones', async () => {
+    const results = cluster.map('work', itemsOf(9, { ms: 600_000 }), { timeout: 900_000 });
+    void results.next();
+    await until('each node has an item', async () => (await jobsAt('a')) > 0 && (await jobsAt('b')) > 0);
+    await results.return();
+    expect(results.stats.taken).toBe(2);
+  });
+
+  it('sends each item to the shard of its key, also in a job', async () => {
+    const shards = ring({ nodes: ['a', 'b'], shards: 4, replicas: 1 });
+    const sharded = await lab.cluster(
+      nodes.map(({ address }) => address),
+      { shards },
+    );
+    const ids = numbers(12);
+    const expected = await Promise.all(ids.map((id) => sharded.call('shardOf', id, { key: String(id) })));
+    expect(await sharded.map('shardOf', ids, { key: (id) => id.toFixed(), batch: 5 }).toArray()).toEqual(expected);
+    expect(await sharded.call('shardsOf', ids)).toEqual(expected);
+    await expect(sharded.map('shardOf', ids, { key: Number as never }).toArray()).rejects.toThrow('key must return');
   });
 
   it('works in a job', async () => {

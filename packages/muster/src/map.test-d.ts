@@ -22,3 +22,5 @@ expectTypeOf(await size.scatter({ file: 'a' }, { result: 'auto' }).toArray()).to
 >();
 for (const { value } of await size.all({ file: 'a' }, { result: 'key' }))
   expectTypeOf(value).toEqualTypeOf<ObjectRef<number>>();
+
+expectTypeOf(size.map([{ file: 'a' }], { key: ({ file }) => file })).toEqualTypeOf<MapStream<number>>();

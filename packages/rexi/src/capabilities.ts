@@ -23,6 +23,7 @@ export const capabilities: Readonly<
     | 'stored-shards'
     | 'batches'
     | 'attempt-facts'
+    | 'map-places'
     | 'queue-children'
     | 'large-values'
     | 'service-objects'
@@ -45,6 +46,8 @@ export const capabilities: Readonly<
   'stored-shards': 'Keeps a shard map, and refuses casts for replicas that it does not have whole (section 4.8).',
   batches: 'Runs a function for each item of a batch (section 4.9).',
   'attempt-facts': 'Says, or records, which kills are timeouts and which casts are retries: `overdue`, `recast`.',
+  'map-places':
+    'Limits how many calls of a map run (`ofMap` in `cast`), and knows how many can (`places` in `session-accepted`).',
   'queue-children':
     'Kills the programs of a job that descends from a queued one, before it reports its end: `ofQueue` in `cast`.',
   'large-values': 'Reads arguments and results that are as large as objects, in messages of up to 256 MiB (section 3).',

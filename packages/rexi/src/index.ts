@@ -42,7 +42,7 @@ export type { ChildActor, ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ChildV
 export { endedBy } from './ended-by.ts';
 export { batchPart, isBatchPart } from './parts/batch-part.ts';
 export type { BatchReply, ItemExit } from './parts/batch-part.ts';
-export { mapRules, noticesOf } from './query/map/map-options.ts';
+export { keyOfItem, mapCallsPerNode, mapRules, noticesOf } from './query/map/map-options.ts';
 export type { MapManner } from './query/map/map-options.ts';
 export { MapStream } from './query/map/map-stream.ts';
 export type { MapPort, Settled } from './query/map/mapping.ts';

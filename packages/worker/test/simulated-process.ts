@@ -64,6 +64,8 @@ export class SimulatedProcess {
   running: { readonly task: number; readonly job: number; readonly deed: Deed } | undefined;
   isDead = false;
   isLowered = false;
+  /** Its own clock, which only a test moves. */
+  now = 0;
   /** It gets no processor. */
   isStarved = false;
   readonly #machine: Machine;
@@ -87,7 +89,7 @@ export class SimulatedProcess {
     const { bug, isOld } = (this.#machine = machine);
     this.#understands = announced.filter((name) => !isOld || name !== 'ahead');
     const codecs = codecsFor(this.#understands);
-    const clock: Clock = { ...machine.clock, now: () => 0, soon: (run) => void this.#soon.push(run) };
+    const clock: Clock = { ...machine.clock, now: () => this.now, soon: (run) => void this.#soon.push(run) };
     const write = (bytes: Uint8Array): void => this.#up.write(bytes, machine.isFull());
     this.#turn = new Turn(clock);
     this.#outbox = new Outbox({ cork: nothing, uncork: nothing, write }, this.#turn.flush);

@@ -50,21 +50,23 @@ async function busyMachine(rounds) {
   const muster = await startCluster({ bench: 'call', servers: 1 });
   for (let job = 0; job < workers; job += 1) await muster.client.ask('wait', {});
   const child = await startChild(module, 'program', {});
+  const relay = await startChild(module, 'relay', {});
   const busy = await Promise.all(
     Array.from({ length: workers }, () => startChild(module, 'program', { always: true })),
   );
   const order = { job: 'compute', ms: 1_000, inFlight: 1, args: 50 };
-  const measure = () => repeat(order.ms, 1, () => child.ask('compute', order.args));
+  const asking = (/** @type {typeof child} */ one) => () => repeat(order.ms, 1, () => one.ask('compute', order.args));
   const results = await compare({
     label: name,
     sides: [
       [muster, order],
-      [{ name: 'a plain child process', measure }, order],
+      [{ name: 'a plain child process', measure: asking(child) }, order],
+      [{ name: 'one behind a bare relay', measure: asking(relay) }, order],
     ],
     wanted: [{ name, figure: 'p50', unit: 'ms', better: 'lower' }],
     rounds,
   });
-  for (const one of [...busy, child, muster]) await one.close();
+  for (const one of [...busy, child, relay, muster]) await one.close();
   return results;
 }
 

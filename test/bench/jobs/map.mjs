@@ -7,4 +7,3 @@ function measure({ id, text }) {
 }
 
 export const exclusive = job({ run: measure });
-export const shared = job({ isolation: 'shared', run: measure });

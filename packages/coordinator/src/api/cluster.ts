@@ -268,12 +268,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   map<Value = unknown, Item = unknown>(
     job: string,
     items: Iterable<Item | Promise<Item>> | AsyncIterable<Item>,
-    options: MapOptions & Partial<ByKey> & { readonly partial: true },
+    options: MapOptions<Item> & Partial<ByKey> & { readonly partial: true },
   ): MapStream<MapOutcome<Item, Value>>;
-  map<Value = unknown>(
+  map<Value = unknown, Item = unknown>(
     job: string,
-    items: Iterable<unknown> | AsyncIterable<unknown>,
-    options?: MapOptions & Partial<ByKey>,
+    items: Iterable<Item> | AsyncIterable<Item>,
+    options?: MapOptions<Awaited<Item>> & Partial<ByKey>,
   ): MapStream<Value>;
   map(job: string, items: unknown, options: MapOptions = {}): MapStream<unknown> {
     return this.#operations.mapItems(this.#coordinator, job, items, options);

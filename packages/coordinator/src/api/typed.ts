@@ -152,12 +152,12 @@ interface MapVerb<Args, Value, Own> {
   /** With `result`, values stay at their nodes. Each item comes with its `value` or its `error`. */
   <Item extends Sendable<Args>, Result extends ResultOption>(
     items: Items<Item>,
-    options: For<Own, MapOptions> & ByKey<Result> & { readonly partial: true },
+    options: For<Own, MapOptions<Item>> & ByKey<Result> & { readonly partial: true },
   ): MapStream<MapOutcome<Item, As<Result, Value>>>;
   /** With `result`, values stay at their nodes. */
   <Result extends ResultOption>(
     items: Items<Sendable<Args>>,
-    options: For<Own, MapOptions> & ByKey<Result> & { readonly partial?: false },
+    options: For<Own, MapOptions<Args>> & ByKey<Result> & { readonly partial?: false },
   ): MapStream<As<Result, Value>>;
   /**
    * Runs the job for each item, and returns each item with its `value` or its `error`.
@@ -166,16 +166,19 @@ interface MapVerb<Args, Value, Own> {
    */
   <Item extends Sendable<Args>>(
     items: Items<Item>,
-    options: For<Own, MapOptions> & { readonly partial: true },
+    options: For<Own, MapOptions<Item>> & { readonly partial: true },
   ): MapStream<MapOutcome<Item, Value>>;
   /**
    * Runs the job for each item of a list, a stream or any other iterable, and returns the values.
    * @example
    * for await (const thumbnail of cluster.jobs.thumbnail.map(files, { concurrency: 8 })) console.log(thumbnail);
    */
-  (items: Items<Sendable<Args>>, options?: For<Own, MapOptions> & { readonly partial?: false }): MapStream<Value>;
+  (items: Items<Sendable<Args>>, options?: For<Own, MapOptions<Args>> & { readonly partial?: false }): MapStream<Value>;
   /** Values or outcomes, as `partial` says. */
-  (items: Items<Sendable<Args>>, options: For<Own, MapOptions>): MapStream<Value | MapOutcome<Sendable<Args>, Value>>;
+  (
+    items: Items<Sendable<Args>>,
+    options: For<Own, MapOptions<Args>>,
+  ): MapStream<Value | MapOutcome<Sendable<Args>, Value>>;
 }
 
 /** With `partial`, the result also says what is missing. */

@@ -157,7 +157,7 @@ const hedged: Rules<HedgedOptions> = {
   after: milliseconds,
 };
 const { explain: ___, ...ofItems } = request;
-const map: Rules<MapOptions> = { ...ofItems, ...mapRules, node: aText, prefer };
+const map: Rules<MapOptions> = { ...ofItems, ...mapRules, node: aText, key: aFunction, prefer };
 const copies = countOf('replicas', 1);
 const quorum: Rules<QuorumOptions<unknown>> = {
   ...request,

@@ -168,9 +168,11 @@ export type CallOptions = RequestOptions &
  * @example
  * cluster.jobs.thumbnail.map(files, { concurrency: 8, ordered: false, retry: { job_failed: 2 } });
  */
-export interface MapOptions extends MapManner, Omit<RequestOptions, 'explain'>, Preferring {
+export interface MapOptions<Item = unknown> extends MapManner, Omit<RequestOptions, 'explain'>, Preferring {
   /** Runs all items on this node. Default: each on the node that is expected to finish it first. */
   readonly node?: string;
+  /** Gives each item a key, which places it as it would a call: at one replica of its shard. Such items travel without batches. */
+  key?(this: void, item: Item): string | Uint8Array;
 }
 
 /** Options of `hedged`. */

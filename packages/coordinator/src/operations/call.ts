@@ -50,7 +50,7 @@ export function callAt(
   job: string,
   args: unknown,
   options: ActorCallOptions,
-  { parts, after, isOrder, isBackground, hedge }: RequestTarget & { readonly hedge?: Hedge },
+  { parts, after, isOrder, isBackground, ofMap, hedge }: RequestTarget & { readonly hedge?: Hedge },
 ): Promise<unknown> {
   const inlineUpTo = inlineUpToOf(options.result);
   const times = coordinator.hedging.of(job);
@@ -60,6 +60,7 @@ export function callAt(
     isOrder,
     isKeyed: options.idempotencyKey !== undefined,
     isBackground,
+    ofMap,
     hedge,
     inlineUpTo,
     times,
@@ -115,7 +116,7 @@ class Call implements OpenRequest, CastHandler {
 
   #cast(): void {
     if (this.#state.is !== 'ready') return;
-    const { job, args, inlineUpTo, isKeyed, ofQueue, priority, timeout, parts, onCast } = this.spec;
+    const { job, args, inlineUpTo, isKeyed, ofQueue, ofMap, priority, timeout, parts, onCast } = this.spec;
     const { guardian, clock, metrics } = this.#incarnation;
     const [part] = parts;
     const node = this.#incarnation.node(part?.nodes[0] ?? '');
@@ -127,6 +128,7 @@ class Call implements OpenRequest, CastHandler {
       inlineUpTo,
       isKeyed,
       ofQueue,
+      ofMap,
       trace: undefined,
       priority,
       deadline: this.#began + timeout,

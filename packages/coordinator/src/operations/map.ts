@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { BatchReply, MapPort, Settled } from '@muster/rexi';
-import { batchPart, MapStream, noticesOf, withConversion } from '@muster/rexi';
+import { batchPart, keyOfItem, MapStream, noticesOf, withConversion } from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ByKey, MapOptions, RetryPolicy } from '../contract/options.ts';
@@ -8,12 +8,9 @@ import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { asClusterError, exitError } from '../request/exit-error.ts';
 import { callAt } from './call.ts';
+import { MapWindow } from './map-window.ts';
 
 // `Mapping` of rexi decides what is called when. Here, its items and batches become calls.
-
-/** The default of `concurrency`. A node's processes stay busy if a few calls wait for each. */
-const callsPerNode = 16;
-const maxCalls = 1_024;
 
 /** Runs a job for each item. @throws ClusterError `bad_options` */
 export function mapItems(
@@ -23,10 +20,12 @@ export function mapItems(
   options: MapOptions & Partial<ByKey>,
 ): MapStream<unknown> {
   checkRequest('map', job, options);
-  const { retry: _, ...ofCalls } = options;
+  const { retry: _, key, ...ofCalls } = options;
+  const { clock } = coordinator.current();
+  const window = new MapWindow(coordinator, job, options);
   const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
   /** The options of the latest call. V8 gives each such copy a shape of its own, which makes every read of it slow. */
-  let given: MapOptions | undefined;
+  let given: Omit<MapOptions, 'key'> | undefined;
   const call = (
     args: unknown,
     index: number,
@@ -35,20 +34,26 @@ export function mapItems(
     value?: Uint8Array,
   ): Promise<unknown> => {
     try {
-      const part = coordinator.placement.single(options);
+      const target = key === undefined ? ofCalls : { key: keyOfItem(job, key, args), prefer: options.prefer ?? [] };
+      const best = coordinator.placement.single(target);
+      const part = value === undefined ? best : { ...best, value };
       if (given?.signal !== signal || given.retry !== retry || hasListeners)
         given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
-      return callAt(coordinator, job, args, given, { parts: [value === undefined ? part : { ...part, value }] });
+      if (options.concurrency !== undefined) return callAt(coordinator, job, args, given, { parts: [part] });
+      const [placed, ofMap] = [window.place(part), window.mark];
+      const result = callAt(coordinator, job, args, given, { parts: [placed], ofMap });
+      const ended = (): void => window.ended(placed, ofMap, clock.now());
+      window.began(placed, ofMap);
+      result.then(ended, ended);
+      return result;
     } catch (error) {
       return Promise.reject(asClusterError(error, job));
     }
   };
   const port: MapPort = {
-    clock: coordinator.current().clock,
-    concurrency: () => {
-      const nodes = options.node === undefined ? (coordinator.incarnation?.nodes.length ?? 1) : 1;
-      return Math.min(maxCalls, callsPerNode * Math.max(1, nodes));
-    },
+    clock,
+    concurrency: () => window.running,
+    window: () => window.size,
     call,
     async batch(all, index, signal, retry) {
       const reply = await call(all, index, signal, retry, batchPart);
@@ -60,8 +65,8 @@ export function mapItems(
     hold: () => coordinator.hold(),
     release: coordinator.unread.release,
   };
-  // A node would keep the values of a batch under one key.
-  const manner = inlineUpToOf(options.result) === undefined ? options : { ...options, batch: 1 };
+  // A node would keep the values of a batch under one key, and items with keys go to different shards.
+  const manner = key === undefined && inlineUpToOf(options.result) === undefined ? options : { ...options, batch: 1 };
   return new MapStream(job, items, manner, port);
 }
 

@@ -303,9 +303,19 @@ export class Attempts {
       shard: this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
-    const { args, inlineUpTo, isKeyed, ofQueue, priority } = this.#spec;
+    const { args, inlineUpTo, isKeyed, ofQueue, ofMap, priority } = this.#spec;
     const { deadline } = this.options;
-    const spec = { job: this.castAs, args, inlineUpTo, isKeyed, ofQueue, trace: this.#trace, priority, deadline };
+    const spec = {
+      job: this.castAs,
+      args,
+      inlineUpTo,
+      isKeyed,
+      ofQueue,
+      ofMap,
+      trace: this.#trace,
+      priority,
+      deadline,
+    };
     const room = roomForParts(spec, node.session, this.#incarnation.constants.message);
     for (let at = 0; at < parts.length;) {
       const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));

@@ -72,6 +72,8 @@ export interface RequestSpec<T> {
   readonly isChild?: boolean | undefined;
   /** That job is a queued one, or descends from one. */
   readonly ofQueue?: boolean | undefined;
+  /** See `Cast`. */
+  readonly ofMap?: number | undefined;
   /** Called with the counters of its jobs whenever some were cast. */
   readonly onCast?: ((node: ClusterNode, counters: readonly number[]) => void) | undefined;
   /** Milliseconds for everything; Infinity: none. */
@@ -145,7 +147,7 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
 };
 
 /** The target of a request, if its options do not name it. */
-export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder' | 'isBackground'>;
+export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder' | 'isBackground' | 'ofMap'>;
 
 /** No field can be forgotten. */
 type Complete<T> = { readonly [Name in keyof Required<T>]: T[Name] };
@@ -211,6 +213,7 @@ export function specOf<T>(
       isFirstTry: overrides.isFirstTry,
       isBackground: overrides.isBackground,
       isKeyed: overrides.isKeyed,
+      ofMap: overrides.ofMap,
       inlineUpTo: overrides.inlineUpTo,
       merge: overrides.merge,
       replyFormat: overrides.replyFormat,

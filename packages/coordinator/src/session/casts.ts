@@ -10,6 +10,7 @@ export interface CastSpec {
   readonly isKeyed?: boolean | undefined;
   /** See `Cast`. */
   readonly ofQueue?: boolean | undefined;
+  readonly ofMap?: number | undefined;
   readonly trace?: CastTrace | undefined;
   readonly priority: number;
   /** On the coordinator's clock. Infinity: none. */
@@ -58,10 +59,11 @@ export function partBytes({ shard }: { readonly shard: Uint8Array }): number {
 
 /** Builds the cast message. `now`: when its first byte is written to the socket. `follow`: without its arguments. */
 export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, follow = false): Cast {
-  const { job, inlineUpTo, trace, priority, deadline } = spec;
+  const { job, inlineUpTo, trace, priority, deadline, ofMap } = spec;
   const timeLeft = deadline === Infinity ? 0 : Math.min(maxTimeLeft, Math.max(1, Math.ceil(deadline - now)));
   const args = follow ? nothing : spec.args;
   const plain: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
+  if (ofMap !== undefined) Object.assign(plain, { ofMap }); // V8 is slow to add a field to a copy.
   const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }

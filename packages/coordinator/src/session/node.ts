@@ -62,6 +62,8 @@ export class ClusterNode {
   incarnation: string | undefined;
   /** The node's jobs. Known when it is up. */
   jobs: ReadonlyMap<string, JobManner> = new Map();
+  /** How many of a job can run there at once, if that is less than a map would send. */
+  places: ReadonlyMap<string, number> = new Map();
   /** The node's labels. Known when it is up. */
   labels: Readonly<Record<string, string>> = {};
   /** When its process was started, on this coordinator's clock. Undefined: it has not reported that. */
@@ -311,6 +313,7 @@ export class ClusterNode {
     this.#dialler.succeeded();
     this.trouble = undefined;
     this.#setJobs(message.jobs);
+    this.places = new Map(message.places?.map(({ job, most }) => [job, most]));
     this.#hasSaidGoodbye = false;
     this.labels = Object.fromEntries(message.labels.map(({ name, value }) => [name, value]));
     this.session.accept(channel, message);

@@ -38,6 +38,8 @@ export interface SessionAccepted {
   readonly labels: readonly { readonly name: string; readonly value: string }[];
   /** Milliseconds since the node's process was started. Absent: it was not said. */
   readonly age?: number | undefined;
+  /** The functions of which fewer than 16 can run at once, for lack of executors or slots. Absent: none. */
+  readonly places?: readonly { readonly job: string; readonly most: number }[] | undefined;
 }
 
 /**
@@ -71,6 +73,8 @@ export interface Cast {
   readonly following?: number;
   /** A queued job has asked for it, however indirectly. The next attempt of that must not meet its programs. Absent: no. */
   readonly ofQueue?: boolean;
+  /** Of a coordinator's functions with the same number here, at most 16 run at once, and the others wait. Absent: no such limit. */
+  readonly ofMap?: number;
 }
 
 /** The arguments of a cast that was sent without them, so that later casts can overtake them. */

@@ -170,6 +170,8 @@ export interface Executor {
   readonly ending: boolean;
   /** Grows while its jobs take steps, even if its event loop does not get to read an abort. Absent: that is unknown. */
   readonly steps?: number;
+  /** How long its latest job took by its own clock, in ms. That is known when it is clean, if at all. */
+  readonly took?: number | undefined;
   /** The same for the jobs that were not aborted. */
   readonly progress?: number;
   /** The reference of its latest task. Absent: it does not know. */
@@ -203,6 +205,8 @@ export interface Executor {
 
 /** Options of `acquire`. */
 export interface AcquireOptions {
+  /** Higher ones get an executor first. Default 128. */
+  readonly priority?: number;
   /**
    * Returns a signal that withdraws the request. Only called if it has to wait, because creating a signal costs more
    * than the rest.
@@ -230,6 +234,8 @@ export interface Applicant {
   readonly incarnation: string;
   readonly lane: string;
   readonly priority: number;
+  /** It is only sent behind jobs with the same value here, whose place in their map it takes. */
+  readonly map?: string | undefined;
   readonly make: Make | undefined;
   /** Whether its process is measured for it. Then it is not sent ahead, and no job waits behind it. */
   readonly isMetered: boolean;

@@ -5,6 +5,7 @@ import {
   checkOptions,
   ClusterError,
   isObject,
+  keyOfItem,
   mapRules,
   MapStream,
   noticesOf,
@@ -119,11 +120,14 @@ export class JobCluster implements Caller {
     const isOwn = ([name]: readonly [string, unknown]): boolean => Object.hasOwn(mapRules, name);
     checkOptions(Object.fromEntries(Object.entries(options).filter(isOwn)), mapRules, { of: 'map', context: { job } });
     const ofCalls = Object.fromEntries(Object.entries(options).filter((option) => !isOwn(option)));
+    const { key } = ofCalls;
+    const keyOf = (item: unknown): unknown =>
+      typeof key === 'function' ? keyOfItem(job, key as () => unknown, item) : key;
     return new MapStream(job, items, options, {
       clock: systemClock,
       concurrency: () => mapConcurrency,
       call: async (item, index, signal, retry) =>
-        this.call(job, item, { ...ofCalls, ...noticesOf(ofCalls, index), signal, retry }),
+        this.call(job, item, { ...ofCalls, ...noticesOf(ofCalls, index), key: keyOf(item), signal, retry }),
       pack: (item) => repeatable(() => withConversion(true, () => this.#port.argsCodec.pack(item, 'args'))),
       unpack: (item) => this.#port.argsCodec.unpack(item),
     });

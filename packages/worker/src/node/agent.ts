@@ -528,7 +528,8 @@ export class Agent {
 
   #sendTo({ link, message }: Extract<SessionEffect, { do: 'send' }>): void {
     const channel = this.#links.get(link)?.channel;
-    channel?.send(message);
+    const places = message.type === 'session-accepted' ? this.jobs.places : [];
+    channel?.send(message.type === 'session-accepted' && places.length > 0 ? { ...message, places } : message);
     // This coordinator was not linked when the drain was announced.
     if (message.type === 'session-accepted' && this.jobs.admission.draining && channel !== undefined)
       this.#drain.announce(channel);

@@ -61,6 +61,7 @@ export class ExecutorProcess implements PooledExecutor {
   steps = 0;
   progress = 0;
   lastRef = '';
+  took: number | undefined;
   ahead: SentAhead<Waiter> | undefined;
   readonly lower: (() => void) | undefined;
   #tree: ProcessTree;
@@ -151,6 +152,7 @@ export class ExecutorProcess implements PooledExecutor {
   run(task: Task, events: ExecutorEvents): void {
     this.used = true;
     this.lastRef = task.ref;
+    this.took = undefined;
     this.#lastTask = task.id;
     this.#events.set(task.id, events);
     if (this.ahead?.runs(task) === true) return;
@@ -406,6 +408,7 @@ export class ExecutorProcess implements PooledExecutor {
     const short = why.slice(0, 256);
     // The text after the colon may be about another job, and the other jobs get this reason too.
     if (this.#spoiled) this.#why ||= short.split(':', 1).join();
+    this.took = fit.took !== undefined && fit.took >= 0 && fit.took < Infinity ? fit.took : undefined;
     this.#keeper.timed(fit);
     if (verdict !== 'clean') this.#keeper.delayed('interrupted');
     this.#keeper.fit(verdict, short, this.ahead?.next(verdict));

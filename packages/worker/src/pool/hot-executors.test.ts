@@ -102,6 +102,61 @@ describe('Short jobs', () => {
   });
 });
 
+describe('The calls of a map', () => {
+  it('are all sent ahead while they are short', async () => {
+    const node = await SimulatedPool.open();
+    const jobs = node.castMany(48, 'returns', { ofMap: 1 });
+    await node.run(40);
+    expectReplies(node, jobs);
+    expect(node.begunAhead).toBe(46);
+  });
+
+  it('run 16 at once when they turn slow, and the others leave their lane free and follow later', async () => {
+    const node = await SimulatedPool.open();
+    node.castMany(6, 'returns', { ofMap: 1 });
+    const jobs = node.castMany(40, 'sleeps', { ofMap: 1 });
+    for (const expected of [16, 16, 8]) {
+      await node.run(60, 5);
+      const running = jobs.filter((job) => node.begun.has(job) && node.has(job));
+      expect([running.length, node.bench.jobs.lanes.load['default']?.running]).toEqual([expected, expected]);
+      for (const job of running) node.kill(job, 250);
+    }
+  });
+});
+
+it('A job of a higher priority gets the next executor before long ones that have waited', async () => {
+  const node = await SimulatedPool.open({ executors: 1 });
+  const [first = 0] = node.castMany(3, 'sleeps');
+  await node.run(40);
+  const urgent = node.cast('sleeps', { priority: 200 });
+  node.kill(first, 250);
+  await node.run(10);
+  expect([...node.begun.keys()].slice(-2)).toEqual([first, urgent]);
+});
+
+it('The duration of a job that was sent ahead is what its executor has measured', async () => {
+  const node = await SimulatedPool.open({ executors: 1 });
+  const ran = vi.spyOn(node.bench.jobs.metrics, 'ran');
+  vi.spyOn(node, 'began').mockImplementation((_, process) => void (process.now += 0.5));
+  node.castMany(2);
+  await node.clock.settle();
+  for (let step = 0; step < 30; step += 1) node.processes[0]?.step();
+  await node.run(1);
+  expect(ran.mock.calls.filter(([job]) => job.wasSentAhead).map(([, ms]) => ms)).toEqual([0.5]);
+});
+
+it('Shared executors keep the normal priority, however many compute', async () => {
+  const node = await SimulatedPool.open();
+  const asked = ['a', 'b', 'c', 'd'].map(async (client) => node.pool.acquire('shared', client));
+  await node.run(20, 25);
+  for (const executor of await Promise.all(asked))
+    executor.usage = () => ({ cpu: 0, isRunnable: true, memory: 0, files: 0, processes: 0 });
+  node.castMany(3, 'spins');
+  await node.run(60, 25);
+  const lowered = node.processes.filter(({ isLowered }) => isLowered);
+  expect(lowered.map(({ executor }) => executor.isolation)).toEqual(['exclusive']);
+});
+
 it('One computing executor for each processor keeps the normal priority, however many others sleep', async () => {
   const node = await SimulatedPool.open();
   const lowered = (jobs: number[]): number[] => jobs.filter((job) => node.begun.get(job)?.isLowered !== false);

@@ -7,7 +7,7 @@ import type { Waiter, Waiters } from './waiters.ts';
 
 // Short jobs wait for a few executors instead of starting one each.
 //
-// A flow is the short jobs of one client, lane and priority. An executor is hot while it runs a job of a flow. A job only ever waits
+// A flow is the short jobs of one client, lane, priority and map. An executor is hot while it runs a job of a flow. A job only ever waits
 // behind its own flow, and only while nobody else waits for an executor. Otherwise all take turns in the pool's line.
 //
 //   classify    gives a request its flow
@@ -93,7 +93,9 @@ export class HotExecutors {
   classify(waiter: Waiter): void {
     const { job, wish } = waiter;
     const mayBeShort = this.#isOn && job !== undefined && this.#times.paceOf(job.name) !== 'long';
-    waiter.flow = mayBeShort ? `${job.incarnation} ${job.priority} ${wish.make} ${job.lane}` : undefined;
+    waiter.flow = mayBeShort
+      ? `${job.incarnation} ${job.priority} ${job.map ?? ''} ${wish.make} ${job.lane}`
+      : undefined;
   }
 
   /** Whether the job should wait for the executors of its flow, even if another one is free. */

@@ -146,7 +146,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(
     isolation: Isolation,
     incarnation: string,
-    { left, parks = true, fresh = false, aside = false, leavesRoom = false, make }: AcquireOptions = {},
+    { left, parks = true, fresh = false, aside = false, leavesRoom = false, make, priority }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',
@@ -155,6 +155,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       fresh,
       aside,
       leavesRoom,
+      priority,
       make: make === undefined ? this.#demand.defaultMake : keyOf(make),
     };
     const found = this.#admit(wish) ?? this.#find(wish);
@@ -177,9 +178,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   request(applicant: Applicant): Ticket {
-    const { incarnation } = applicant;
+    const { incarnation, priority } = applicant;
     const make = applicant.make === undefined ? this.#demand.defaultMake : keyOf(applicant.make);
-    const waiter = new Waiter({ isolation: 'exclusive', incarnation, parks: false, make }, applicant, this.#withdraw);
+    const waiter = new Waiter(
+      { isolation: 'exclusive', incarnation, parks: false, make, priority },
+      applicant,
+      this.#withdraw,
+    );
     this.#hot.classify(waiter);
     const found = this.#admit(waiter.wish) ?? (this.#hot.holdsBack(waiter) ? undefined : this.#find(waiter.wish));
     if (found instanceof Error) applicant.refused(found);

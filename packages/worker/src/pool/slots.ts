@@ -48,6 +48,7 @@ export interface Slot {
 
 /** A request for an executor. */
 export interface ExecutorRequest {
+  readonly priority?: number | undefined;
   readonly isolation: Isolation;
   readonly incarnation: string;
   /** The task may keep its executor for an unlimited time, so others cannot wait for its end. */

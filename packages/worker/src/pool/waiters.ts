@@ -2,6 +2,9 @@ import { Turns } from './turns.ts';
 import type { Applicant, Executor, Ticket } from '../contract/executor.ts';
 import type { ExecutorRequest } from './slots.ts';
 
+/** That of a cast which names none. Actors wait with it. */
+const usualPriority = 128;
+
 /** A request for an executor, until it is granted, refused or withdrawn. */
 export class Waiter implements Ticket {
   readonly wish: ExecutorRequest;
@@ -35,8 +38,8 @@ export class Waiter implements Ticket {
 }
 
 /**
- * Requests that wait for an executor. Each one is served, refused or withdrawn once. Among equal requests, clients take
- * turns like in a lane, because a lane can have more slots than there are executors.
+ * Requests that wait for an executor. Each one is served, refused or withdrawn once. Among equal requests, priorities
+ * and turns of clients count like in a lane, because a lane can have more slots than there are executors.
  */
 export class Waiters {
   /** The short jobs of each flow, oldest first. */
@@ -65,7 +68,7 @@ export class Waiters {
     const { wish, flow } = waiter;
     const id = String((this.#ids += 1));
     this.#waiters.set(waiter, id);
-    this.#turnsOf(wish).enqueue(waiter, { id, client: wish.incarnation });
+    this.#turnsOf(wish).enqueue(waiter, { id, client: wish.incarnation, priority: wish.priority ?? usualPriority });
     this.#wishes = undefined;
     if (flow !== undefined) this.flows.set(flow, (this.flows.get(flow) ?? new Set<Waiter>()).add(waiter));
   }

@@ -14,27 +14,12 @@ export async function run({ rounds, quick }) {
     servers: 0,
     client: { workers },
   });
-  const bare = await startSide({
-    name: 'a bare ws relay to processes, 16 in flight',
-    module: new URL('../../yardsticks/ws-map.mjs', import.meta.url).href,
-    servers: 1,
-    serving: { workers },
-  });
   const order = { job: 'exclusive', count: quick ? 10_000 : 50_000 };
   const name = 'queries/map';
   /** @type {Parameters<typeof compare>[0]['sides']} */
   const sides = [
     [muster, order],
     [pool, order],
-    [bare, { ...order, inFlight: 16 }],
-    [
-      { ...muster, name: 'with concurrency: 64, as p-map has' },
-      { ...order, options: { concurrency: 64 } },
-    ],
-    [
-      { ...muster, name: "with isolation: 'shared'" },
-      { ...order, job: 'shared' },
-    ],
     [
       { ...muster, name: 'with batch: 100' },
       { ...order, options: { batch: 100 } },
@@ -49,6 +34,6 @@ export async function run({ rounds, quick }) {
     ],
     rounds,
   });
-  for (const side of [muster, pool, bare]) await side.close();
+  for (const side of [muster, pool]) await side.close();
   return results;
 }

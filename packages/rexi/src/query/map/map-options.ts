@@ -1,9 +1,15 @@
 import type { Rules } from '@muster/base';
-import { anInteger, aSwitch } from '@muster/base';
+import { anInteger, aSwitch, badOptions, messageOf, shown } from '@muster/base';
+
+/** The default of `concurrency` for each node. It is a part of the protocol, see `ofMap` in `Cast`. */
+export const mapCallsPerNode = 16;
 
 /** How a map takes its items and delivers their results. */
 export interface MapManner {
-  /** The most calls that are under way at once. A batch is one call. Default: 16 for each node, at most 1,024. */
+  /**
+   * The most calls that run at once. A batch is one call. Default: 16 for each node, at most 1,024. Without this option, further short
+   * calls may wait at the nodes, and long ones with a timeout are held back until a node has a place for them.
+   */
   readonly concurrency?: number;
   /** False: results come as they are ready. Default: in the order of their items. */
   readonly ordered?: boolean;
@@ -28,6 +34,18 @@ export const mapRules: Rules<MapManner> = {
   buffer: anInteger(0),
   partial: aSwitch,
 };
+
+/** @throws ClusterError `bad_options` if the caller's function gives no key */
+export function keyOfItem(job: string, key: (item: unknown) => unknown, item: unknown): string | Uint8Array {
+  let found: unknown;
+  try {
+    found = key(item);
+  } catch (cause) {
+    throw badOptions(`key has thrown: ${messageOf(cause)}`, { job, cause });
+  }
+  if (typeof found === 'string' || found instanceof Uint8Array) return found;
+  throw badOptions(`key must return a string or bytes; got ${shown(found)}.`, { job });
+}
 
 type Listener = (value: unknown, part: number, from: never) => void;
 

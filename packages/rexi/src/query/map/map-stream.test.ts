@@ -5,7 +5,7 @@ import { getEventListeners } from 'node:events';
 import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { virtualClock } from '@muster/base/testing';
 import { MapStream } from './map-stream.ts';
 import type { MappingOptions, Settled } from './mapping.ts';
@@ -381,4 +381,16 @@ describe('a map that is left', () => {
     await mapOf([{ n: 0, fails: 1 }], { signal }).read();
     expect(getEventListeners(signal, 'abort')).toEqual([]);
   });
+});
+
+it.each([true, false])('A map that is awaited warns once, unless it is read (%s)', async (isRead) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const { results, clock, read, seen } = mapOf([{ n: 1 }]);
+  await Promise.resolve(await Promise.resolve(results));
+  if (isRead) await read();
+  await clock.pass(3_000);
+  const warnings = warn.mock.calls.map(([text]) => text);
+  warn.mockRestore();
+  expect(warnings).toEqual(isRead ? [] : [expect.stringContaining('awaited but not read')]);
+  expect(seen.holds.size).toBe(0);
 });

@@ -14,6 +14,9 @@ export class MapStream<Result> extends RowReader<Result> {
     const mapping = new Mapping<Result>(job, items, options, port);
     super(mapping);
     this.#mapping = mapping;
+    // `await` looks for this property. It stays undefined, so that an async function can return a map.
+    // oxlint-disable-next-line unicorn/no-thenable
+    Object.defineProperty(this, 'then', { get: () => mapping.awaited(), configurable: true });
   }
 
   /** Counters of the map so far. */

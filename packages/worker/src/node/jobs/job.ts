@@ -74,6 +74,10 @@ export interface Job extends JobView {
   readonly since: number;
   /** When it got its executor, on the agent's clock. */
   began: number | undefined;
+  /** It has waited inside its executor, so the agent has heard late that it began. */
+  wasSentAhead: boolean;
+  /** The map among whose places it counts. */
+  map: string | undefined;
   /** Since when it waits for credit. */
   parkedSince: number | undefined;
   /** How long it has waited for credit before, in ms. */
@@ -145,6 +149,8 @@ export function newJob(base: Admitted): Job {
     limits,
     since,
     began: undefined,
+    wasSentAhead: false,
+    map: undefined,
     parkedSince: undefined,
     parkedMs: 0,
     dyingSince: undefined,

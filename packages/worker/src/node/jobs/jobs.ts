@@ -1,7 +1,7 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
-import { ClusterError, formatRef, ValueCodec } from '@muster/rexi';
+import { ClusterError, formatRef, mapCallsPerNode, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/journal/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
 import { Crash } from '../../actor/life/crash.ts';
@@ -32,6 +32,7 @@ import { queueKeyOf, slotSignal, storyOf, taskAt, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
+import { MapPlaces } from './map-places.ts';
 import { Outlets } from './outlets.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
@@ -100,6 +101,7 @@ export class Jobs implements JobsContext {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
+  readonly #maps: MapPlaces = new MapPlaces(this, (job) => this.#placeOrFail(job));
 
   constructor(options: JobsOptions) {
     const { clock, constants, executors, port, log = noLog } = options;
@@ -147,6 +149,16 @@ export class Jobs implements JobsContext {
     return this.table.all;
   }
 
+  /** The functions of which fewer can run at once than a map would send. */
+  get places(): { job: string; most: number }[] {
+    const { jobs, processes } = this.executors;
+    return [...jobs.values()].flatMap(({ name, lane, isolation, stream, actor }) => {
+      const executors = isolation === 'exclusive' ? processes?.most : undefined;
+      const most = Math.min(this.lanes.settings([lane])[lane]?.concurrency ?? Infinity, executors ?? Infinity);
+      return most < mapCallsPerNode && !stream && actor === undefined ? [{ job: name, most }] : [];
+    });
+  }
+
   cast(session: Session, cast: Cast): void {
     const arrival = this.admission.arrival(session, cast);
     if (cast.following !== undefined) return this.admission.awaitArgs(arrival);
@@ -169,6 +181,12 @@ export class Jobs implements JobsContext {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
     if (job.timedFrom === 'cast') this.#time(job);
+    const { ofMap } = arrival.cast;
+    if (ofMap === undefined) this.#placeOrFail(job);
+    else this.#maps.enter(job, ofMap);
+  }
+
+  #placeOrFail(job: Job): void {
     try {
       const waiting = this.place(job);
       if (waiting instanceof Promise) waiting.catch((error: unknown) => this.#notPlaced(job, error));
@@ -216,6 +234,7 @@ export class Jobs implements JobsContext {
       incarnation: job.session.incarnation,
       lane: job.entry.lane,
       priority: job.priority,
+      map: job.map,
       make: this.limiter.makeFor(job),
       isMetered: isSampled(job.limits),
       task: (executor) =>
@@ -226,6 +245,8 @@ export class Jobs implements JobsContext {
   }
 
   #granted(job: Job, executor: Executor, wasSent: boolean): void {
+    if (!this.#maps.admits(job, wasSent)) return this.executors.release(executor);
+    job.wasSentAhead = wasSent;
     if (job.state === 'dying') {
       this.table.assign(job, executor);
       executor.run(job.task, new JobEvents(this, job));
@@ -247,6 +268,7 @@ export class Jobs implements JobsContext {
       left: () => slotSignal(job),
       parks: job.entry.stream,
       leavesRoom: job.leavesRoom,
+      priority: job.priority,
       make: this.limiter.makeFor(job),
     });
     if (executor instanceof Promise) return executor.then((given) => this.#withExecutor(job, given));
@@ -257,6 +279,7 @@ export class Jobs implements JobsContext {
     if (job.state !== 'placing') return this.executors.release(executor);
     // The executor may have been killed for another job in the meantime.
     if (executor.ending) return this.#acquire(job);
+    if (!this.#maps.admits(job, false)) return this.executors.release(executor);
     const refusal = this.admission.recheck(job, executor);
     if (refusal === undefined) return this.#run(job, executor);
     this.executors.release(executor);

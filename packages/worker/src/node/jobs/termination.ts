@@ -355,11 +355,21 @@ export class Termination {
     backpressure.over(job);
     if (job.entry.actor !== undefined && !this.#detached.has(job)) actors.leave(job);
     if (job.entry.actor === undefined && job.executor !== undefined) executors.release(job.executor);
+    if (job.wasSentAhead) this.#timeWhenClean(job);
     this.#stopping.over(job);
     port.release(job.task.id);
     if (port.followsJobs()) port.note('gone', { ref: job.task.ref });
     for (const listener of job.exitListeners) listener();
     this.#closeIfDone(job.session);
+  }
+
+  /** The agent may read of its beginning and its end at once, so only the executor knows its duration. */
+  #timeWhenClean(job: Job): void {
+    const { clock, executors, metrics } = this.#jobs;
+    const { began, executor } = job;
+    if (began === undefined || executor === undefined) return;
+    const seen = clock.now() - began;
+    executors.whenClean?.(executor, () => metrics.ran(job, executor.took ?? seen));
   }
 
   /** Cancels the job's timers, and gives up its slot. */

@@ -79,15 +79,20 @@ export class JobMetrics {
 
   /** Nothing of the job is left. */
   over(job: Job): void {
-    const { entry, outcome, began, killed, task } = job;
+    const { entry, outcome, began, killed } = job;
     if (job.isOwn) return;
     const series = this.#of(entry);
     if (outcome === undefined) series.succeeded.add(succeededOf(job));
     else this.#ended.of(shownName(entry.name), outcome).add();
     const now = this.#clock.now();
     series.parked?.add(parkedSeconds(job, now));
-    if (began !== undefined) series.duration.observe(now - began, task.trace?.traceparent);
+    if (began !== undefined && !job.wasSentAhead) this.ran(job, now - began);
     if (killed !== undefined) this.#cleanups.of(killed.cause).observe(now - killed.since);
+  }
+
+  /** Records its duration. `over` does that, unless the job was sent ahead. */
+  ran(job: Job, ms: number): void {
+    if (!job.isOwn) this.#of(job.entry).duration.observe(ms, job.task.trace?.traceparent);
   }
 
   #begin(cause: KillCause): void {

@@ -1,0 +1,112 @@
+import { mapCallsPerNode } from '@muster/rexi';
+import type { MapOptions } from '../contract/options.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import type { ClusterNode } from '../session/node.ts';
+
+const maxCalls = 1_024;
+
+/** Calls are judged together for a period, and are short if each place has ended one in this time on average. Both in ms. */
+const judged = { period: 100, short: 10 };
+
+/** So many times as many short calls are sent as may run. That leaves a quarter of a default lane to others. */
+const ahead = 3;
+
+let maps = 0;
+
+/**
+ * Decides how many calls a map without `concurrency` sends. Short ones go further ahead, with a mark by which nodes limit how many of them
+ * run. Calls with a timeout would use it up there, so they never do, and long ones are only sent when a node has a place for them.
+ */
+export class MapWindow {
+  readonly #id: number = (maps = (maps + 1) % 2 ** 32);
+  readonly #coordinator: Coordinator;
+  readonly #job: string;
+  readonly #options: MapOptions;
+  readonly #isTimed: boolean;
+  readonly #goesAnywhere: boolean;
+  /** The calls without a mark that are under way, by node. */
+  readonly #unmarked: Map<string, number> = new Map();
+  #period: { readonly since: number; ended: number } | undefined;
+  #areShort = false;
+  /** What the next call carries as `ofMap`. */
+  mark: number | undefined;
+
+  constructor(coordinator: Coordinator, job: string, options: MapOptions) {
+    const { timeout = coordinator.options.timeout ?? Infinity, messageTimeout = Infinity } = options;
+    this.#coordinator = coordinator;
+    this.#job = job;
+    this.#options = options;
+    this.#isTimed = Math.min(timeout, messageTimeout) < Infinity;
+    this.#goesAnywhere = (options.key ?? options.prefer) === undefined;
+  }
+
+  /** The most calls that may run. */
+  get running(): number {
+    return Math.min(maxCalls, mapCallsPerNode * Math.max(1, this.#nodes().length));
+  }
+
+  /** The most calls that may be under way now. */
+  get size(): number {
+    if (this.mark !== undefined && this.#unmarked.size === 0) return Math.min(maxCalls, ahead * this.running);
+    return this.#areShort ? this.running : this.#places();
+  }
+
+  /** Moves a call that would wait at its best node to one with a place. */
+  place(part: PartSpec): PartSpec {
+    if (!this.#isTimed || !this.#goesAnywhere || this.#areShort) return part;
+    const node = part.nodes.find((name) => this.#hasPlace(name));
+    return node === undefined ? part : { ...part, nodes: [node, ...part.nodes.filter((name) => name !== node)] };
+  }
+
+  began({ nodes }: PartSpec, mark: number | undefined): void {
+    if (mark === undefined) this.#count(nodes[0] ?? '', 1);
+  }
+
+  ended({ nodes }: PartSpec, mark: number | undefined, now: number): void {
+    if (mark === undefined) this.#count(nodes[0] ?? '', -1);
+    const period = (this.#period ??= { since: now, ended: 0 });
+    period.ended += 1;
+    if (now - period.since < judged.period) return;
+    this.#period = { since: now, ended: 0 };
+    this.#areShort = period.ended * judged.short >= this.#places() * (now - period.since);
+    const goesAhead = this.#areShort && !this.#isTimed && this.#nodes().every(limitsMaps);
+    this.mark = goesAhead ? this.#id : undefined;
+  }
+
+  #places(): number {
+    if (!this.#isTimed) return this.running;
+    const all = this.#nodes();
+    if (!all.some(({ places }) => places.has(this.#job))) return this.running;
+    const up = all.filter(({ takesJobs }) => takesJobs);
+    const each = (up.length > 0 ? up : all).map((node) => this.#placesAt(node));
+    // Keys and preferences may send all items to the smallest node.
+    return Math.min(maxCalls, ...(this.#goesAnywhere ? [each.reduce((sum, one) => sum + one)] : each));
+  }
+
+  #hasPlace(name: string): boolean {
+    const node = this.#coordinator.incarnation?.node(name);
+    return node?.takesJobs === true && (this.#unmarked.get(name) ?? 0) < this.#placesAt(node);
+  }
+
+  #placesAt({ places }: ClusterNode): number {
+    return Math.max(1, Math.min(mapCallsPerNode, places.get(this.#job) ?? Infinity));
+  }
+
+  #count(node: string, more: 1 | -1): void {
+    const calls = (this.#unmarked.get(node) ?? 0) + more;
+    if (calls === 0) this.#unmarked.delete(node);
+    else this.#unmarked.set(node, calls);
+  }
+
+  #nodes(): readonly ClusterNode[] {
+    const { incarnation } = this.#coordinator;
+    if (this.#options.node === undefined) return incarnation?.nodes ?? [];
+    const node = incarnation?.node(this.#options.node);
+    return node === undefined ? [] : [node];
+  }
+}
+
+function limitsMaps({ session }: ClusterNode): boolean {
+  return session.supports('map-places');
+}
