@@ -113,16 +113,18 @@ function hasAdded(message: Message, added: Compiled['added']): boolean {
 function encodeAdded(message: Message, added: Compiled['added'], supports: Supports): Uint8Array | undefined {
   const said = added.filter(([name, { needs }]) => message[name as keyof Message] !== undefined && supports(needs));
   if (said.length === 0) return undefined;
-  const parts = said.flatMap(([name, { number, field }]) => {
+  // Each short call of a map passes here, so the buffers come from Node's pool.
+  const parts: Uint8Array[] = [Buffer.from([addedTag, said.length])];
+  for (const [name, { number, field }] of said) {
     writer.reset();
     field.write(writer, message[name as keyof Message]);
     const bytes = Buffer.concat(writer.finish());
-    const head = Buffer.alloc(5);
+    const head = Buffer.allocUnsafe(5);
     head[0] = number;
     head.writeUInt32BE(bytes.length, 1);
-    return [head, bytes];
-  });
-  return Buffer.concat([Buffer.of(addedTag, said.length), ...parts]);
+    parts.push(head, bytes);
+  }
+  return Buffer.concat(parts);
 }
 
 function readAdded(reader: Reader): ReadonlyMap<number, Uint8Array> {

@@ -19,7 +19,7 @@ export interface MapManner {
   readonly batchWait?: number;
   /**
    * How many items may be taken beyond those that can be under way, while their results wait for the reader or for an earlier item.
-   * Default: three times `concurrency` times `batch`.
+   * Default: three times `concurrency` times `batch`, and more while short calls wait at the nodes.
    */
   readonly buffer?: number;
   /** Deliver `{ index, item, value }` or `{ index, item, error }` for each item. Default: deliver values, and throw the first error. */

@@ -182,16 +182,20 @@ export class Mapping<Result> implements RowSource<Result> {
     return this.#options.concurrency ?? this.#port.concurrency();
   }
 
+  #window(): number {
+    return this.#options.concurrency ?? this.#port.window?.() ?? this.#port.concurrency();
+  }
+
   /** The most items that it may hold. */
   #room(): number {
-    const busy = this.#concurrency() * this.#batch;
-    return busy + (this.#options.buffer ?? 3 * busy);
+    const { buffer } = this.#options;
+    const calls = this.#concurrency();
+    return buffer === undefined ? 4 * Math.max(calls, this.#window()) * this.#batch : calls * this.#batch + buffer;
   }
 
   #advance(): void {
-    const [line, room] = [this.#line, this.#room()];
-    const concurrency = this.#options.concurrency ?? this.#port.window?.() ?? this.#port.concurrency();
-    while (this.#state !== 'over' && this.#running < concurrency) {
+    const [line, window, room] = [this.#line, this.#window(), this.#room()];
+    while (this.#state !== 'over' && this.#running < window) {
       const entries = this.#queue.shift();
       if (entries !== undefined) this.#start(entries);
       else if (this.#state === 'taking' && line.held < room && !this.#isAsking) this.#take();
