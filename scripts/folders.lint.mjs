@@ -19,7 +19,19 @@ const packages = {
   engine: ['own-actor', 'rexi', 'metrics', 'worker/jobs', 'coordinator'],
   dashboard: ['rexi', 'store', 'stream', 'queue', 'batch', 'coordinator', 'engine'],
   testkit: ['rexi', 'store', 'log', 'queue', 'worker', 'batch', 'coordinator'],
-  muster: ['rexi', 'store', 'log', 'stream', 'queue', 'worker', 'batch', 'coordinator', 'engine', 'dashboard'],
+  muster: [
+    'rexi',
+    'store',
+    'log',
+    'stream',
+    'queue',
+    'worker',
+    'batch',
+    'coordinator',
+    'engine',
+    'dashboard',
+    'testkit',
+  ],
 };
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */

@@ -101,7 +101,10 @@ describe('The example counter', () => {
     const snapshots = join(lab.dir, 'snapshots');
     const args = ['--snapshots', snapshots];
     const nodes = await lab.nodes(['a', 'b'], { jobs: join(copies, 'counter/dist/jobs.js'), args });
-    const { ask, program } = await service('counter', { NODES: nodes.map(({ address }) => address).join(',') });
+    const { ask, program } = await service('counter', {
+      MUSTER_SECRET_FILE: lab.secretFile,
+      MUSTER_NODES: nodes.map(({ address }) => address).join(','),
+    });
     const [, id] = /^1 on node (.)\n$/.exec(await ask('/home', 'POST')) ?? [];
     await until('a snapshot is kept', () => existsSync(snapshots) && readdirSync(snapshots).some(isSnapshot));
     nodes[id === 'a' ? 0 : 1]?.signal('SIGKILL');

@@ -1,10 +1,9 @@
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { type ClusterError, connect } from 'muster';
 import type { counter } from './jobs.js';
 
-const { NODES = 'ws://127.0.0.1:7101,ws://127.0.0.1:7102', SECRET = 'secret', PORT = '8080' } = process.env;
-const cluster = await connect({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') });
+const { PORT = '8080' } = process.env;
+const cluster = await connect(); // reads MUSTER_NODES and MUSTER_SECRET_FILE
 
 /** `POST /home` counts a visit of that page, `GET /home` reads its counter. */
 const server = createServer(async (req, res) => {

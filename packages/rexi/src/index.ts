@@ -131,6 +131,7 @@ export { checkRole, decodeMessage, encodeMessage, trafficOf as laneOf, readMessa
 
 export { Channel } from './channel/channel.ts';
 export type { ChannelHandler, ChannelOptions } from './channel/channel.ts';
+export { readFrame } from './channel/frame.ts';
 export { FrameMemory } from './channel/frame-memory.ts';
 export { Liveness } from './channel/liveness.ts';
 export { resume } from './channel/resume.ts';

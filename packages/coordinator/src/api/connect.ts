@@ -13,6 +13,9 @@ let isLoaded = false;
 /**
  * Connects to worker nodes. Resolves when `minNodes` (1) are up, and keeps dialling the others. Requests keep the process alive; an idle
  * cluster does not. `typeof jobs` types the jobs.
+ *
+ * Without `nodes` it reads the variable `MUSTER_NODES`: addresses separated by commas, `file:PATH` or `dns:NAME`. Without `secret` it reads the
+ * file that `MUSTER_SECRET_FILE` names.
  * @example
  * const cluster = await connect<typeof jobs>({
  *   nodes: ['ws://127.0.0.1:7101', 'ws://127.0.0.1:7102'],
@@ -22,7 +25,9 @@ let isLoaded = false;
  * await cluster.close();
  * @throws ClusterError `bad_options`, `not_serializable` (a shard's range), `unreachable`, `unauthorized`, `version_mismatch`, `unavailable`
  */
-export async function connect<Jobs = Record<string, never>>(options: ConnectOptions): Promise<Cluster<Jobs>> {
+export async function connect<Jobs = Record<string, never>>(
+  options: Partial<ConnectOptions> = {},
+): Promise<Cluster<Jobs>> {
   // The caller may change its object for the next cluster meanwhile.
   const own = options?.constructor === Object ? { ...options } : options;
   if (!isLoaded) expectDescriptors();

@@ -9,6 +9,7 @@ import { infoOfSource } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { assemble } from './assemble.ts';
 import { assembleWith, Cluster } from './cluster.ts';
+import { withEnvironment } from './environment.ts';
 
 assembleWith(assemble);
 
@@ -22,9 +23,10 @@ export function newCluster<Jobs = Record<string, never>>(
 }
 
 /** Does the work of `connect`. */
-export async function open<Jobs>(options: ConnectOptions): Promise<Cluster<Jobs>> {
+export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluster<Jobs>> {
   expectNode();
-  const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = checkConnect(options).seams ?? {};
+  const options = withEnvironment(checkConnect(given));
+  const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = options.seams ?? {};
   const { id = 'coordinator' } = options;
   const tls = certificates(options);
   const hold = keepAlive();

@@ -69,7 +69,7 @@ describe('The options of connect', () => {
   const good = { nodes: ['ws://127.0.0.1:9'], secret: 'a secret of some length' };
 
   it.each<[string, unknown, RegExp]>([
-    ['nothing', undefined, /options of connect must be an object; got undefined/],
+    ['nothing', undefined, /Or set MUSTER_NODES/],
     ['an address', 'ws://127.0.0.1:9', /options of connect must be an object/],
     ['no nodes', { secret: good.secret }, /at least one node/],
     ['no secret', { nodes: good.nodes }, /secret must be the secret of the cluster's nodes/],

@@ -150,7 +150,7 @@ const accept: Rules<AcceptOptions> = {
 const admission: Rules<AdmissionLimits> = { running: countOf('requests', 1), waiting: countOf('requests', 0) };
 
 /** @throws ClusterError `bad_options` for unknown options, or values of the wrong type. */
-export function checkConnect(options: ConnectOptions): ConnectOptions {
+export function checkConnect<Options extends Partial<ConnectOptions>>(options: Options): Options {
   checkOptions(options, connect, { of: 'connect' });
   if (options.admission !== undefined)
     checkOptions(options.admission, admission, { of: 'connect', within: 'admission.' });

@@ -4,6 +4,7 @@ import { actors } from './actors/actors.ts';
 import { batches } from './batches/batches.ts';
 import { certs } from './certs/command.ts';
 import { call } from './call.ts';
+import { chaos } from './chaos.ts';
 import type { Command, Terminal } from './command.ts';
 import { dev } from './dev/dev.ts';
 import { dashboard } from './dashboard.ts';
@@ -35,7 +36,7 @@ import { watch } from './watch.ts';
 const groups: Readonly<Record<string, Readonly<Record<string, Command>>>> = {
   'Look into a cluster': { ps, nodes, sessions, errors, config, watch, dashboard },
   'Operate it': { kill, drain, reload, 'log-level': logLevel },
-  'Run jobs': { dev, call, run, runs },
+  'Run jobs': { dev, call, run, runs, chaos },
   'Look after stored data': { batches, queue, actors, topics },
   'Set up a cluster': { shards, key, certs },
 };
@@ -71,7 +72,9 @@ export async function main(argv: readonly string[], terminal: Terminal, version:
     terminal.err(`muster: ${what}. Commands: ${Object.keys(commands).join(', ')} (see --help).\n`);
     return 2;
   }
-  if (rest.includes('--help')) return say(terminal, command.help(name, terminal.columns));
+  // What follows `--` may be the command line of another program.
+  if (rest.find((word) => word === '--help' || word === '--') === '--help')
+    return say(terminal, command.help(name, terminal.columns));
   try {
     return await command.run(rest, terminal);
   } catch (error) {

@@ -160,6 +160,12 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   expectNode();
   const { nodes: count = 2, shards, timeout, constants } = checked(options);
   expectNoSelfStart('Cluster.local', options.jobs);
+  const sweep = process.env['MUSTER_CHAOS'];
+  if (sweep) {
+    const { module, args } = await commandOf(options);
+    const { connectUnderChaos } = await import('./under-chaos.ts');
+    return connectUnderChaos<Jobs>(sweep, { jobs: resolve(module), nodes: count, args }, options);
+  }
   const nodes = new LocalNodes(await temporaryDirectory(), options);
   try {
     await nodes.start(count);
@@ -225,13 +231,10 @@ class LocalNodes {
   }
 
   async start(count: number): Promise<void> {
-    const { jobs, ...options } = this.#options;
+    const options = this.#options;
     const secretFile = join(this.#dir, 'secret');
     await this.#write(secretFile, this.secret);
-    const module = sourceOf(jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs);
-    const args = [...sourceMapsOf(module), ...argsOf(options)];
-    for (const [name, { limits }] of Object.entries(options.lanes ?? {}))
-      if (limits) args.push(...(await limitArgs(name, limits)));
+    const { module, args } = await commandOf(options);
     // In files, because all users see a command line.
     for (const name of stores.filter((each) => options[each] !== undefined)) {
       const file = join(this.#dir, `${name}.json`);
@@ -373,6 +376,15 @@ class LocalNodes {
     await unsupervised;
     await removeTree(this.#dir);
   }
+}
+
+/** The jobs module of the nodes, and their flags. */
+async function commandOf({ jobs, ...options }: LocalOptions): Promise<{ module: string; args: string[] }> {
+  const module = sourceOf(jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs);
+  const args = [...sourceMapsOf(module), ...argsOf(options)];
+  for (const [name, { limits }] of Object.entries(options.lanes ?? {}))
+    if (limits) args.push(...(await limitArgs(name, limits)));
+  return { module, args };
 }
 
 /** Other programs read the options of a store too. */

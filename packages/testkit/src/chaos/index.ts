@@ -12,6 +12,11 @@ export { hasLimits, limitProcess } from './process/limits.ts';
 export { chaosMatchers } from './lab/matchers.ts';
 export type { ChaosMatchers } from './lab/matchers.ts';
 
+// Your own service, with a fault at each step.
+export { chaosSweep } from './sweep/sweep.ts';
+export type { SweepResult } from './sweep/sweep.ts';
+export type { SweepOptions } from './sweep/options.ts';
+
 // Links with faults.
 export { Proxy } from './proxy/proxy.ts';
 export type { ProxyEvent, ProxyOptions, WireFilter } from './proxy/proxy.ts';

@@ -221,6 +221,13 @@ export class ChaosLab {
     return service;
   }
 
+  /** Starts one more node. Coordinators that are connected do not learn of it. @throws ChaosError for a name that is in use. */
+  async addNode(id: string): Promise<NodeProcess> {
+    if (this.proxies.has(id)) throw new ChaosError(`The lab already has a node "${id}"; choose another name.`);
+    await this.#open(id);
+    return this.#start(id);
+  }
+
   /** Restarts a node that has ended or ends within 10 s, with the same address and directory. */
   async restartAgent(id: string): Promise<NodeProcess> {
     await this.node(id).gone(`node ${id}, which is to be started again,`);

@@ -1,6 +1,6 @@
 /** Facts about processes and sockets, as reported by the kernel. */
 import { orUndefined } from '@muster/base';
-import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface ProcessFacts {
@@ -143,6 +143,14 @@ export function socketsOn(ports: ReadonlySet<number>): string[] {
     const ours = [local, remote].some((address) => ports.has(Number.parseInt(address.slice(-4), 16)));
     return ours && state !== timeWait ? [`${local} ${remote} ${state}`] : [];
   });
+}
+
+/** Whether a process listens on a TCP port. */
+export function isListening(pid: number): boolean {
+  const descriptors = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
+  const own = new Set(descriptors.map((fd) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`))));
+  const table = `${read('/proc/net/tcp')}${read('/proc/net/tcp6')}`;
+  return [...table.matchAll(/ 0A(?: +\S+){5} +(\d+)/g)].some(([, inode]) => own.has(`socket:[${inode}]`));
 }
 
 /** All files below a directory. */

@@ -26,6 +26,8 @@ export class Wire {
   open = true;
   /** Called with data for the node, until the role is known. */
   overheard: (chunk: string) => void = () => undefined;
+  /** @internal Called with each chunk before it is forwarded or held. */
+  tap: (direction: Direction, chunk: Buffer) => void = () => undefined;
   readonly #ends: Readonly<Record<Direction, { readonly from: Socket; readonly to: Socket }>>;
   readonly #ways: Readonly<Record<Direction, Way>>;
   readonly #events: WireEvents;
@@ -154,6 +156,7 @@ export class Wire {
     from.on('error', () => this.cut());
     from.on('data', (chunk: Buffer) => {
       if (direction === 'up') this.#listen(chunk);
+      this.tap(direction, chunk);
       way.take(chunk);
     });
     from.on('close', () => {

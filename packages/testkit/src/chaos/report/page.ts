@@ -6,7 +6,7 @@ const style = `
 :root { color-scheme: light dark; --ink: #1c2430; --paper: #fff; --rule: #d5dae1; --job: #4a7fb5; --bad: #b3261e; --fault: #c77700; --good: #2e7d4f }
 @media (prefers-color-scheme: dark) { :root { --ink: #e3e7ec; --paper: #14181d; --rule: #39424d; --job: #6ea3d8; --bad: #ff8a80; --fault: #ffb74d; --good: #7bc99b } }
 body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); max-width: 70rem; margin: 2rem auto; padding: 0 1rem }
-h2 { font-size: 1rem; margin: 2rem 0 .3rem } .failed { color: var(--bad) } .passed { color: var(--good) }
+h2 { font-size: 1rem; margin: 2rem 0 .3rem } .failed { color: var(--bad) } li.failed { white-space: pre-wrap; overflow-wrap: anywhere } .passed { color: var(--good) }
 svg { width: 100%; height: auto } svg text { font: 11px system-ui, sans-serif; fill: var(--ink) }
 .bound { fill: var(--fault); opacity: .16 } .bound-told { background: color-mix(in srgb, var(--fault) 16%, transparent) } svg .said { font-size: 9px } section p { margin: .2rem 0 .5rem }
 .rule { stroke: var(--rule) } .job { fill: var(--job); opacity: .8 } .life { fill: var(--rule); opacity: .45 } svg .name { font-size: 8.5px; fill: #fff }
@@ -15,9 +15,13 @@ svg text, svg line { pointer-events: auto } details { font-size: .85rem } .kill-
 .fault { stroke: var(--fault); stroke-width: 2 } .start, .heal, .end, .note { stroke: var(--good); stroke-width: 1.5 }
 `;
 
+/** What the reports show of a run. The trials of a sweep have no seed. */
+export type Reported = Pick<RunReport, 'scenario' | 'says' | 'verdict' | 'violations' | 'took' | 'story'> &
+  Partial<RunReport>;
+
 /** A self-contained page with the events of each run. */
 export function reportPage(
-  reports: readonly RunReport[],
+  reports: readonly Reported[],
   skipped: readonly { readonly name: string; readonly why: string }[],
 ): string {
   const failed = reports.filter(({ verdict }) => verdict === 'failed').length;
@@ -31,9 +35,9 @@ ${reports.map(sectionOf).join('\n')}
 `;
 }
 
-function sectionOf({ scenario, says, seed, verdict, cleanUp, bound, violations, story }: RunReport): string {
+function sectionOf({ scenario, says, seed, verdict, cleanUp, bound, violations, story }: Reported): string {
   const clean = cleanUp === undefined ? '' : `, clean after ${Math.round(cleanUp)} ms of ${bound} ms`;
   const broken = violations.map((violation) => `<li class="failed">${text(violation)}</li>`).join('');
-  return `<section><h2>${text(scenario)}, seed ${seed}: <span class="${verdict === 'passed' ? 'passed' : 'failed'}">${verdict}</span>${clean}</h2>
+  return `<section><h2>${text(scenario)}${seed === undefined ? '' : `, seed ${seed}`}: <span class="${verdict === 'passed' ? 'passed' : 'failed'}">${verdict}</span>${clean}</h2>
 <p>${text(says)}</p>${broken && `<ul>${broken}</ul>`}${drawStory(story)}${tellStory(story)}</section>`;
 }

@@ -1,3 +1,5 @@
+import type { ChaosLab } from '../lab/chaos-lab.ts';
+import { now, type Child } from '../process/child.ts';
 import type { Span } from '../lab/timeline.ts';
 import { jobSpans } from '../lab/timeline.ts';
 import type { LabEvent } from '../lab/timeline.ts';
@@ -36,6 +38,25 @@ export function storyOf({ lab, scenario }: ChaosRun, { deaths, guardians }: Watc
     lives: [
       ...lab.coordinators.map(({ pid, begun, ending }) => lifeOf('coordinator', pid, begun, ending?.at ?? to)),
       ...Array.from(guardians.values(), ({ pid, up, gone }) => lifeOf('guardian', pid, up, gone ?? to)),
+      ...lab.agents.map(({ id, pid, begun, ending }) => lifeOf(id, pid, begun, ending?.at ?? to)),
+    ],
+    links: [...lab.proxies].flatMap(([node, { log }]) => log.map((event) => ({ ...event, node }))),
+  };
+}
+
+/** The latest part of the story of a lab with a user's service. */
+export function storySince(lab: ChaosLab, service: Child, from: number, blow: number): Story {
+  const to = now();
+  return {
+    parties: ['coordinator', ...lab.nodes.keys()],
+    from,
+    to,
+    blow,
+    due: undefined,
+    events: lab.timeline.events.filter(({ at }) => at >= from),
+    spans: lab.agents.flatMap((node) => jobSpans(node, new Map(), node.ending?.at ?? to)),
+    lives: [
+      lifeOf('coordinator', service.pid, service.begun, service.ending?.at ?? to),
       ...lab.agents.map(({ id, pid, begun, ending }) => lifeOf(id, pid, begun, ending?.at ?? to)),
     ],
     links: [...lab.proxies].flatMap(([node, { log }]) => log.map((event) => ({ ...event, node }))),

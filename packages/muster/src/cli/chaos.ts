@@ -1,0 +1,53 @@
+import { ClusterError, messageOf } from '@muster/base';
+import { badUsage, commaList, defined, group, needed, nonEmptyText, option, repeated, whole } from '@muster/base/cli';
+import { many } from '@muster/base/text';
+import { command, milliseconds } from './command.ts';
+
+export const chaos = command({
+  says: 'kills your service at each step of a job, and looks for what is left',
+  about:
+    'starts nodes and your service, and runs your load again and again, with a fault at each step of a job. After each fault, no process, object or temporary file may be left, and your check must pass. The service calls connect() without nodes, or Cluster.local. It needs Linux.',
+  forms: { 'muster chaos --load COMMAND [options] -- SERVICE...': '' },
+  terms: { Arguments: { SERVICE: 'the command of your service, such as node server.js' } },
+  flags: {
+    load: option('COMMAND', 'makes a few requests to the service, and ends'),
+    check: option('COMMAND', 'fails if your data is wrong; runs after each trial, when the service is up again'),
+    only: option('A,B', 'runs only these trials: STEP/FAULT@JOB, or some of these parts', commaList),
+    skip: option('A,B', 'leaves these trials out', commaList),
+    timeout: option(
+      'MS',
+      'milliseconds for the load, the check, and the start or end of the service (default 30000)',
+      milliseconds(1),
+    ),
+    report: option('FILE', 'draws each trial in this HTML page', nonEmptyText, '.muster/chaos.html'),
+    junit: option('FILE', 'writes JUnit XML to this file', nonEmptyText, '.muster/chaos.xml'),
+    ...group('Its nodes', {
+      jobs: option('FILE', 'the module that exports the jobs (not needed with Cluster.local)'),
+      count: option('N', 'the number of nodes (default 2; Cluster.local has its own)', whole(1, 64)),
+      'node-arg': repeated('ARG', 'an option of muster-worker, as in --node-arg=--inline', nonEmptyText),
+    }),
+  },
+  takesWords: true,
+  async run(args, { out, err, end }) {
+    const { words: service, jobs, check, only, skip, timeout, report, junit, count: nodes } = args;
+    const load = needed(args, 'load');
+    if (service.length === 0)
+      throw badUsage('The service is missing. End the line with its command: -- node server.js');
+    const { chaosSweep } = await import('@muster/testkit/chaos');
+    try {
+      const { passed, skipped } = await chaosSweep({
+        service,
+        load,
+        ...defined({ jobs, check, only, skip, timeout, report, junit, nodes, args: args['node-arg'] }),
+        onProgress: (line) => out(`${line}\n`),
+        signal: end,
+      });
+      out(`${many(passed.length, 'trial')} passed, ${skipped.length} skipped. The report is ${report}.\n`);
+      return 0;
+    } catch (error) {
+      if (error instanceof ClusterError) throw error;
+      err(`muster chaos: ${end.aborted ? 'The sweep was interrupted.' : messageOf(error)}\n`);
+      return 1;
+    }
+  },
+});

@@ -1,0 +1,191 @@
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ChaosError } from '../chaos-error.ts';
+import { chaosLab, type ChaosLab } from '../lab/chaos-lab.ts';
+import type { Line, NodeProcess } from '../lab/node-process.ts';
+import type { ServiceProcess } from '../lab/service-process.ts';
+import { now } from '../process/child.ts';
+import { isListening } from '../process/machine.ts';
+import { until } from '../process/wait.ts';
+import type { SweepOptions } from './options.ts';
+import { endOf, Task, type Action } from './task.ts';
+import { Traffic } from './traffic.ts';
+
+/** Short, since many trials wait for them, but long enough for a busy machine. */
+const constants = { lease: 2_500, heartbeat: 500, closedGrace: 300 };
+
+/** For a service that has connected to open its port, or for one with a port to connect, in ms. */
+const secondSign = 5_000;
+
+/** The nodes that `Cluster.local` would have started, as `under-chaos.ts` of the package `muster` describes them. */
+type LocalNodes = Required<Pick<SweepOptions, 'jobs' | 'nodes' | 'args' | 'env'>>;
+
+/** What a service does before its first request. Some have no port, and some connect only when they need to. */
+interface Habits {
+  readonly connects: boolean;
+  readonly listens: boolean;
+}
+
+/** A user's service and its nodes in a lab. */
+export class Deployment {
+  lab!: ChaosLab;
+  traffic!: Traffic;
+  service!: ServiceProcess;
+  /** The nodes that the service is told to use. */
+  listed: readonly string[] = [];
+  readonly timeout: number;
+  readonly #options: SweepOptions;
+  readonly #dir = mkdtempSync(join(tmpdir(), 'muster-sweep-'));
+  readonly #list = join(this.#dir, 'nodes');
+  readonly #tasks: Task[] = [];
+  #local: LocalNodes | undefined;
+  #isOpen = false;
+  #mustLive = false;
+  #habits: Habits | undefined;
+
+  constructor(options: SweepOptions) {
+    this.#options = options;
+    this.timeout = options.timeout ?? 30_000;
+  }
+
+  get isLocal(): boolean {
+    return this.#local !== undefined;
+  }
+
+  /** Starts the nodes and the service, unless they run. */
+  async open(): Promise<void> {
+    if (this.#isOpen) return;
+    const { jobs, nodes = 2, env = {} } = this.#local ?? this.#options;
+    const own = [...(this.#local?.args ?? []), ...(this.#options.args ?? [])];
+    const args = ['--spares', '0', ...own, '--peers', `file:${this.#list}`];
+    this.lab = await chaosLab({ jobs: jobs ?? '', nodes: jobs ? nodes : 0, args, env, constants, coordinator: false });
+    this.#isOpen = true;
+    this.traffic = new Traffic();
+    for (const [id, proxy] of this.lab.proxies) this.traffic.watch(id, proxy);
+    this.list([...this.lab.nodes.keys()]);
+    try {
+      await this.startService();
+    } catch (error) {
+      const wanted = this.#wantedNodes();
+      if (wanted === undefined) throw error;
+      this.#local = wanted;
+      await this.stop();
+      await this.open();
+    }
+  }
+
+  list(ids: readonly string[]): void {
+    this.listed = ids;
+    writeFileSync(`${this.#list}.new`, ids.map((id) => this.lab.proxy(id).address).join('\n'));
+    renameSync(`${this.#list}.new`, this.#list);
+  }
+
+  /** Starts the service unless it runs, and waits until it is ready. */
+  async startService(): Promise<void> {
+    if (this.#mustLive) return this.untilConnected();
+    const nodes = this.listed.length > 0 ? `file:${this.#list}` : '';
+    const env = { MUSTER_NODES: nodes, MUSTER_SECRET_FILE: this.lab.secretFile, MUSTER_CHAOS: this.#dir };
+    this.service = this.lab.startService([...this.#options.service], { env });
+    this.#mustLive = true;
+    this.#habits ??= await this.#learnHabits();
+    await this.untilConnected();
+    if (this.#habits.listens) await this.until('the service listens', () => this.#listens());
+  }
+
+  /** From now on, the end of the service is no failure. */
+  expectEnd(): void {
+    this.#mustLive = false;
+  }
+
+  async untilConnected(): Promise<void> {
+    if (this.#habits?.connects) await this.until('the service is connected to all nodes', () => this.#isConnected());
+  }
+
+  /** The sessions of the service that a node has opened and not ended. */
+  sessionsAt(node: NodeProcess): Line[] {
+    const own = node
+      .lines('session-opened')
+      .filter((line) => this.traffic.incarnations.has(String(line['incarnation'])));
+    return node.ending === undefined ? own.filter((line) => endOfSession(node, line) === undefined) : [];
+  }
+
+  /** Starts the load or the check. If they connect themselves, they do so past the proxies, where no fault meets them. */
+  begin(action: Action): Task {
+    const nodes = this.listed.map((id) => this.lab.node(id).address).join();
+    const env = { ...process.env, ...this.#options.env, MUSTER_NODES: nodes, MUSTER_SECRET_FILE: this.lab.secretFile };
+    const task = new Task(action, env);
+    this.#tasks.push(task);
+    return task;
+  }
+
+  /** Resolves with the failure of a task, if it has one. */
+  async finish(what: 'load' | 'check', task: Task): Promise<string | undefined> {
+    await this.until(`the ${what} ends`, () => task.isOver);
+    return task.failure && `The ${what} has failed: ${task.failure}`;
+  }
+
+  /** @throws after the timeout, if the sweep is aborted, and if the service ends by itself. */
+  async until(what: string, holds: () => boolean, ms: number = this.timeout): Promise<void> {
+    const look = (): boolean => {
+      this.#options.signal?.throwIfAborted();
+      if (this.#wantedNodes() !== undefined) throw new ChaosError('The service has called Cluster.local too late.');
+      if (!this.#mustLive || this.service.ending === undefined) return holds();
+      const advice = this.listed.length > 0 ? '' : '\nUnless it uses Cluster.local, name its jobs module (--jobs).';
+      const who = `The service (process ${this.service.pid}, ${this.#options.service.join(' ')})`;
+      throw new ChaosError(`${who} ${endOf(this.service)}${advice}`);
+    };
+    await until(what, look, ms);
+  }
+
+  /** Whether the condition becomes true in time. */
+  async happens(holds: () => boolean, ms: number): Promise<boolean> {
+    const deadline = now() + ms;
+    await this.until('', () => holds() || now() > deadline, Infinity);
+    return holds();
+  }
+
+  /** Ends all processes. The next `open` begins with new nodes. */
+  async stop(): Promise<void> {
+    for (const task of this.#tasks.splice(0)) task.stop();
+    if (!this.#isOpen) return;
+    this.#isOpen = this.#mustLive = false;
+    // Each trial has had its verdict, and nobody waits for the jobs that still run.
+    await this.service.kill({ guardian: true });
+    for (const node of this.lab.nodes.values()) node.signal('SIGINT');
+    await this.lab.close().catch(() => undefined);
+    rmSync(this.#list, { force: true });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+    rmSync(this.#dir, { recursive: true, force: true });
+  }
+
+  async #learnHabits(): Promise<Habits> {
+    await this.until('the service connects or listens', () => this.#isConnected() || this.#listens());
+    const doesBoth = await this.happens(() => this.#isConnected() && this.#listens(), secondSign);
+    const connects = this.#isConnected();
+    // The load shows whether a port is still to come, and whether a service that connects late uses `Cluster.local`.
+    const failure = doesBoth ? undefined : await this.finish('load', this.begin(this.#options.load));
+    return { connects, listens: await this.happens(() => this.#listens(), failure ? this.timeout : 0) };
+  }
+
+  #listens(): boolean {
+    return this.service.own.some(isListening);
+  }
+
+  #isConnected(): boolean {
+    return this.listed.length > 0 && this.listed.every((id) => this.sessionsAt(this.lab.node(id)).length > 0);
+  }
+
+  #wantedNodes(): LocalNodes | undefined {
+    const file = join(this.#dir, 'local.json');
+    if (this.isLocal || !existsSync(file)) return undefined;
+    return JSON.parse(readFileSync(file, 'utf8')) as LocalNodes;
+  }
+}
+
+export function endOfSession(node: NodeProcess, { incarnation, session }: Line): Line | undefined {
+  return node.lines('session-ended').find((line) => line['incarnation'] === incarnation && line['session'] === session);
+}

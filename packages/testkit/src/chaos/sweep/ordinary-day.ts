@@ -1,0 +1,54 @@
+/** What happens to a deployment on an ordinary day. None of it depends on a step or a load. */
+import { orUndefined } from '@muster/base';
+import { defaults } from '@muster/rexi';
+import { isAlive, processOf } from '../process/machine.ts';
+import type { Deployment } from './deployment.ts';
+
+/** Sends SIGTERM, and waits for the end of the service. */
+export async function terminate(deployment: Deployment): Promise<void> {
+  const { service, lab } = deployment;
+  deployment.expectEnd();
+  // A shell does not pass the signal on, so it also goes to the processes that have connected.
+  const parents = service.guardians.map((pid) => processOf(pid)?.parent);
+  const pids = service.own.filter((pid) => pid === service.pid || parents.includes(pid));
+  const who = pids.map((pid) => `process ${pid}, ${processOf(pid)?.command}`).join('; ');
+  lab.timeline.note('coordinator', 'stop', `SIGTERM to ${who}`);
+  for (const pid of pids) orUndefined(() => process.kill(pid, 'SIGTERM'));
+  const hasEnded = (): boolean => service.ending !== undefined && !pids.some(isAlive);
+  await deployment.until(`the service (${who}) ends after SIGTERM`, hasEnded);
+}
+
+export async function reload({ lab, listed }: Deployment): Promise<void> {
+  await Promise.all(listed.map((id) => lab.reload(id)));
+}
+
+export async function rollingRestart(deployment: Deployment): Promise<void> {
+  for (const id of deployment.listed) {
+    await drain(deployment, id);
+    await deployment.lab.restartAgent(id);
+    await deployment.untilConnected();
+  }
+}
+
+export async function removeNode(deployment: Deployment, id: string): Promise<void> {
+  deployment.list(deployment.listed.filter((other) => other !== id));
+  await drain(deployment, id);
+}
+
+/** Adds a new node, or one that was removed, with its data. */
+export async function addNode(deployment: Deployment, id: string = `n${deployment.lab.nodes.size + 1}`): Promise<void> {
+  const { lab, traffic } = deployment;
+  if (lab.nodes.has(id)) await lab.restartAgent(id);
+  else {
+    await lab.addNode(id);
+    traffic.watch(id, lab.proxy(id));
+  }
+  deployment.list([...deployment.listed, id]);
+  await deployment.untilConnected();
+}
+
+async function drain(deployment: Deployment, id: string): Promise<void> {
+  const { lab, timeout } = deployment;
+  lab.drain(id);
+  await deployment.until(`node ${id} has drained`, () => lab.node(id).ending !== undefined, defaults.drain + timeout);
+}

@@ -1,0 +1,42 @@
+import { messageOf, orUndefined, untilAborted } from '@muster/base';
+import { spawn } from 'node:child_process';
+import { Child } from '../process/child.ts';
+
+/** A command of the shell, which fails with an exit code, or a function, which throws. The function must stop when its signal is aborted. */
+export type Action = string | ((context: { readonly signal: AbortSignal }) => unknown);
+
+/** One run of the user's load or check. */
+export class Task {
+  isOver = false;
+  /** Why it has failed. */
+  failure: string | undefined;
+  readonly #stop = new AbortController();
+
+  constructor(action: Action, env: NodeJS.ProcessEnv) {
+    const { signal } = this.#stop;
+    const run = async (): Promise<unknown> =>
+      typeof action === 'string' ? runCommand(action, env, signal) : await action({ signal });
+    void untilAborted(run(), signal)
+      .catch((error: unknown) => void (this.failure = messageOf(error)))
+      .then(() => (this.isOver = true));
+  }
+
+  stop(): void {
+    if (!this.isOver) this.#stop.abort();
+  }
+}
+
+async function runCommand(command: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<void> {
+  const child = new Child(spawn(command, { env, shell: true, detached: true, stdio: ['ignore', 'pipe', 'pipe'] }));
+  const killGroup = (): void => void orUndefined(() => child.pid > 0 && process.kill(-child.pid, 'SIGKILL'));
+  signal.addEventListener('abort', killGroup);
+  const { code } = await child.ended;
+  killGroup();
+  if (code !== 0) throw new Error(`"${command}" ${endOf(child)}`);
+}
+
+/** How a process has ended, and what it printed last. */
+export function endOf({ ending, output, errors }: Child): string {
+  const said = [output, errors].map((text) => text.slice(-2_000).trim()).filter(Boolean);
+  return [`has ended with ${ending?.signal ?? `exit code ${ending?.code}`}.`, ...said].join('\n');
+}

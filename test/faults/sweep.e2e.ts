@@ -1,0 +1,118 @@
+import { freePort } from '@muster/rigs/servers';
+import { chaosSweep, filesBelow, processesWith } from '@muster/testkit/chaos';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { spawnNode } from '../harness/child.ts';
+import { installMuster } from '../harness/installed.ts';
+import { root } from '../harness/root.ts';
+import { until } from '../harness/wait.ts';
+
+const project = mkdtempSync(join(tmpdir(), 'muster-shop-'));
+afterAll(() => rmSync(project, { recursive: true, force: true }));
+cpSync(join(root, 'test/fixtures/shop'), project, { recursive: true });
+installMuster(project);
+const lib = join(project, 'node_modules/muster/lib');
+const ledger = join(project, 'ledger');
+const check = '! sort ledger | uniq -d | sed "s/^/charged twice: /" | grep .';
+const endless = { STOCK_MS: '600000' };
+const slow = { timeout: 120_000 };
+
+/** Runs `muster chaos` on the shop, with one node unless the flags say otherwise. */
+async function sweep(only: string, more: NodeJS.ProcessEnv = {}, ...flags: string[]) {
+  writeFileSync(ledger, '');
+  const env = { ...process.env, PORT: String(await freePort()), LEDGER: ledger, ...more };
+  const usual = ['--jobs', 'jobs.mjs', '--load', 'node load.mjs', '--check', check, '--count', '1', '--only', only];
+  const words = [join(lib, 'muster/bin/muster.js'), 'chaos', ...usual, ...flags, '--', 'node', 'server.mjs'];
+  const command = spawnNode(words, { cwd: project, env });
+  onTestFinished(() => void command.signal('SIGTERM'));
+  const { code } = await command.ended;
+  await until('the sweep has left no process', () => processesWith(`LEDGER=${ledger}`).length === 0);
+  return { code, output: command.output, errors: command.errors };
+}
+
+/** Changes the installed coordinator until the test ends. */
+function plant(changes: Readonly<Record<string, string>>): void {
+  for (const [from, to] of Object.entries(changes)) {
+    const file = filesBelow(join(lib, 'coordinator')).find((each) => readFileSync(each, 'utf8').includes(from));
+    if (file === undefined) throw new Error(`The built coordinator no longer has: ${from}`);
+    const code = readFileSync(file, 'utf8');
+    writeFileSync(file, code.replace(from, to));
+    onTestFinished(() => writeFileSync(file, code));
+  }
+}
+
+describe('muster chaos', slow, () => {
+  it('passes a correct service in the trials that catch faulty ones', async () => {
+    const trials = 'client-leaves,before-last-ack/kill-node@charge,sigterm,before-cast/kill';
+    const { code, output, errors } = await sweep(trials);
+    expect([errors, code]).toEqual(['', 0]);
+    expect(output).toContain('4 trials passed, 0 skipped.');
+  });
+
+  it('names a job whose signal was not passed on, with its process, in its output and in both reports', async () => {
+    const { code, errors } = await sweep('client-leaves', { FLAW: 'forgets-signal', ...endless });
+    const reports = ['html', 'xml'].map((kind) => readFileSync(join(project, `.muster/chaos.${kind}`), 'utf8'));
+    for (const text of [errors, ...reports])
+      expect(text).toMatch(/The job stock on n1 \(process \d+, .*executor.*\) went on after its client had left/);
+    expect(reports[1]).toContain('tests="1" failures="1"');
+    expect(errors).toContain(
+      `npx muster chaos --jobs jobs.mjs --load 'node load.mjs' --check '${check}' --count 1 --only after-start/client-leaves -- node server.mjs`,
+    );
+    expect(code).toBe(1);
+  });
+
+  it.each([
+    ['charges-twice', 'before-last-ack/kill-node@charge', /The job was charge on n1.*\n +charged twice: \w+-/s, {}],
+    ['leaves-file', 'after-init/kill-both', /temporary file .*order-/, {}],
+    ['leaves-helper', 'after-start/sigterm', /process \d+.*sleep 123/, {}],
+    [
+      'crashes',
+      'mid-stream/cut-off',
+      /The service \(process \d+, node server.mjs\) has ended with exit code 1/,
+      endless,
+    ],
+  ])('catches the flaw %s at %s', async (FLAW, trial, finding, env) => {
+    const { code, errors } = await sweep(trial, { FLAW, ...env });
+    expect(errors).toContain(`\n${trial}: `);
+    expect(errors).toMatch(finding);
+    expect(code).toBe(1);
+  });
+
+  it('catches a build that arms its guardian after the casts, between them and not later', async () => {
+    plant({
+      '\tprepare(address, addresses) {': 'prepare(address, addresses) { return;',
+      '\tasync guard(':
+        'async guard(...node) { (globalThis.unarmed ??= []).push(() => this.arm(...node)); } async arm(',
+      '\t#pass(message) {': '#pass(message) { for (const arm of globalThis.unarmed.splice(0)) arm();',
+    });
+    const { output, errors } = await sweep('mid-stream/kill,between-casts/kill', {}, '--count', '2');
+    expect(output).toMatch(/mid-stream\/kill +passed.*between-casts\/kill +failed/s);
+    expect(errors).toMatch(/The guardian did not clean up node n\d/);
+  });
+
+  it('does not pass a load that starts no job', async () => {
+    const { code, errors } = await sweep('no-fault', {}, '--load', 'true');
+    expect([errors, code]).toEqual([expect.stringContaining('No job has started.'), 1]);
+  });
+});
+
+describe('chaosSweep', slow, () => {
+  it('starts the nodes that a service asks of Cluster.local, and takes a function as its load', async () => {
+    cpSync(join(root, 'examples/log-search'), join(project, 'log-search'), { recursive: true });
+    const PORT = String(await freePort());
+    const { passed, skipped } = await chaosSweep({
+      service: [process.execPath, join(project, 'log-search/service.js')],
+      env: { PORT },
+      load: async ({ signal }) => (await fetch(`http://127.0.0.1:${PORT}/search?q=error`, { signal })).text(),
+      only: ['between-casts/kill', 'add-node'],
+    });
+    expect([passed, skipped.map(({ name }) => name)]).toEqual([['between-casts/kill'], ['after-start/add-node']]);
+  });
+
+  it('lists the steps and faults when it is given an unknown one', async () => {
+    const options = { service: ['true'], load: 'true', only: ['kil'] };
+    await expect(chaosSweep(options)).rejects.toThrow(/"kil" is neither a step nor a fault.*mid-stream.*cut-off/);
+  });
+});

@@ -1,0 +1,48 @@
+import { freePort } from '@muster/rigs/servers';
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, it } from 'vitest';
+import { spawnNode } from '../harness/child.ts';
+import { installMuster } from '../harness/installed.ts';
+import { root } from '../harness/root.ts';
+
+const sweeps = Number(process.env['SWEEPS'] ?? 20);
+const projects = mkdtempSync(join(tmpdir(), 'muster-sweeps-'));
+afterAll(() => rmSync(projects, { recursive: true, force: true }));
+cpSync(join(root, 'examples'), projects, { recursive: true, verbatimSymlinks: true });
+cpSync(join(root, 'test/fixtures/shop'), join(projects, 'shop'), { recursive: true });
+writeFileSync(join(projects, 'shop/ledger'), '');
+installMuster(projects);
+symlinkSync('tsx-for-tests', join(projects, 'node_modules/tsx'));
+
+// Root has control groups, which find what an ordinary user's nodes might miss.
+const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
+if (user) execFileSync('chown', ['-hR', `${user.uid}:${user.gid}`, projects]);
+
+const services = [
+  ['log-search', '/search?q=error', ['--', 'node', 'service.js']],
+  ['uploads', '/uploads text', ['--', 'node', '--import', 'tsx', 'src/service.ts']],
+  ['counter', '/home 1', ['--jobs', 'src/jobs.ts', '--', 'node', '--import', 'tsx', 'src/service.ts']],
+  ['shop', '/', ['--jobs', 'jobs.mjs', '--check', '! sort ledger | uniq -d | grep .', '--', 'node', 'server.mjs']],
+] as const;
+
+// Side by side, they keep the machine busy for each other.
+describe.concurrent(`As an ordinary user, ${sweeps} whole sweeps in a row pass`, { timeout: sweeps * 600_000 }, () => {
+  it.for(services)('the service %s', async ([name, request, words], { expect, onTestFinished }) => {
+    const muster = [join(projects, 'node_modules/.bin/muster'), 'chaos', '--load', `node ../shop/load.mjs ${request}`];
+    const cwd = join(projects, name);
+    for (let round = 1; round <= sweeps; round += 1) {
+      const env = { PATH: process.env['PATH'], HOME: cwd, PORT: String(await freePort()), LEDGER: join(cwd, 'ledger') };
+      const command = spawnNode([...muster, ...words], { cwd, env, ...user });
+      onTestFinished(() => void command.signal('SIGTERM'));
+      const { code, at } = await command.ended;
+      console.log(
+        `${name}, sweep ${round}, ${Math.round((at - command.begun) / 1_000)} s:`,
+        command.output.split('\n').at(-2),
+      );
+      expect({ round, code, errors: command.errors }).toEqual({ round, code: 0, errors: '' });
+    }
+  });
+});
