@@ -30,7 +30,7 @@ export * from './nested/job-waits.ts';
 export * from './query/reduction/groups.ts';
 export * from './job-name.ts';
 export { isBatchPart } from './parts/batch-part.ts';
-export { mapRules, noticesOf } from './query/map/map-options.ts';
+export { keyOfItem, mapRules, noticesOf } from './query/map/map-options.ts';
 export { MapStream } from './query/map/map-stream.ts';
 export * from './row-reader.ts';
 export { BatchWriter } from './value/batch-writer.ts';
