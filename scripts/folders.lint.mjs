@@ -20,6 +20,7 @@ const packages = {
   dashboard: ['rexi', 'store', 'stream', 'queue', 'batch', 'coordinator', 'engine'],
   testkit: ['rexi', 'store', 'log', 'queue', 'worker', 'batch', 'coordinator'],
   muster: [
+    'backends',
     'rexi',
     'store',
     'log',
@@ -109,6 +110,7 @@ const mayImport = {
   muster: {
     http: [],
     reduce: [],
+    sql: [],
     runner: [],
     local: [],
     cli: ['local'],

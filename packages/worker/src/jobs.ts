@@ -3,6 +3,7 @@ export { actor } from './job/actor.ts';
 export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './job/actor.ts';
 export type { ActorManner } from './contract/actor-rules.ts';
 export { job } from './job/job.ts';
+export type { Job } from './job/job.ts';
 export type { JobContext } from './job/context.ts';
 // All of it, so that `muster/jobs` can extend it.
 export type * from './job/cluster.ts';

@@ -1,0 +1,49 @@
+// Reads columns exactly, and refuses those that the service would compare in another way than the database.
+import { badOptions, shown } from '@muster/base';
+import type { Column, Connection, Driver } from './driver.ts';
+import { identifier, sql, type Sql, subquery } from './statement.ts';
+
+export function checkNames(names: readonly string[]): void {
+  const wrong = names.find((name, at) => name === '__proto__' || names.indexOf(name) !== at);
+  if (wrong !== undefined) throw badOptions(`A row cannot have another column "${wrong}"; rename it with AS.`);
+}
+
+/** Turns a date or timestamp of SQL, in UTC, into ISO 8601 of a fixed width. Such strings sort as their times do. */
+export function isoTime(text: string, digits = 6): string {
+  if (text.endsWith('infinity')) return text;
+  const [, date, time, fraction = '', zone] = /^(\d{4}-\d\d-\d\d)(?: ([\d:]{8})(?:\.(\d+))?(\+00)?)?$/.exec(text) ?? [];
+  if (date === undefined) throw badOptions(`The time ${shown(text)} is outside the years 1 to 9999; cast it to text.`);
+  return time === undefined ? date : `${date}T${time}.${fraction.padEnd(digits, '0')}${zone ? 'Z' : ''}`;
+}
+
+export function columnOf(columns: readonly Column[], name: string): Column {
+  const column = columns.find((each) => each.name === name);
+  if (column === undefined)
+    throw badOptions(`The query has no column "${name}"; it has ${columns.map((each) => each.name).join(', ')}.`);
+  if (column.kind === 'opaque')
+    throw badOptions(`The type of the column "${name}" cannot be compared across shards; cast it to text or a number.`);
+  return column;
+}
+
+/** In the order of code points. Collations differ from that in case, spaces, digits, punctuation, accents, normalization or surrogates. */
+const samples = ['01', '1', '10', '2', 'A', 'B', 'a', 'a ', 'a-', 'e', 'e\u0301', 'z', '\u00e9', '\uff5a', '\u{1f600}'];
+const sampleRows = sql.raw(samples.map((text) => `UNION ALL SELECT '${text}'`).join(' '));
+
+/** Lets the database sort samples by the column's collation, which reads no row. The keys of groups only need the same `equality`. */
+export async function checkCollation(
+  { driver, connection }: { readonly driver: Driver; readonly connection: Connection },
+  query: Sql,
+  { name, kind, hidesCollation }: Column,
+  need: 'equality' | 'order' | 'extreme',
+): Promise<void> {
+  if (kind !== 'text') return;
+  const none = sql`SELECT CAST(${identifier(name)} AS TEXT) AS sample FROM ${subquery(query)} WHERE 1 = 0`;
+  const { rows } = await connection.run(
+    sql`SELECT sample FROM (${none} ${sampleRows}) AS samples GROUP BY 1 ORDER BY 1`,
+  );
+  const isSorted = need === 'equality' || rows.every(({ sample }, at) => sample === samples[at]);
+  if (rows.length === samples.length && isSorted && !(need === 'extreme' && hidesCollation)) return;
+  throw badOptions(
+    `The column "${name}" has a collation that cannot be followed across shards; use COLLATE ${driver.binary} in the table or the query. To ignore case, apply lower() first.`,
+  );
+}

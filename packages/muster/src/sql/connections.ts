@@ -1,0 +1,97 @@
+import { AsyncResource } from 'node:async_hooks';
+import { badOptions, retry, systemClock, whenAborted } from '@muster/base';
+import type { JobContext } from '@muster/worker/jobs';
+import type { Access, Connection, Driver, Replica } from './driver.ts';
+
+/** How long a job waits for a lock or a free connection, in ms. */
+export const busyTimeout = 30_000;
+
+/** Disposing of it rolls back what was not committed, and keeps the connection for the next job. */
+export interface Transaction extends AsyncDisposable {
+  readonly driver: Driver;
+  readonly connection: Connection;
+  commit(): Promise<void>;
+}
+
+export function replicaOf({ shard, node, dataDir }: JobContext): Replica {
+  if (shard !== undefined) return { shard: shard.id, node, dataDir };
+  throw badOptions('A job of muster/sql needs a shard; give the cluster a shard map, and call with shard or key.');
+}
+
+/** The connections of one process. Jobs never wait for each other here: two merges could each hold what the other needs. */
+export class Connections {
+  readonly #driver: Driver;
+  readonly #idle = new Map<Connection, { readonly key: string; readonly timer: NodeJS.Timeout }>();
+
+  constructor(driver: Driver) {
+    this.#driver = driver;
+  }
+
+  async begin(ctx: JobContext, access: Access): Promise<Transaction> {
+    const [driver, replica, { signal }] = [this.#driver, replicaOf(ctx), ctx];
+    const key = JSON.stringify([replica, access]);
+    // What starts in this scope belongs to the process, and is no leftover of the job.
+    const scope = await ctx.local('muster/sql', () => new AsyncResource('muster/sql'));
+    const connection = await retry(() => this.#take(key) ?? scope.runInAsyncScope(() => driver.open(replica, access)), {
+      clock: systemClock,
+      signal,
+      backoff: { first: 10, max: 250 },
+      deadline: systemClock.now() + busyTimeout,
+      isTemporary: (error) => driver.isBusy(error) && (this.#closeIdle(), true),
+    });
+    // Each full page cancels its jobs. They keep their connections if they end before the first interrupt.
+    // It is repeated, since one that comes between two statements may be forgotten.
+    let interrupts: NodeJS.Timeout | undefined;
+    const forget = whenAborted(signal, () => (interrupts = setInterval(() => connection.interrupt?.(), 50)));
+    let isCommitted = false;
+    const release = async (): Promise<void> => {
+      forget();
+      clearInterval(interrupts);
+      try {
+        if (!isCommitted && connection.isUsable()) await connection.end('ROLLBACK');
+        if (connection.isUsable()) return scope.runInAsyncScope(() => this.#keep(key, connection));
+      } catch {
+        // Closing rolls back too, and the job's own error says more.
+      }
+      connection.close();
+    };
+    const commit = async (): Promise<void> => {
+      signal.throwIfAborted();
+      await connection.end('COMMIT');
+      isCommitted = true;
+    };
+    try {
+      signal.throwIfAborted();
+      await connection.begin();
+    } catch (error) {
+      await release();
+      throw error;
+    }
+    return { driver, connection, commit, [Symbol.asyncDispose]: release };
+  }
+
+  /** Takes the one that was used last, so that the others expire after a burst. */
+  #take(key: string): Connection | undefined {
+    for (const [connection, idle] of [...this.#idle].reverse()) {
+      if (idle.key !== key) continue;
+      if (this.#remove(connection).isUsable()) return connection;
+      connection.close();
+    }
+    return undefined;
+  }
+
+  #keep(key: string, connection: Connection): void {
+    const timer = setTimeout(() => this.#remove(connection).close(), this.#driver.idleTime).unref();
+    this.#idle.set(connection, { key, timer });
+  }
+
+  #closeIdle(): void {
+    for (const connection of this.#idle.keys()) this.#remove(connection).close();
+  }
+
+  #remove(connection: Connection): Connection {
+    clearTimeout(this.#idle.get(connection)?.timer);
+    this.#idle.delete(connection);
+    return connection;
+  }
+}

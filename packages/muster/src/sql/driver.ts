@@ -1,0 +1,75 @@
+import type { JobContext } from '@muster/worker/jobs';
+import type { Sql } from './statement.ts';
+
+/** One replica of a shard. Each has a database of its own. */
+export interface Replica {
+  /** The id of the shard. */
+  readonly shard: number | string;
+  /** The id of the node. */
+  readonly node: string;
+  /** The node's directory for files that must stay. */
+  readonly dataDir: string;
+}
+
+export type Row = Record<string, unknown>;
+
+export interface Column {
+  readonly name: string;
+  /** How its values compare. `plain` ones compare as in JavaScript, `text` has a collation, and only the database can compare `opaque` ones. */
+  readonly kind: 'decimal' | 'plain' | 'text' | 'opaque';
+  /** The type to which a bound value must be cast, if the database does not infer it. */
+  readonly cast?: string;
+  /** Gives one form to values that the database finds equal, such as 1 and 1.0. It gets no null. */
+  readonly canonical?: ((value: never) => unknown) | undefined;
+  /** The column may be a minimum or maximum by a collation that it does not have itself. */
+  readonly hidesCollation?: boolean;
+}
+
+/** What statements have done. */
+export interface Written {
+  /** How many rows were inserted, updated or deleted. */
+  readonly changes: number;
+  /** The rows of RETURNING. */
+  readonly rows: Row[];
+}
+
+/** One job uses a connection at a time, for one transaction. */
+export interface Connection {
+  begin(): Promise<unknown>;
+  run(statement: Sql): Promise<Written>;
+  /** Fetches each batch only when it is asked for. */
+  read(query: Sql): AsyncIterable<Row[]> | Iterable<Row[]>;
+  describe(query: Sql): Promise<Column[]>;
+  end(how: 'COMMIT' | 'ROLLBACK'): Promise<unknown>;
+  /** Whether it is open, and its database has not been replaced. */
+  isUsable(): boolean;
+  /** Stops the statement that runs, if there is one. The connection is then no longer usable. */
+  interrupt?(): void;
+  close(): void;
+}
+
+export type Access = 'read' | 'write';
+
+/** What differs between the kinds of databases. */
+export interface Driver {
+  readonly isolation: Readonly<Record<Access, 'shared' | 'exclusive'>>;
+  /** Where ORDER BY puts null by default, and so where an index has it. */
+  readonly nulls: Readonly<Record<'asc' | 'desc', 'first' | 'last'>>;
+  /** The collation that sorts by code point. */
+  readonly binary: string;
+  /** A query for the `schema` and `name` of each table. */
+  readonly tables: Sql;
+  /** How long an unused connection is kept, in ms. */
+  readonly idleTime: number;
+  /** The path of the file, or the name of the database on its server. */
+  nameOf(replica: Replica): string;
+  /** Only a writer creates a missing database. A reader would take it for an empty shard. */
+  open(replica: Replica, access: Access): Promise<Connection>;
+  /** Whether `open` has failed only because others use the database. */
+  isBusy(error: unknown): boolean;
+  /** Writes a consistent copy to `file`. Returns what else `restore` needs, as JSON data. */
+  dump(replica: Replica, file: string, ctx: JobContext): Promise<unknown>;
+  restore(replica: Replica, file: string, about: unknown, ctx: JobContext): Promise<void>;
+  /** `mayBeShared`: another node has the same name for its replica, so this one may be the source of the move. */
+  drop(replica: Replica, mayBeShared: boolean): Promise<void>;
+}

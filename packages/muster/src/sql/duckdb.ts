@@ -1,0 +1,135 @@
+// Many processes can read a file of DuckDB, but none while one writes. So a writer changes a copy, which then replaces the file.
+import { existsSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type * as Api from '@duckdb/node-api';
+import { importPeer } from '@muster/backends';
+import { aFunction, anObject, checkOptions, ClusterError, messageOf } from '@muster/base';
+import { Database } from './database.ts';
+import type { Connection } from './driver.ts';
+import { batchesOf, columnsOf, parametersOf } from './duckdb-values.ts';
+import { clone, type FileOptions, inFiles, publish, watchFile } from './files.ts';
+import { numbered, sql, type Sql, subquery } from './statement.ts';
+
+type Settings = Readonly<Record<string, string>>;
+
+interface DuckDbOptions extends FileOptions {
+  /** DuckDB's settings for each connection, such as `memory_limit`. Default: one thread, since shards run side by side. */
+  readonly settings?: Settings;
+}
+
+const load = (): Promise<typeof Api> =>
+  importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api'));
+
+/** Shards in DuckDB files, through `@duckdb/node-api` 2. Each job that writes copies its shard's file, so write in large batches. */
+export function duckdb(options: DuckDbOptions = {}): Database {
+  checkOptions(options, { file: aFunction, setup: aFunction, settings: anObject }, { of: 'duckdb' });
+  const files = inFiles(options, 'duckdb', ['.wal', '.new.wal', '.lock']);
+  return new Database({
+    ...files,
+    // File locks belong to a process, so each writer needs its own.
+    isolation: { read: 'shared', write: 'exclusive' },
+    nulls: { asc: 'last', desc: 'last' },
+    binary: '"binary"',
+    tables: sql`SELECT schema_name AS schema, table_name AS name FROM duckdb_tables() WHERE database_name = current_database()`,
+    isBusy: (error) => /Could not set lock|\.lock\b/.test(messageOf(error)),
+    async open(replica, access) {
+      const [path, setup] = [files.nameOf(replica), options.setup?.(replica)];
+      // By default, all connections to a file would spill into the same temporary files.
+      const spills = join(replica.dataDir, `duckdb-${crypto.randomUUID()}.tmp`);
+      const settings = { temp_directory: spills, ...options.settings };
+      if (access === 'write') return openCopy(path, settings, setup);
+      const isUnchanged = watchFile(path);
+      const connection = await open(path, { ...settings, access_mode: 'READ_ONLY' }, setup);
+      return { ...connection, isUsable: () => connection.isUsable() && isUnchanged() };
+    },
+    dump: (replica, file) => copy(files.nameOf(replica), file),
+  });
+}
+
+async function copy(path: string, to: string): Promise<void> {
+  // Another program has left changes in the log. If it still has the file open, either way of opening fails.
+  const hasLog = existsSync(`${path}.wal`);
+  const source = await open(path, hasLog ? {} : { access_mode: 'READ_ONLY' });
+  try {
+    if (hasLog) await source.run(sql`CHECKPOINT`);
+    await clone(path, to);
+  } finally {
+    source.close();
+  }
+}
+
+async function openCopy(path: string, settings: Settings, setup?: string): Promise<Connection> {
+  await mkdir(dirname(path), { recursive: true });
+  // Writers take turns by opening an empty database. The kernel frees its lock even after a kill.
+  const lock = await (await load()).DuckDBInstance.create(`${path}.lock`, { threads: '1' });
+  try {
+    for (const ending of ['.new', '.new.wal']) await rm(path + ending, { force: true });
+    if (existsSync(path)) await copy(path, `${path}.new`);
+    const draft = await open(`${path}.new`, settings, setup);
+    return {
+      ...draft,
+      isUsable: () => false,
+      async end(how) {
+        await draft.end(how);
+        await draft.run(sql`CHECKPOINT`);
+        draft.close();
+        await publish(path);
+      },
+      close() {
+        draft.close();
+        lock.closeSync();
+      },
+    };
+  } catch (error) {
+    lock.closeSync();
+    throw error;
+  }
+}
+
+async function open(path: string, settings: Settings, setup = ''): Promise<Connection> {
+  const api = await load();
+  const instance = await api.DuckDBInstance.create(path, {
+    threads: '1',
+    autoinstall_known_extensions: 'false',
+    ...settings,
+  });
+  const connection = connectionOf(api, instance, await instance.connect());
+  // All nodes must agree on when a day begins.
+  await connection.run(sql.raw(`SET TimeZone = 'UTC'; ${setup}`)).catch((error: unknown) => {
+    connection.close();
+    throw error;
+  });
+  return connection;
+}
+
+function connectionOf(api: typeof Api, instance: Api.DuckDBInstance, handle: Api.DuckDBConnection): Connection {
+  let isInterrupted = false;
+  const run = (statement: Sql): Promise<Api.DuckDBResult> =>
+    handle.run(numbered(statement), ...parametersOf(api, statement));
+  return {
+    begin: () => handle.run('BEGIN'),
+    end: (how) => handle.run(how),
+    describe: async (query) => columnsOf(api, await run(sql`SELECT * FROM ${subquery(query)} LIMIT 0`)),
+    async run(statement) {
+      const result = await run(statement);
+      if (result.returnType !== api.ResultReturnType.QUERY_RESULT) return { changes: result.rowsChanged, rows: [] };
+      const rows = [];
+      for await (const batch of batchesOf(api, result)) rows.push(...batch);
+      return { changes: result.statementType === api.StatementType.SELECT ? 0 : rows.length, rows };
+    },
+    async *read(query) {
+      yield* batchesOf(api, await handle.stream(numbered(query), ...parametersOf(api, query)));
+      if (isInterrupted) throw new ClusterError('cancelled', 'The statement was interrupted.');
+    },
+    isUsable: () => !isInterrupted,
+    interrupt() {
+      isInterrupted = true;
+      handle.interrupt();
+    },
+    close() {
+      handle.closeSync();
+      instance.closeSync();
+    },
+  };
+}

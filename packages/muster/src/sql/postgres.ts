@@ -1,0 +1,148 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { anything, badOptions, checkOptions } from '@muster/base';
+import { Database } from './database.ts';
+import type { Replica, Row } from './driver.ts';
+import { connect, watchClient } from './postgres-connection.ts';
+import { identifier, numbered, sql, type Sql } from './statement.ts';
+
+interface PostgresOptions {
+  /**
+   * With `postgres://host/shop`, node n1 has shard 0 in the database `shop_n1_0`. A function returns the whole URL for each replica.
+   * Only nodes read it, so it may be undefined in a service.
+   */
+  readonly url: string | undefined | ((replica: Replica) => string);
+}
+
+/** What a dump lacks, since it belongs to the database as a whole. */
+interface About {
+  readonly options: string;
+  readonly settings: readonly Row[];
+}
+
+const codes = { noDatabase: '3D000', tooManyClients: '53300', duplicates: ['42P04', '23505'] };
+const codeOf = (error: unknown): string => String((error as { code?: unknown }).code);
+const nameIn = (url: URL): string => decodeURI(url.pathname.slice(1));
+
+/**
+ * Shards in databases of PostgreSQL 14 or later, through `pg`. To create and move them, the user needs CREATEDB and access to the database
+ * `postgres`. Moves run `pg_dump` and `pg_restore` on the nodes.
+ */
+export function postgres(options: PostgresOptions): Database {
+  checkOptions(options, { url: anything }, { of: 'postgres' });
+  return new Database({
+    isolation: { read: 'shared', write: 'shared' },
+    nulls: { asc: 'last', desc: 'first' },
+    binary: '"C"',
+    tables: sql`SELECT schemaname AS schema, tablename AS name FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)'`,
+    // All executors share the few connections that a server allows.
+    idleTime: 10_000,
+    nameOf: (replica) => nameIn(urlOf(options, replica)),
+    isBusy: (error) => [codes.tooManyClients, ...codes.duplicates].includes(codeOf(error)),
+    async open(replica, access) {
+      const url = urlOf(options, replica);
+      return connect(url, access).catch(async (error: unknown) => {
+        if (access === 'read' || codeOf(error) !== codes.noDatabase) throw error;
+        await atServer(url, sql`CREATE DATABASE ${identifier(nameIn(url))}`);
+        return connect(url, access);
+      });
+    },
+    dump: (replica, file, { signal }) => dump(urlOf(options, replica), replica, file, signal),
+    async restore(replica, file, about, { signal }) {
+      const url = urlOf(options, replica);
+      await create(url, replica, about as About);
+      await runTool('pg_restore', url, ['--single-transaction', file], signal);
+    },
+    async drop(replica, mayBeShared) {
+      const url = urlOf(options, replica);
+      if (mayBeShared && ![undefined, markOf(replica)].includes(await commentOf(url)))
+        throw badOptions(
+          `The database ${nameIn(url)} was not dropped, since another node may use it too. If none does, run ${numbered(marking(url, replica))}, and move again.`,
+        );
+      await atServer(url, sql`DROP DATABASE IF EXISTS ${identifier(nameIn(url))} WITH (FORCE)`);
+    },
+  });
+}
+
+function urlOf({ url: given }: PostgresOptions, replica: Replica): URL {
+  const text = typeof given === 'function' ? given(replica) : given;
+  // The message leaves the value out, since it may have a password.
+  if (text === undefined || !URL.canParse(text))
+    throw badOptions('The url of postgres must be like postgres://user@host/database.');
+  const url = new URL(text);
+  if (typeof given !== 'function') url.pathname = `/${encodeURI(`${nameIn(url)}_${replica.node}_${replica.shard}`)}`;
+  if (Buffer.byteLength(nameIn(url)) > 63)
+    throw badOptions(
+      `PostgreSQL would cut the name ${nameIn(url)} to 63 bytes; pass a function as url that gives a shorter one.`,
+    );
+  return url;
+}
+
+/** Runs statements outside the shard's database, and returns the rows of the last. */
+async function atServer(url: URL, ...statements: Sql[]): Promise<Row[]> {
+  const connection = await connect(Object.assign(new URL(url), { pathname: '/postgres' }), 'write');
+  try {
+    let rows: Row[] = [];
+    for (const statement of [sql.raw(`SET ${watchClient}`), ...statements])
+      ({ rows } = await connection.run(statement));
+    return rows;
+  } finally {
+    connection.close();
+  }
+}
+
+/** A comment says which node has exported or imported a database, and so may drop it. The id of a node has no quotes. */
+const markOf = ({ node }: Replica): string => `A replica of the Muster node ${node}`;
+const marking = (url: URL, replica: Replica): Sql =>
+  sql`COMMENT ON DATABASE ${identifier(nameIn(url))} IS '${sql.raw(markOf(replica))}'`;
+
+/** Undefined: there is no such database. */
+async function commentOf(url: URL): Promise<string | undefined> {
+  const query = sql`SELECT coalesce(shobj_description(oid, 'pg_database'), '') AS comment FROM pg_database WHERE datname = ${nameIn(url)}`;
+  return (await atServer(url, query))[0]?.['comment'] as string | undefined;
+}
+
+async function dump(url: URL, replica: Replica, file: string, signal: AbortSignal): Promise<About> {
+  await runTool('pg_dump', url, ['--format=custom', `--file=${file}`], signal);
+  if ((await commentOf(url)) === '') await atServer(url, marking(url, replica));
+  // The columns for locales differ between versions, so they are read from JSON.
+  const [database] = await atServer(
+    url,
+    sql`SELECT oid, format('ENCODING %s LC_COLLATE %L LC_CTYPE %L ', encoding, datcollate, datctype) || concat(
+        CASE j->>'datlocprovider' WHEN 'c' THEN 'LOCALE_PROVIDER libc' WHEN 'i' THEN 'LOCALE_PROVIDER icu ICU_LOCALE '
+          WHEN 'b' THEN 'LOCALE_PROVIDER builtin BUILTIN_LOCALE ' END,
+        quote_literal(coalesce(j->>'datlocale', j->>'daticulocale')), ' ICU_RULES ' || quote_literal(j->>'daticurules')) AS options
+      FROM pg_database d, to_jsonb(d) j WHERE datname = ${nameIn(url)}`,
+  );
+  const settings = await atServer(
+    url,
+    sql`SELECT option_name AS name, option_value AS value FROM pg_db_role_setting, pg_options_to_table(setconfig)
+      WHERE setrole = 0 AND setdatabase = ${database?.['oid']}`,
+  );
+  return { options: database?.['options'] as string, settings };
+}
+
+async function create(url: URL, replica: Replica, { options, settings }: About): Promise<void> {
+  const database = identifier(nameIn(url));
+  await atServer(url, sql`CREATE DATABASE ${database} TEMPLATE template0 ${sql.raw(options)}`, marking(url, replica));
+  for (const { name, value } of settings)
+    await atServer(
+      url,
+      sql`SELECT set_config(${name}, ${value}, false)`,
+      sql`ALTER DATABASE ${database} SET ${identifier(name as string)} FROM CURRENT`,
+    );
+}
+
+async function runTool(tool: string, url: URL, args: readonly string[], signal: AbortSignal): Promise<void> {
+  // Every user of the machine can read the arguments of a process.
+  const password = url.searchParams.get('password') ?? decodeURIComponent(url.password);
+  const address = Object.assign(new URL(url), { password: '' });
+  if (address.searchParams.has('password')) address.searchParams.delete('password');
+  const env = { ...process.env, PGOPTIONS: `-c ${watchClient}`, ...(password && { PGPASSWORD: password }) };
+  await promisify(execFile)(tool, ['--no-password', `--dbname=${address.href}`, ...args], { env, signal }).catch(
+    (cause: unknown) => {
+      if (codeOf(cause) !== 'ENOENT') throw cause;
+      throw badOptions(`A move needs ${tool} on each node; install the client programs of PostgreSQL.`, { cause });
+    },
+  );
+}
