@@ -10,7 +10,8 @@ afterAll(() => lab.close());
 const jobs = fileURLToPath(new URL('../fixtures/jobs/groups.mjs', import.meta.url));
 
 it('A stream of groups continues when a node is killed, has each group once, and leaves no object', async () => {
-  const customers = rounds(8_000, 16_000);
+  // So many that they do not fit into the service.
+  const customers = rounds(18_000, 24_000);
   const nodes = await lab.nodes(['a', 'b'], { jobs });
   const shards = [0, 1].map((id) => ({ id, nodes: ['a', 'b'] }));
   const addresses = nodes.map(({ address }) => address);

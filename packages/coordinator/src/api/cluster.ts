@@ -1,7 +1,7 @@
 import { badOptions, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions, Queues } from '@muster/queue/client';
-import type { MapStream, RowReader } from '@muster/rexi';
+import type { MapStream } from '@muster/rexi';
 import { parseRef, verbsOf, withConversion } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
@@ -33,6 +33,7 @@ import type {
 import type {
   BroadcastResult,
   Group,
+  GroupStream,
   MapOutcome,
   PartialResult,
   PartOutcome,
@@ -383,7 +384,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * @example
    * for await (const { key, value } of cluster.groups('byCustomer')) console.log(key, value);
    */
-  groups(job: string, args?: unknown, options: GroupStreamOptions = {}): RowReader<Group> {
+  groups(job: string, args?: unknown, options: GroupStreamOptions = {}): GroupStream {
     return this.#operations.groups(this.#coordinator, job, args, options);
   }
 

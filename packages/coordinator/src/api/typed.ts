@@ -1,5 +1,5 @@
 import type { QueuedJob } from '@muster/queue/client';
-import type { MapStream, ReservedName, RowReader } from '@muster/rexi';
+import type { MapStream, ReservedName } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
 import type {
@@ -23,6 +23,7 @@ import type {
 import type {
   BroadcastResult,
   Group,
+  GroupStream,
   MapOutcome,
   PartialResult,
   PartOutcome,
@@ -222,8 +223,8 @@ type GroupStreamVerb<Args, Row, Own> = [Row] extends [GroupPart<infer Key, infer
   ? ((
       args: Sendable<Args>,
       options: For<Own, GroupStreamOptions<Results>> & { readonly groupLevel: number },
-    ) => RowReader<Group<Partial<Key>, Results>>) &
-      Call<Args, For<Own, GroupStreamOptions<Results>>, RowReader<Group<Key, Results>>>
+    ) => GroupStream<Group<Partial<Key>, Results>>) &
+      Call<Args, For<Own, GroupStreamOptions<Results>>, GroupStream<Group<Key, Results>>>
   : never;
 
 /** What you can do with a job that returns one value. */

@@ -207,7 +207,7 @@ const groups: Rules<GroupsOptions> = {
     is: 'an object with a function (a, b) per measure',
   },
 };
-const { partial: _p, maxGroups: _m, combine: _c, explain: _e, ...groupStream } = groups;
+const { partial: _p, maxGroups: _m, combine: _c, ...groupStream } = groups;
 const mergeBy: Rules<MergeBy<unknown>> = {
   by: {
     holds: (value) => aText.holds(value) || (areFields(value, aText) && (value as unknown[]).length > 0),

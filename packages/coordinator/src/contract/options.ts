@@ -373,5 +373,5 @@ export interface GroupsOptions<Results = Readonly<Record<string, unknown>>>
  */
 export type GroupStreamOptions<Results = Readonly<Record<string, unknown>>> = Omit<
   GroupsOptions<Results>,
-  'partial' | 'maxGroups' | 'combine' | 'explain'
+  'partial' | 'maxGroups' | 'combine'
 >;

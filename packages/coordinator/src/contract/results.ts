@@ -1,5 +1,7 @@
 import type { ClusterError } from '@muster/base';
+import type { RowReader } from '@muster/rexi';
 import type { GroupKey } from '@muster/rexi/reduction';
+import type { RequestPlan } from '../explain/request-plan.ts';
 
 /** A part of a request without an answer. */
 export interface MissingPart {
@@ -81,3 +83,9 @@ export interface Bookmark {
   /** Parts that have delivered a row. All other parts start from the beginning. */
   readonly parts: readonly Position[];
 }
+
+/** What `groups` returns. */
+export type GroupStream<Item = Group> = RowReader<Item> & {
+  /** The plan of the request so far, with `explain`. */
+  readonly plan?: RequestPlan | undefined;
+};

@@ -29,6 +29,8 @@ export class PlanRecord<Copy extends object> {
   readonly #began: number;
   readonly #attempts: Map<Copy, Writable<CopyPlan>> = new Map();
   readonly #parts: readonly { readonly shard: number | string | undefined; readonly attempts: CopyPlan[] }[];
+  /** Since when each stream has had no row to read. */
+  readonly #drySince: Map<Copy, number> = new Map();
   #waited: number | undefined;
   #over: { readonly outcome: 'done' | ErrorCode; readonly took: number } | undefined;
   #rows = 0;
@@ -59,10 +61,25 @@ export class PlanRecord<Copy extends object> {
     if (plan !== undefined) plan.ready ??= this.#time();
   }
 
+  /** A stream has started, or its last rows were read. */
+  ranDry(attempt: Copy): void {
+    this.#drySince.set(attempt, this.#time());
+  }
+
+  /** Rows of a stream have arrived, or its end. */
+  arrived(attempt: Copy, hasRows: boolean): void {
+    const [plan, since] = [this.#attempts.get(attempt), this.#drySince.get(attempt)];
+    if (plan === undefined || since === undefined) return;
+    this.#drySince.delete(attempt);
+    plan.awaited = (plan.awaited ?? 0) + this.#time() - since;
+    if (hasRows) plan.firstRow ??= this.#time();
+  }
+
   /** Only the first end of an attempt counts. */
   ended(attempt: Copy, outcome: CopyPlan['outcome']): void {
     const plan = this.#attempts.get(attempt);
     if (plan === undefined || plan.outcome !== undefined) return;
+    this.arrived(attempt, false);
     plan.ended = this.#time();
     plan.outcome = outcome;
   }

@@ -13,6 +13,10 @@ export interface CopyPlan {
   readonly cast: number;
   /** When the attempt was ready to send rows, or had its value. Undefined: never. */
   readonly ready: number | undefined;
+  /** When its first rows arrived. Absent: none have, or the job gives a value. */
+  readonly firstRow?: number;
+  /** For how long its stream had no row to read. A slow shard has the most, while others wait for their reader. */
+  readonly awaited?: number;
   readonly ended: number | undefined;
   /** `answered`, `cancelled`, or the code of its error. Undefined: it is running. */
   readonly outcome: 'answered' | 'cancelled' | ErrorCode | undefined;
@@ -41,6 +45,8 @@ export interface RequestPlan {
   /** Number of delivered rows or values. */
   readonly rows: number;
   readonly parts: readonly PartPlan[];
+  /** For `groups`: the ms since all shards had answered and reading began, and the nodes that combined them. None: the service did. */
+  readonly combining?: { readonly took: number; readonly parts: readonly PartPlan[] };
   /** The plan as text, with one line per attempt. */
   toString(): string;
 }
@@ -50,17 +56,34 @@ export function printable(plan: Omit<RequestPlan, 'toString'>): RequestPlan {
   return Object.defineProperty(plan, 'toString', { value: () => asText(plan) });
 }
 
+/** The parts of several requests, each of which began `at` so many ms after the first. */
+export function joinedParts(steps: readonly { readonly plan: RequestPlan; readonly at: number }[]): PartPlan[] {
+  return steps.flatMap(({ plan, at }) =>
+    plan.parts.map((part) => ({ ...part, copies: part.copies.map((copy) => later(copy, at)) })),
+  );
+}
+
+function later(copy: CopyPlan, by: number): CopyPlan {
+  const moved = { ...copy };
+  for (const name of ['cast', 'ready', 'firstRow', 'ended'] as const) {
+    const time = copy[name];
+    if (time !== undefined) moved[name] = time + by;
+  }
+  return moved;
+}
+
 /** Formats a plan: one line for the request, and one per attempt. */
-function asText({ id, job, outcome, waited, took, rows, parts }: Omit<RequestPlan, 'toString'>): string {
+function asText({ id, job, outcome, waited, took, rows, parts, combining }: Omit<RequestPlan, 'toString'>): string {
   const head = `request ${id} of ${job}: ${outcome ?? 'under way'} after ${ms(took)}, ${ms(waited)} of them waiting; ${rows} rows of ${parts.length} parts`;
-  const lines = parts.flatMap(({ shard = '-', copies }) =>
+  const reducers = combining?.parts.map((part) => ({ ...part, shard: 'combining' })) ?? [];
+  const lines = [...parts, ...reducers].flatMap(({ shard = '-', copies }) =>
     copies.length === 0
       ? [[String(shard), 'no node was asked']]
       : copies.map((copy, i) => [i === 0 ? String(shard) : '', ...cells(copy)]),
   );
   const widths = lines.reduce<number[]>((most, line) => line.map((cell, i) => Math.max(most[i] ?? 0, cell.length)), []);
   return [
-    head,
+    combining === undefined ? head : `${head}; ${ms(combining.took)} for combining and reading`,
     ...lines.map(
       (line) =>
         `  ${line
@@ -71,10 +94,12 @@ function asText({ id, job, outcome, waited, took, rows, parts }: Omit<RequestPla
   ].join('\n');
 }
 
-function cells({ node, ref = 'not cast', why, cast, ready, ended, outcome }: CopyPlan): string[] {
+function cells({ node, ref = 'not cast', why, cast, ready, firstRow, awaited, ended, outcome }: CopyPlan): string[] {
   const steps = [
     `asked at ${ms(cast)}`,
     ...(ready === undefined ? [] : [`ready at ${ms(ready)}`]),
+    ...(firstRow === undefined ? [] : [`first row at ${ms(firstRow)}`]),
+    ...(awaited === undefined ? [] : [`rows awaited for ${ms(awaited)}`]),
     ...(ended === undefined ? [] : [`${outcome} at ${ms(ended)}`]),
   ];
   return [node, ref, why, steps.join(', ')];

@@ -7,6 +7,7 @@ import { up } from '../../test/up.ts';
 import type { Cluster } from '../api/cluster.ts';
 import type { GroupStreamOptions } from '../contract/options.ts';
 import type { Group } from '../contract/results.ts';
+import type { RequestPlan } from '../explain/request-plan.ts';
 
 const ids = ['w1', 'w2', 'w3'];
 const shards = ids.map((node, id) => ({ id, nodes: [node, ids[(id + 1) % 3] as string] }));
@@ -18,7 +19,7 @@ async function cluster3() {
   const runs: unknown[] = [];
   const data = { offset: 0, width: 300 };
   const numbers = (length: number): number[] => Array.from({ length }, (_, n) => n);
-  const module = {
+  const module: object = {
     async *sales({ customers }: { customers: number }, ctx: JobContext) {
       const shard = ctx.shard?.id as number;
       runs.push(shard);
@@ -41,6 +42,10 @@ async function cluster3() {
     },
     async wait(_: unknown, { signal }: JobContext) {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    },
+    async *late(_: unknown, ctx: JobContext) {
+      if (ctx.shard?.id === 1) await new Promise<void>((resolve) => world.clock.after(4_000, resolve));
+      yield* partials(ctx, [1], { of: { rows: count() } });
     },
     async *plain() {
       yield 1;
@@ -79,8 +84,33 @@ describe('groups', () => {
     data.width *= many / customers; // The bytes decide the number of reducers.
     const groups = await world.run(ask(options, customers).toArray());
     expect(textsOf(groups)).toEqual(textsOf(await reduce(options, customers)));
+    data.width = 0; // Now they fit into the service.
+    expect(textsOf(await world.run(ask(options, customers).toArray()))).toEqual(textsOf(groups));
     await world.clock.pass(10);
     expect(objects()).toBe(0);
+  });
+
+  it('asks the nodes to combine only what does not fit into the service, and explains all steps in one plan', async () => {
+    const { world, ask } = await cluster3();
+    const plans: RequestPlan[] = [];
+    for (const customers of [200, many])
+      await world.run(ask({ explain: (plan) => void plans.push(plan) }, customers).toArray());
+    expect(
+      plans.map(({ outcome, rows, parts, combining }) => [outcome, rows, parts.length, combining?.parts.length]),
+    ).toEqual([
+      ['done', 200, 3, 0],
+      ['done', many, 3, 3],
+    ]);
+    expect(String(plans[1])).toMatch(/for combining and reading\n[^]*\n {2}combining {2}w/);
+  });
+
+  it.each(['groups', 'scatter'] as const)('shows in the plan of %s which shard was slow', async (verb) => {
+    const { world, cluster } = await cluster3();
+    const rows = cluster[verb]('late', undefined, { explain: true });
+    await world.run<unknown>(rows.toArray());
+    const copies = rows.plan?.parts.map(({ copies: [copy] }) => copy) ?? [];
+    for (const time of ['firstRow', 'awaited'] as const)
+      expect(copies.map((copy) => Number(copy?.[time]) >= 4_000)).toEqual([false, true, false]);
   });
 
   it('tells keys of all types apart, and sees what a job does with its partial groups', async () => {
@@ -189,14 +219,23 @@ describe('groups, when a node is lost', () => {
   it('runs a shard again if the only node with groups drains, and so cannot combine them', async () => {
     const { world, cluster, ask, objects, reduce } = await cluster3();
     const options = { over: [0], orderBy: [] };
-    const expected = await reduce(options, 9);
-    const groups = ask(options, 9);
+    const expected = await reduce(options, 2 * many);
+    const groups = ask(options, 2 * many);
     await world.clock.pass(100);
     const node = ids.find((id) => objects([id]) > 0) as string;
     cluster.call('wait', undefined, { node }).catch(() => undefined);
     await world.clock.pass(100);
     void world.nodes.get(node)?.agent.drain(30_000);
     await world.clock.pass(100);
+    expect(await world.run(groups.toArray())).toEqual(expected);
+  });
+
+  it('runs a shard again if the service cannot fetch its few groups', async () => {
+    const { world, ask, objects, reduce } = await cluster3();
+    const expected = await reduce({}, 200);
+    const groups = ask({ orderBy: [] }, 200);
+    await world.clock.pass(100);
+    await world.nodes.get(ids.find((id) => objects([id]) > 0) as string)?.crash();
     expect(await world.run(groups.toArray())).toEqual(expected);
   });
 

@@ -1,51 +1,62 @@
+import { AsyncResource } from 'node:async_hooks';
 import type { Timer } from '@muster/base';
 import { ClusterError, onAbort, pause } from '@muster/base';
-import type { Finished, ReducerOrder, ReducerRow, RowSource, Selection } from '@muster/rexi';
-import { buckets, groupsIn, mergedRuns, orderOf, RowReader } from '@muster/rexi';
-import { parseObjectKey, takeBack } from '@muster/store';
+import type { Bundle, Finished, ReducerOrder, ReducerRow, RowSource, Selection } from '@muster/rexi';
+import { buckets, groupsIn, mergedRuns, orderOf, Reducer, RowReader } from '@muster/rexi';
+import { ObjectRef, takeBack } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
 import type { GroupStreamOptions } from '../contract/options.ts';
-import type { Group } from '../contract/results.ts';
+import type { Group, GroupStream } from '../contract/results.ts';
+import type { RequestPlan } from '../explain/request-plan.ts';
+import { joinedParts, printable } from '../explain/request-plan.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
+import { callBack } from '../request/attempts.ts';
 import { valueWith } from '../request/bookmark.ts';
 import type { RequestSpec } from '../request/request-spec.ts';
 import { specOf } from '../request/request-spec.ts';
 import { Request } from '../request/request.ts';
 import type { Output } from './shard-bundles.ts';
-import { ShardBundles } from './shard-bundles.ts';
+import { reducingNodes, ShardBundles } from './shard-bundles.ts';
 
 // A request of `groups` from top to bottom:
 //
 //   ShardBundles    scatters the job. Each executor stores the partial groups at its node, and yields the keys
+//   #combinedHere   fetches and combines them, if they are few. Otherwise:
 //   #reducer        casts the same job again, whose executor combines some buckets instead, and continues elsewhere after a loss
 //   #batches        merges the pages of all reducers, or takes them as they come
 //   end             kills what is left, and drops the bundles
 
+/** The service combines partial groups itself if they have no more bytes than so many windows of a stream: 8 MiB by default. */
+const fittingWindows = 8;
+/** Meanwhile it gives its other work a turn after so many ms. */
+const maxTurnMs = 4;
 /** A reducer is worth its cast for so many bytes of partial groups. */
 const reducerBytes = 256 * 2 ** 10;
 const maxReducers = 32;
 /** So often in a row may a reducer fail without a page. */
 const maxFailures = 6;
 
-/** The groups of a job that yields `partials`, combined by the nodes. @throws ClusterError if the request cannot be made */
-export function groups(
-  coordinator: Coordinator,
-  job: string,
-  args: unknown,
-  options: GroupStreamOptions,
-): RowReader<Group> {
+/** The groups of a job that yields `partials`. @throws ClusterError if the request cannot be made */
+export function groups(coordinator: Coordinator, job: string, args: unknown, options: GroupStreamOptions): GroupStream {
   checkRequest('groups', job, options);
   const { placement, codec } = coordinator;
-  const { groupLevel, where = [], orderBy, limit = Infinity, race } = options;
+  const { groupLevel, where = [], orderBy, limit = Infinity, race, explain } = options;
   const selection = codec.unpack(codec.pack({ where, orderBy, limit }, 'options')) as Selection;
-  const told = { groupLevel, shuffle: { do: 'partition' } };
+  const told = { groupLevel, shuffle: { do: 'partition', blocks: true } };
   const parts = placement.of(options).map((part) => ({ ...part, value: valueWith(part, told, codec) }));
-  const spec = specOf(coordinator, job, args, options, { parts, race, stream: true, single: false, limit: Infinity });
-  if (spec.escorts === undefined) return new RowReader(new GroupsRequest(coordinator, spec, selection));
+  // The caller gets one plan for all steps.
+  const ofSteps: GroupStreamOptions = explain === undefined ? options : { ...options, explain: true };
+  const spec = specOf(coordinator, job, args, ofSteps, { parts, race, stream: true, single: false, limit: Infinity });
+  if (spec.escorts === undefined) {
+    const request = new GroupsRequest(coordinator, spec, selection, explain);
+    return Object.defineProperty(new RowReader(request), 'plan', { get: () => request.plan });
+  }
   for (const packed of [spec.args, ...parts.map(({ value }) => value)]) takeBack(packed);
   const text = 'groups may run a job twice, so it takes no owned or borrowed objects; pass references.';
   throw new ClusterError('bad_options', text, { job });
 }
+
+type Span = Pick<ReducerOrder, 'from' | 'last'>;
 
 class GroupsRequest implements RowSource<Group> {
   readonly job: string;
@@ -54,18 +65,30 @@ class GroupsRequest implements RowSource<Group> {
   readonly #selection: Selection;
   readonly #isOrdered: boolean;
   readonly #began: number;
-  readonly #requests: Request<unknown>[] = [];
+  readonly #now: () => number;
+  /** Its requests, each with the ms after which it was made. */
+  readonly #steps: { readonly request: Request<unknown>; readonly at: number }[] = [];
+  readonly #explain: ((plan: RequestPlan) => void) | undefined;
+  readonly #ending: AbortController = new AbortController();
   readonly #bundles: ShardBundles;
   readonly #groups: AsyncGenerator<readonly Group[], void>;
   readonly #timer: Timer | undefined;
   readonly #unlisten: (() => void) | undefined;
   #compare: ReturnType<typeof orderOf> | undefined;
   #left: number;
+  #delivered = 0;
+  /** When the combining began. */
+  #combinesFrom: number | undefined;
   /** Undefined: the request runs. */
-  #end: { readonly error: unknown } | undefined;
+  #end: { readonly error: unknown; readonly at: number } | undefined;
   #wakeReader: (() => void) | undefined;
 
-  constructor(coordinator: Coordinator, spec: RequestSpec<unknown>, selection: Selection) {
+  constructor(
+    coordinator: Coordinator,
+    spec: RequestSpec<unknown>,
+    selection: Selection,
+    explain: GroupStreamOptions['explain'],
+  ) {
     const { job, trace, timeout, signal } = spec;
     const { clock } = coordinator.current();
     this.job = job;
@@ -75,6 +98,8 @@ class GroupsRequest implements RowSource<Group> {
     this.#left = selection.limit ?? Infinity;
     this.#isOrdered = selection.orderBy !== undefined || this.#left !== Infinity;
     this.#began = clock.now();
+    this.#now = () => clock.now() - this.#began;
+    this.#explain = typeof explain === 'function' ? AsyncResource.bind(explain) : undefined;
     this.#bundles = new ShardBundles(coordinator, job, spec.parts, (parts, partBuffer) =>
       this.#start({ parts, partBuffer }),
     );
@@ -87,6 +112,24 @@ class GroupsRequest implements RowSource<Group> {
     const cancel = (): void =>
       this.#finish(new ClusterError('cancelled', 'The caller cancelled.', { job, trace, cause: signal?.reason }));
     this.#unlisten = signal && onAbort(signal, cancel);
+  }
+
+  get plan(): RequestPlan | undefined {
+    const first = this.#steps[0]?.request.plan;
+    if (first === undefined) return undefined;
+    const steps = this.#steps.map(({ request, at }) => ({
+      plan: request.currentPlan(),
+      at,
+      combines: request.spec.single,
+    }));
+    const took = this.#end?.at ?? this.#now();
+    const outcome = this.#end && ((this.#end.error as ClusterError | undefined)?.code ?? 'done');
+    const combining = {
+      took: took - (this.#combinesFrom ?? took),
+      parts: joinedParts(steps.filter(({ combines }) => combines)),
+    };
+    const parts = joinedParts(steps.filter(({ combines }) => !combines));
+    return printable({ ...first, outcome, took, rows: this.#delivered, parts, combining });
   }
 
   async pull(): Promise<readonly Group[] | undefined> {
@@ -103,6 +146,7 @@ class GroupsRequest implements RowSource<Group> {
     if (value === undefined) return undefined;
     const some = value.length > this.#left ? value.slice(0, this.#left) : value;
     this.#left -= some.length;
+    this.#delivered += some.length;
     if (this.#left === 0) this.end();
     return some;
   }
@@ -113,33 +157,69 @@ class GroupsRequest implements RowSource<Group> {
 
   #finish(error: unknown): void {
     if (this.#end !== undefined) return;
-    this.#end = { error };
+    this.#end = { error, at: this.#now() };
+    this.#ending.abort();
     this.#wakeReader?.();
     this.#timer?.cancel();
     this.#unlisten?.();
     // They fail, so that none looks complete to the step that waits for it.
-    for (const request of this.#requests.splice(0)) request.fail('cancelled', 'The request is over.');
+    for (const { request } of this.#steps) request.fail('cancelled', 'The request is over.');
     this.#bundles.dropAll();
+    const [first] = this.#steps;
+    if (first !== undefined) callBack(first.request, () => this.#explain?.(this.plan as RequestPlan));
   }
 
   #start<T>(overrides: Partial<RequestSpec<T>>): Request<T> {
     if (this.#end !== undefined) throw new ClusterError('cancelled', 'The request is over.', { job: this.job });
     const spec = { ...this.#spec, ...overrides } as RequestSpec<T>;
     const request = new Request(this.#coordinator.current(), spec, { began: this.#began });
-    this.#requests.push(request as Request<unknown>);
+    this.#steps.push({ request: request as Request<unknown>, at: this.#now() });
     return request;
   }
 
   async *#batches(): AsyncGenerator<readonly Group[], void> {
     const outputs = await this.#bundles.outputs;
-    const bytes = outputs.flatMap(({ bundles }) => bundles).reduce((sum, bundle) => sum + bundle.bytes, 0);
+    this.#combinesFrom = this.#now();
+    const bundles = outputs.flatMap((output) => output.bundles);
+    const bytes = bundles.reduce((sum, bundle) => sum + bundle.bytes, 0);
+    const fits = bytes <= fittingWindows * this.#coordinator.current().constants.windowBytes;
+    const here = fits ? await this.#combinedHere(bundles) : undefined;
+    if (here !== undefined) return yield* here.batches();
     // No more than there were jobs, so that the nodes have executors for all of them at once.
-    const count = Math.min(outputs.length, maxReducers, Math.ceil(bytes / reducerBytes));
+    const count = Math.min(reducingNodes(outputs).length, maxReducers, Math.ceil(bytes / reducerBytes));
     const firstOf = (rank: number): number => Math.floor((rank * buckets) / count);
     const reducers = Array.from({ length: count }, (_, rank) =>
       this.#reducer(rank, firstOf(rank), firstOf(rank + 1) - 1),
     );
     yield* this.#isOrdered ? mergedRuns(reducers, (a, b) => this.#compare?.(a, b) ?? 0) : asTheyCome(reducers);
+  }
+
+  /** Undefined: a bundle could not be fetched. Reducers on the nodes find out why, and have it made again. */
+  async #combinedHere(bundles: readonly Bundle[]): Promise<Reducer | undefined> {
+    const { codec, clock } = this.#coordinator.current();
+    const { signal } = this.#ending;
+    const fetched = new Map<Bundle, Uint8Array[][]>();
+    const fetch = async (bundle: Bundle): Promise<unknown> =>
+      fetched.set(bundle, await new ObjectRef<Uint8Array[][]>(bundle.key, this.#coordinator.resolver).get({ signal }));
+    await Promise.allSettled(bundles.map(fetch));
+    if (fetched.size < bundles.length) return undefined;
+    let since = clock.now();
+    const turn = async (): Promise<void> => {
+      await new Promise<void>((resolve) => clock.soon(resolve));
+      signal.throwIfAborted();
+      since = clock.now();
+    };
+    return new Reducer(this.#orderOf(bundles, { from: { bucket: 0, count: 0, sum: 0 }, last: buckets - 1 }), {
+      job: this.job,
+      codec,
+      fetch: async (bundle) => fetched.get(bundle) ?? [],
+      pause: () => (clock.now() - since < maxTurnMs ? undefined : turn()),
+    });
+  }
+
+  #orderOf(all: readonly Bundle[], { from, last }: Span): ReducerOrder {
+    const bundles = all.filter((one) => one.first <= last && one.last >= from.bucket);
+    return { do: 'reduce', bundles, from, last, selection: this.#selection, isOrdered: this.#isOrdered };
   }
 
   /** The groups of the buckets from `first` to `last`. */
@@ -169,18 +249,10 @@ class GroupsRequest implements RowSource<Group> {
     }
   }
 
-  /** Only the nodes that hold bundles are known to be able to. */
-  #ask(
-    outputs: readonly Output[],
-    { from, last }: Pick<ReducerOrder, 'from' | 'last'>,
-    turn: number,
-  ): Request<ReducerRow> {
-    const bundles = outputs
-      .flatMap((output) => output.bundles)
-      .filter((one) => one.first <= last && one.last >= from.bucket);
-    const selection = this.#selection;
-    const shuffle: ReducerOrder = { do: 'reduce', bundles, from, last, selection, isOrdered: this.#isOrdered };
-    const holders = outputs.map(({ bundles: [{ key }] }) => parseObjectKey(key).node);
+  #ask(outputs: readonly Output[], span: Span, turn: number): Request<ReducerRow> {
+    const bundles = outputs.flatMap((output) => output.bundles);
+    const shuffle = this.#orderOf(bundles, span);
+    const holders = reducingNodes(outputs);
     const at = turn % holders.length;
     const nodes = [...new Set([...holders.slice(at), ...holders.slice(0, at)])];
     const part = { shard: undefined, value: this.#coordinator.codec.pack({ shuffle }), nodes, anywhere: true };

@@ -59,6 +59,7 @@ function folded(cities: readonly City[], level: number): unknown[] {
       spread: {
         count: group.length,
         sum: total,
+        ...(people.length > 1 && { variance: expect.any(Number) as number }),
         sumOfSquares: people.reduce((a, b) => a + b * b, 0),
         min: Math.min(...people),
         max: Math.max(...people),

@@ -15,7 +15,7 @@ interface ReductionPlan {
   readonly reducer: Reducer<unknown>;
   /** Groups are added when their part is complete. Folded rows are added as they arrive. */
   readonly partBuffer?: PartBuffer<unknown>;
-  readonly partOptions: { readonly groupLevel?: number };
+  readonly partOptions: { readonly groupLevel?: number; readonly takesBlocks?: true };
   readonly scatterOptions: ScatterOptions<unknown>;
 }
 
@@ -33,7 +33,7 @@ export function reductionOf(job: string, options: FoldOptions<unknown, unknown> 
   return {
     reducer: new Groups(job, held, { where, orderBy, limit }),
     partBuffer,
-    partOptions: groupLevel === undefined ? {} : { groupLevel },
+    partOptions: { ...(groupLevel !== undefined && { groupLevel }), takesBlocks: true },
     scatterOptions,
   };
 }
@@ -87,7 +87,7 @@ export class GroupBuffer implements PartBuffer<unknown> {
   }
 
   complete(part: object): readonly unknown[] {
-    const groups = this.#parts.get(part)?.parts ?? [];
+    const groups = this.#parts.get(part)?.rows ?? [];
     this.forget(part);
     return groups;
   }

@@ -13,6 +13,13 @@ export interface Output {
   readonly bundles: readonly [Bundle, ...Bundle[]];
 }
 
+/** The nodes that are known to be able to combine these outputs: those that hold bundles of the newest form among them. */
+export function reducingNodes(outputs: readonly Output[]): string[] {
+  const all = outputs.map(({ bundles: [first] }) => first);
+  const newer = all.filter(({ blocks }) => blocks === true);
+  return (newer.length > 0 ? newer : all).map(({ key }) => parseObjectKey(key).node);
+}
+
 /** A node that does not answer keeps its objects for as long as its session may return. So a drop is tried so often, a second apart. */
 const drops = 10;
 
@@ -58,7 +65,7 @@ export class ShardBundles implements PartBuffer<Output> {
     // The bundles of a part belong to one session, and go together.
     const keys = outputs.map(({ bundles: [{ key }] }) => key);
     // Reducers run where bundles are. If none of those nodes takes a job any more, the bundles are of no use.
-    const allDrain = keys.every((key) => incarnation?.node(parseObjectKey(key).node)?.state === 'draining');
+    const allDrain = reducingNodes(outputs).every((name) => incarnation?.node(name)?.state === 'draining');
     const exist = await Promise.all(keys.map(async (key) => !allDrain && resolver.exists(key, {}).catch(() => false)));
     if (!exist.includes(false)) return outputs;
     // Which of several overlapping parts answer is decided for all of them together.

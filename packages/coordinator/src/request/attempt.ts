@@ -46,6 +46,8 @@ export interface AttemptEvents<P extends TriedPart> {
   ready(attempt: Attempt<P>): void;
   /** Rows have arrived, or the attempt is complete. */
   changed(attempt: Attempt<P>): void;
+  /** The stream goes on, but has no row to read. */
+  ranDry?(attempt: Attempt<P>): void;
   /** Whether the rows of the failed attempt are still delivered. Then the receiver reports the failure after them. */
   outlasts(attempt: Attempt<P>, error: ClusterError): boolean;
   failed(attempt: Attempt<P>, error: ClusterError): void;
@@ -143,6 +145,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     if (batch === undefined) return undefined;
     const { codec, memory } = this.#options;
     memory.left(batch.size);
+    if (this.state === 'started' && !this.hasRows) this.#options.events.ranDry?.(this);
     const rows = batch.single
       ? [codec.large().unpack(batch.bytes)]
       : (batch.rows ?? codec.unpackRows(batch.bytes, batch.count));
@@ -162,6 +165,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#wider = wider;
     this.heard = this.#ackedAt = this.#options.clock.now(); // It may have been ready for a while.
     this.#demand = new WindowDemand(this.heard);
+    this.#options.events.ranDry?.(this);
     this.node.session.send({ type: 'stream-start', counter: this.counter, ...window });
     failpoint('after-start');
   }

@@ -372,6 +372,7 @@ export class Attempts {
       events: {
         ready: (attempt) => this.#ready(attempt.part, attempt),
         changed: (attempt) => this.#changed(attempt.part, attempt),
+        ranDry: (attempt) => this.#record?.ranDry(attempt),
         outlasts: (attempt, error) => events.outlasts(attempt.part, attempt, error),
         failed: (attempt, error) => this.#attemptFailed(attempt.part, attempt, error),
         progress: (attempt, value) =>
@@ -410,6 +411,7 @@ export class Attempts {
   }
 
   #changed(part: Part, attempt: PartAttempt): void {
+    this.#record?.arrived(attempt, attempt.hasRows);
     if (part.plan.chosen === attempt.ordinal) this.options.events.changed(part, attempt);
   }
 

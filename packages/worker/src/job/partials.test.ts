@@ -1,7 +1,7 @@
-import { ValueCodec } from '@muster/rexi';
-import { combinerOf, count, resultOf, top } from '@muster/rexi/reduction';
+import { systemClock, ValueCodec } from '@muster/rexi';
+import { combinerOf, count, max, resultOf, top } from '@muster/rexi/reduction';
 import { collect } from '@muster/rigs/collect';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { partials } from './partials.ts';
 
 const { signal } = new AbortController();
@@ -45,9 +45,34 @@ describe('partials() in a job', () => {
   });
 
   it('sends groups early if there are more than it can hold', async () => {
-    const rows = partials({ signal, groupLevel: undefined }, later(Infinity), grouping);
+    const load = 'x'.repeat(20_000);
+    const rows = partials({ signal, groupLevel: undefined }, later(Infinity), {
+      ...grouping,
+      of: { most: max(() => load) },
+    });
     expect((await rows.next()).value).toMatchObject({ key: [0, 0] });
     await rows.return();
+  });
+
+  it('yields each of many small groups once, also from batches of rows', async () => {
+    const keys = Array.from({ length: 12_000 }, (_, n) => n);
+    async function* batches(): AsyncGenerator<number[]> {
+      yield* [keys, [], keys];
+    }
+    const parts = await collect(partials({ signal, groupLevel: undefined }, { batches }, grouping));
+    expect(parts.map(({ of }) => of.rows.state)).toEqual(keys.map(() => 2));
+  });
+
+  it.each([
+    ['awaited', later(5)],
+    ['computed', [0, 1, 2, 3, 4]],
+  ])('gives a sign of life for each slow row that is %s', async (_, rows) => {
+    let now = 0;
+    const clock = vi.spyOn(systemClock, 'now').mockImplementation(() => now);
+    onTestFinished(() => clock.mockRestore());
+    const ping = vi.fn<() => void>();
+    await collect(partials({ signal, groupLevel: 0, ping }, rows, { of: { rows: count(() => (now += 50)) } }));
+    expect(ping).toHaveBeenCalledTimes(5);
   });
 
   it('refuses to resume after groups that were already sent, because they would count twice', async () => {

@@ -3,23 +3,30 @@ import { systemClock } from '@muster/rexi';
 import type { GroupKey, Grouping, GroupPart } from '@muster/rexi/reduction';
 import { GroupTable } from '@muster/rexi/reduction';
 import type { JobContext } from './context.ts';
+import type { Columns } from './handing-over.ts';
+import { inBlocks, inColumns } from './handing-over.ts';
 
-/** Maximum number of groups in memory. Then they are sent, and counting starts again. */
-const maxGroups = 10_000;
-/** Number of rows between two checks of the time. */
+/** So many groups are always held, and more for as long as they stay below the weight. Then they are sent, and counting starts again. */
+const [minGroups, maxWeight] = [10_000, 128 * 2 ** 20];
+/** Number of rows between two checks of the time and the weight, unless the rows are slow. */
 const rowsPerCheck = 1_024;
 /** Maximum time in ms without a pause, so that aborts and credit are read. */
 const maxTurnMs = 4;
+/** The least time in ms between two signs of life for the caller's `messageTimeout`. */
+const pingMs = 20;
 
-/**
- * What an executor passes to `next()` if it takes a list of groups in place of one, as `{ [many]: groups }`. That saves several promises for
- * each group. Only `yield*` passes the argument on, so a job that looks at its groups still gets them one by one.
- */
-export const many: unique symbol = Symbol.for('muster.groups');
+type Context = Pick<JobContext, 'groupLevel' | 'signal'> &
+  Partial<Pick<JobContext, 'ping'>> & { readonly startAfter?: unknown };
+
+/** Rows that come many at a time, as from the cursor of a database. That saves a promise for each. */
+interface Batched<Row> {
+  batches(): AsyncIterable<Iterable<Row>>;
+}
 
 /**
  * Groups and aggregates rows in the job: it yields one row per group, and `reduce` combines the groups of all parts for
- * the caller. The caller decides how many elements of the keys are used, which `ctx` contains.
+ * the caller. The caller decides how many elements of the keys are used, which `ctx` contains. Rows that it reads reset the caller's
+ * `messageTimeout`.
  *
  *     export async function* population(_: undefined, ctx: JobContext) {
  *       yield* partials(ctx, await citiesOf(ctx), {
@@ -31,50 +38,94 @@ export const many: unique symbol = Symbol.for('muster.groups');
  * @throws ClusterError `bad_options` for an invalid key or value, and in a job that resumes after a row.
  */
 export async function* partials<Row, const Key extends GroupKey, Results>(
-  { groupLevel, signal, startAfter }: Pick<JobContext, 'groupLevel' | 'signal'> & { readonly startAfter?: unknown },
-  rows: Iterable<Row> | AsyncIterable<Row>,
+  ctx: Context,
+  rows: Iterable<Row> | AsyncIterable<Row> | Batched<Row>,
   grouping: Grouping<Row, Key, Results>,
 ): AsyncGenerator<GroupPart<Key, Results>, void, undefined> {
-  if (startAfter !== undefined)
+  if (ctx.startAfter !== undefined)
     throw badOptions(
       'A job with partials cannot be resumable, because it starts from the beginning, and rows that were already sent would count twice.',
     );
-  const table = new GroupTable(grouping, groupLevel);
-  const pause = pauses(signal);
+  const table = new GroupTable(grouping, ctx.groupLevel);
+  const pace = new Pace(ctx);
+  let weighAt = minGroups;
+  const isFull = (): boolean => {
+    if (table.size < minGroups || pace.rows < weighAt) return false;
+    weighAt = pace.rows + rowsPerCheck;
+    return table.weight >= maxWeight;
+  };
   if (Symbol.asyncIterator in rows) {
     for await (const row of rows) {
       table.add(row);
-      if (table.size >= maxGroups) yield* handedOver(table.take());
+      if (isFull()) yield* handedOver(table);
+      // Any row may have been long in coming.
+      if (pace.isDue(true)) await pace.pause();
     }
   } else {
-    for (const row of rows) {
-      table.add(row);
-      if (table.size >= maxGroups) yield* handedOver(table.take());
-      const paused = pause();
-      if (paused !== undefined) await paused;
+    for await (const batch of Symbol.iterator in rows ? [rows] : rows.batches()) {
+      pace.ping();
+      for (const row of batch) {
+        table.add(row);
+        if (isFull()) yield* handedOver(table);
+        if (pace.isDue(false)) await pace.pause();
+      }
     }
   }
-  yield* handedOver(table.take());
+  yield* handedOver(table);
 }
 
-function* handedOver<Part>(parts: readonly Part[]): Generator<Part, void, unknown> {
-  for (const [at, part] of parts.entries()) {
-    if ((yield part) !== many) continue;
-    yield { [many]: parts.slice(at + 1) } as Part;
+/** Empties the table. The answer to the first group says how the others are wanted. */
+function* handedOver<Row, Key extends GroupKey, Results>(
+  table: GroupTable<Row, Key, Results>,
+): Generator<GroupPart<Key, Results>, void, unknown> {
+  const groups = table.takeColumns();
+  let sent = 0;
+  for (const part of table.partsOf(groups)) {
+    const wanted = yield part;
+    sent += 1;
+    if ((wanted !== inBlocks && wanted !== inColumns) || !groups.travelsInBlocks) continue;
+    const others = groups.indexes().slice(sent);
+    if (wanted === inColumns) yield { [inColumns]: [groups, others] } satisfies Columns as never;
+    else for (const block of groups.blocks(others)) yield { block } as never;
     return;
   }
 }
 
-/** Returns a promise if the job should pause before the next row. */
-function pauses(signal: AbortSignal): () => Promise<void> | undefined {
-  let rows = 0;
-  let since = systemClock.now();
-  return () => {
-    rows += 1;
-    if (rows % rowsPerCheck !== 0 || systemClock.now() - since < maxTurnMs) return undefined;
-    return new Promise<void>((resolve) => systemClock.soon(resolve)).then(() => {
-      signal.throwIfAborted();
-      since = systemClock.now();
-    });
-  };
+/** Gives the event loop its turns while rows are read, and tells the caller that they come. */
+class Pace {
+  rows = 0;
+  readonly #ctx: Context;
+  /** The rows between two looks at the clock. It grows for as long as they are quick. */
+  #stride = 1;
+  #lookAt = 1;
+  #pausedAt = systemClock.now();
+  #pingedAt = this.#pausedAt;
+
+  constructor(ctx: Context) {
+    this.#ctx = ctx;
+  }
+
+  /** Counts a row, and returns whether to pause before the next. */
+  isDue(looks: boolean): boolean {
+    this.rows += 1;
+    if (!looks && this.rows < this.#lookAt) return false;
+    const ms = systemClock.now() - this.#pausedAt;
+    this.#stride = ms > pingMs ? 1 : Math.min(2 * this.#stride, rowsPerCheck);
+    this.#lookAt = this.rows + this.#stride;
+    return ms >= (this.rows < rowsPerCheck ? pingMs : maxTurnMs);
+  }
+
+  async pause(): Promise<void> {
+    this.ping();
+    await new Promise<void>((resolve) => systemClock.soon(resolve));
+    this.#ctx.signal.throwIfAborted();
+    this.#pausedAt = systemClock.now();
+  }
+
+  ping(): void {
+    const now = systemClock.now();
+    if (now - this.#pingedAt < pingMs) return;
+    this.#pingedAt = now;
+    this.#ctx.ping?.();
+  }
 }

@@ -1,10 +1,12 @@
 import { ClusterError, isObject } from '@muster/base';
-import type { GroupPart, KeyId } from './groups.ts';
-import { idOf } from './groups.ts';
+import type { Block, GroupPart } from './group-columns.ts';
+import { fitsBlock, GroupColumns } from './group-columns.ts';
+import type { KeyId } from './keys.ts';
+import { idOf } from './keys.ts';
 import type { Partial } from './measures.ts';
-import { combinerOf, isMeasure, kindOfMeasure } from './measures.ts';
+import { combinerOf, isMeasure, kindOfMeasure, resultOf } from './measures.ts';
 import type { Finished, Selection } from './selection.ts';
-import { selected } from './selection.ts';
+import { candidatesIn, selected } from './selection.ts';
 
 /** Default of `maxGroups`. */
 export const defaultMaxGroups = 100_000;
@@ -16,6 +18,8 @@ interface GroupsLimits {
 
 /** Combines partial groups from the nodes. They can arrive in any order, and any number per key. */
 export class Groups {
+  /** The groups are here for as long as all have the same measures, and those fit a block. From then on they are in `#groups`. */
+  #columns: GroupColumns | undefined;
   readonly #groups: Map<KeyId, GroupPart> = new Map();
   readonly #job: string;
   readonly #maxGroups: number;
@@ -31,6 +35,7 @@ export class Groups {
 
   /** @throws ClusterError `bad_options` for rows that are no partial groups, `limit` for too many groups. */
   add(row: unknown): void {
+    if (hasBlock(row)) return this.addBlock(row.block);
     if (!isPart(row))
       throw this.#invalid(
         'reduce needs the rows of partials(); for other rows pass { initial, reduce }, or use scatter.',
@@ -42,6 +47,36 @@ export class Groups {
 
   /** The same for a row that was checked before. */
   addPart(part: GroupPart): void {
+    const partials = Object.values(part.of);
+    const groups = this.#columnsFor(
+      Object.keys(part.of),
+      partials.map(({ is }) => kindOfMeasure(is)),
+    );
+    if (groups === undefined) return this.#addSingle(part);
+    const at = groups.indexOf(part.key);
+    groups.columns.forEach((column, field) => column.add(at, partials[field]?.state));
+    if (groups.size > this.#maxGroups) throw this.#tooMany();
+  }
+
+  addBlock(block: Block): void {
+    const groups = this.#columnsFor(block.names, block.kinds) ?? new GroupColumns(block);
+    groups.addBlock(block);
+    if (groups !== this.#columns) for (const part of partsOf(groups)) this.#addSingle(part);
+    if (groups.size > this.#maxGroups) throw this.#tooMany();
+  }
+
+  #columnsFor(names: Block['names'], kinds: Block['kinds']): GroupColumns | undefined {
+    if (this.size === 0 && kinds.every(fitsBlock)) this.#columns = new GroupColumns({ names, kinds });
+    const groups = this.#columns;
+    if (groups === undefined) return undefined;
+    const isSame = (name: string, at: number): boolean => name === groups.names[at] && kinds[at] === groups.kinds[at];
+    if (names.length === groups.names.length && names.every(isSame)) return groups;
+    this.#columns = undefined;
+    for (const part of partsOf(groups)) this.#addSingle(part);
+    return undefined;
+  }
+
+  #addSingle(part: GroupPart): void {
     const id = idOf(part.key);
     const known = this.#groups.get(id);
     if (known === undefined && this.#groups.size >= this.#maxGroups) throw this.#tooMany();
@@ -49,17 +84,35 @@ export class Groups {
   }
 
   get size(): number {
-    return this.#groups.size;
+    return (this.#columns ?? this.#groups).size;
   }
 
   /** The partial groups so far. */
   get parts(): GroupPart[] {
-    return [...this.#groups.values()];
+    return this.#columns === undefined ? [...this.#groups.values()] : partsOf(this.#columns);
+  }
+
+  /** The same in as few rows for `add` as is worthwhile. */
+  get rows(): unknown[] {
+    return this.#columns?.travelsInBlocks === true ? [{ block: this.#columns.asBlock() }] : this.parts;
+  }
+
+  /** Any one of the partial groups. */
+  get sample(): GroupPart | undefined {
+    return this.#columns?.partAt(0) ?? this.#groups.values().next().value;
   }
 
   /** The selected groups, in their order. @throws ClusterError `bad_options` if the selection does not fit them. */
   get value(): Finished[] {
-    return selected(this.#groups.values(), this.#selection);
+    return this.select(true);
+  }
+
+  /** The same. Without `sorts`, they have no particular order. */
+  select(sorts: boolean): Finished[] {
+    const [columns, selection, sample] = [this.#columns, this.#selection, this.sample as GroupPart];
+    if (columns !== undefined) return selected(candidatesIn(columns, selection), () => sample, selection, sorts);
+    const like = ({ key }: Finished): GroupPart => this.#groups.get(idOf(key)) as GroupPart;
+    return selected(finished(this.#groups.values()), like, selection, sorts);
   }
 
   #combined(a: GroupPart, b: GroupPart): GroupPart {
@@ -100,6 +153,23 @@ export class Groups {
   #invalid(text: string): ClusterError {
     return new ClusterError('bad_options', text, { job: this.#job });
   }
+}
+
+function partsOf(groups: GroupColumns): GroupPart[] {
+  return groups.indexes().map((at) => groups.partAt(at));
+}
+
+function* finished(parts: Iterable<GroupPart>): Generator<Finished, void> {
+  for (const { key, of } of parts) {
+    const value: Record<string, unknown> = { ...of };
+    for (const name in value) value[name] = resultOf(value[name] as Partial);
+    yield { key, value };
+  }
+}
+
+function hasBlock(row: unknown): row is { readonly block: Block } {
+  const kinds = (row as { readonly block?: Block } | undefined)?.block?.kinds;
+  return Array.isArray(kinds) && kinds.every(isMeasure);
 }
 
 export function isPart(row: unknown): row is GroupPart {

@@ -3,7 +3,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ValueCodec } from '../../value/value-codec.ts';
 import type { GroupPart } from './groups.ts';
-import { GroupTable, textOf } from './groups.ts';
+import { Groups } from './combined.ts';
+import { GroupTable } from './groups.ts';
+import { textOf } from './keys.ts';
 import type { Measure, Partial } from './measures.ts';
 import {
   average,
@@ -21,7 +23,6 @@ import {
 } from './measures.ts';
 import { compareNumeric, compareStrictly, hashedTextOf, isSameValue, textOfValue } from './order.ts';
 import type { Selection } from './selection.ts';
-import { selected } from './selection.ts';
 
 const codec = new ValueCodec();
 const same = <Value>(value: Value): Value => value;
@@ -136,6 +137,7 @@ describe('For any distribution of rows, a measure equals plain JavaScript', () =
         expect(over(parts, stats(same<bigint>))).toEqual({
           count: all.length,
           sum: total,
+          ...(all.length > 1 && { variance: expect.any(Number) as number }),
           sumOfSquares: all.reduce((a, b) => a + b * b, 0n),
           min: all[0],
           max: all.at(-1),
@@ -315,3 +317,9 @@ it('frequent counts values that are too large for one row together', () => {
   const [first, second] = over([[...texts, texts[17] as string]], frequent(2, same<string>));
   expect([first?.value.trim(), first?.count, first?.atMost, second?.count]).toEqual(['17', 2, 2, 1]);
 });
+
+function selected(parts: readonly unknown[], selection: Selection): Groups['value'] {
+  const groups = new Groups('job', {}, selection);
+  for (const part of parts) groups.add(part);
+  return groups.value;
+}

@@ -2,25 +2,37 @@ import { badOptions, isInteger, shown, warnOfUnknown, type ClusterError } from '
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
+import type { ExactSum } from './exact-sum.ts';
 import { nothing, plus } from './exact-sum.ts';
 import type { Frequent, Tally } from './frequent.ts';
 import { frequentOf, tallied, tallyOfBoth } from './frequent.ts';
 import { plainCopy } from './keep.ts';
-import type { Ordered } from './order.ts';
-import { compareNumeric, compareOrdered, compareTies, hashedTextOf, isOrdered, numberIn } from './order.ts';
+import type { Collation, Ordered } from './order.ts';
+import {
+  collated,
+  hasReleasedOrder,
+  compareNumeric,
+  compareOrdered,
+  compareTies,
+  hashedTextOf,
+  isOrdered,
+  numberIn,
+} from './order.ts';
 import type { Sketch } from './quantiles.ts';
 import { quantilesOf, sketched, sketchOf, sketchOfBoth } from './quantiles.ts';
 import type { Best } from './top.ts';
 import { best, bestOf, settled } from './top.ts';
 import type { Total } from './total.ts';
 import { isNarrow, meanOf, squareOf, totalOf, totalOfBoth, valueOfTotal } from './total.ts';
+import { lostInSquare, varianceOf } from './variance.ts';
 
 /** Statistics of numbers, bigints or decimal texts. */
 export interface Stats<Value = number> {
   readonly count: number;
   readonly sum: Value | 0;
-  /** The sum of the squares, for a standard deviation. */
   readonly sumOfSquares: Value | 0;
+  /** As `variance` gives it. Absent: there are fewer than two values, or a node of an earlier release has measured some. */
+  readonly variance?: number;
   /** Undefined if there were no numbers. */
   readonly min: Value | undefined;
   readonly max: Value | undefined;
@@ -33,6 +45,8 @@ interface Counted {
 
 interface StatsState extends Counted {
   readonly squares: Total;
+  /** What rounding took from the squares of numbers. Released nodes do not send it. */
+  readonly lost: ExactSum | undefined;
   readonly min: Numeric | undefined;
   readonly max: Numeric | undefined;
 }
@@ -45,10 +59,24 @@ interface Comparing {
   readonly compare?: 'number';
 }
 
+/** With `codepoint`, texts have the order of their UTF-8 bytes, as in most databases. */
+interface Collating {
+  readonly compare?: 'number' | 'codepoint';
+}
+
+/** With `empty: null`, a sum of no values is null, as in SQL. */
+interface OrNull {
+  readonly empty: null;
+}
+
 /** The state of each kind of measure: plain data that can be sent. */
 export interface States {
   count: number;
   sum: Total;
+  sumOrNull: Total;
+  variance: StatsState;
+  textMin: Ordered | undefined;
+  textMax: Ordered | undefined;
   average: Counted;
   quantiles: Sketch;
   frequent: Tally;
@@ -71,9 +99,15 @@ type SentKind = MeasureKind | `${MeasureKind}+`;
 /** Combines the states of two sets of rows, in any order. */
 type Combine<State> = (a: State, b: State) => State;
 
+const compareTexts = collated({ compare: 'codepoint' });
+
 const combiners: { readonly [Kind in Exclude<MeasureKind, 'own'>]: Combine<States[Kind]> } = {
   count: (a, b) => a + b,
   sum: totalOfBoth,
+  sumOrNull: totalOfBoth,
+  variance: (a, b) => combiners.stats(a, b),
+  textMin: (a, b) => first(a, b, 1, compareTexts),
+  textMax: (a, b) => first(a, b, -1, compareTexts),
   average: (a, b) => ({ count: a.count + b.count, sum: totalOfBoth(a.sum, b.sum) }),
   quantiles: sketchOfBoth,
   frequent: tallyOfBoth,
@@ -85,6 +119,7 @@ const combiners: { readonly [Kind in Exclude<MeasureKind, 'own'>]: Combine<State
     count: a.count + b.count,
     sum: totalOfBoth(a.sum, b.sum),
     squares: totalOfBoth(a.squares, b.squares),
+    lost: a.lost && b.lost?.reduce(plus, a.lost),
     min: first(a.min, b.min, 1, compareNumeric),
     max: first(a.max, b.max, -1, compareNumeric),
   }),
@@ -95,6 +130,10 @@ const combiners: { readonly [Kind in Exclude<MeasureKind, 'own'>]: Combine<State
 const results: { readonly [Kind in MeasureKind]: (state: States[Kind]) => unknown } = {
   count: (state) => state,
   sum: valueOfTotal,
+  sumOrNull: (total) => (isNarrow(total) && total.length === 0 ? null : valueOfTotal(total)),
+  variance: varianceIn,
+  textMin: (state) => state,
+  textMax: (state) => state,
   average: ({ count, sum }) => (count === 0 ? undefined : meanOf(sum, count)),
   quantiles: quantilesOf,
   frequent: frequentOf,
@@ -103,17 +142,20 @@ const results: { readonly [Kind in MeasureKind]: (state: States[Kind]) => unknow
   // Nodes of the first release send null if the last row had no value.
   min: (state) => state ?? undefined,
   max: (state) => state ?? undefined,
-  stats: ({ count, sum, squares, min, max }): Stats<Numeric> => ({
-    count,
-    sum: valueOfTotal(sum),
-    sumOfSquares: valueOfTotal(squares),
-    min,
-    max,
-  }),
+  stats: (state): Stats<Numeric> => {
+    const { count, sum, squares, min, max } = state;
+    const plain = { count, sum: valueOfTotal(sum), sumOfSquares: valueOfTotal(squares), min, max };
+    const variance = varianceIn(state);
+    return variance === undefined ? plain : { ...plain, variance };
+  },
   distinct: countSeen,
   top: (state) => settled(state).entries.map(({ row }) => row),
   own: (state) => state,
 };
+
+function varianceIn({ count, sum, squares, lost }: StatsState): number | undefined {
+  return lost && varianceOf(count, sum, totalOfBoth(squares, lost));
+}
 
 /** The partial result of a measure. */
 export interface Partial<Result = unknown> {
@@ -149,10 +191,18 @@ export function kindOfMeasure(is: SentKind): MeasureKind {
   return (is.endsWith('+') ? is.slice(0, -1) : is) as MeasureKind;
 }
 
-/** Whether a result of the measure is a number even if it is a text. */
-export function isNumeric(is: SentKind): boolean {
-  const kind = kindOfMeasure(is);
-  return kind === 'sum' || kind === 'numericMin' || kind === 'numericMax';
+const collations: { readonly [Kind in MeasureKind]?: Collation } = {
+  sum: 'number',
+  sumOrNull: 'number',
+  numericMin: 'number',
+  numericMax: 'number',
+  textMin: 'codepoint',
+  textMax: 'codepoint',
+};
+
+/** How the texts among the results of a measure compare, if the measure says so. */
+export function collationOf(is: SentKind): Collation | undefined {
+  return collations[kindOfMeasure(is)];
 }
 
 /** Returns the final result of a measure. */
@@ -177,25 +227,43 @@ function measure<Kind extends MeasureKind, Row, Result>(
   return { is, empty, add: (state, row) => add((state ?? empty) as States[Kind], row) };
 }
 
-/** Counts rows. */
-export function count(): Measure<unknown, number> {
-  return measure('count', 0, (state) => state + 1);
+/** Counts rows, or those whose `value` is neither null nor undefined. */
+export function count(): Measure<unknown, number>;
+export function count<Row>(value: Column<Row, unknown>): Measure<Row, number>;
+export function count<Row>(value: Column<Row, unknown> | '*' | 1 = '*'): Measure<Row, number> {
+  if (value === '*' || value === 1) return measure('count', 0, (state) => state + 1);
+  if (typeof value !== 'function')
+    throw badOptions(`count() takes nothing, or a function such as (row) => row.email; got ${shown(value)}.`);
+  return measure('count', 0, (state, row: Row) => state + Number((value(row) ?? null) !== null));
 }
+
+/** What the `add` of a sum adds up, so that a column can do it without states. A measure that wraps that `add` is not found here. */
+export const summands: WeakMap<object, (row: never) => unknown> = new WeakMap();
 
 /**
  * Adds up `value` over all rows, without null and undefined. The sum is exact, so it does not depend on the order. Bigints give a bigint,
- * decimal texts such as '19.90' give a text, and no values give the number 0.
+ * decimal texts such as '19.90' give a text, and no values give the number 0, or `empty`.
  */
 export function sum<Row>(value: Column<Row, number>): Measure<Row, number>;
 export function sum<Row>(value: Column<Row, bigint>): Measure<Row, bigint | 0>;
 export function sum<Row>(value: Column<Row, string>): Measure<Row, string | 0>;
+export function sum<Row>(value: Column<Row, number>, options: OrNull): Measure<Row, number | null>;
+export function sum<Row>(value: Column<Row, bigint>, options: OrNull): Measure<Row, bigint | null>;
+export function sum<Row>(value: Column<Row, string>, options: OrNull): Measure<Row, string | null>;
+export function sum<Row>(value: Column<Row, Numeric>, options: OrNull): Measure<Row, Numeric | null>;
 export function sum<Row>(value: Column<Row, Numeric>): Measure<Row, Numeric>;
-export function sum<Row>(value: Column<Row, Numeric>): Measure<Row, Numeric> {
-  return measure('sum', nothing, (state, row: Row) => {
-    const one = value(row);
-    if (typeof one === 'number' && !Number.isNaN(one) && isNarrow(state)) return plus(state, one);
-    return one === null || one === undefined ? state : totalOfBoth(state, checkedTotal(one, 'sum'));
-  });
+export function sum<Row>(value: Column<Row, Numeric>, options?: OrNull): Measure<Row, Numeric | null> {
+  const made: Measure<Row, Numeric> = measure(
+    options?.empty === null ? 'sumOrNull' : 'sum',
+    nothing,
+    (state, row: Row) => {
+      const one = value(row);
+      if (typeof one === 'number' && !Number.isNaN(one) && isNarrow(state)) return plus(state, one);
+      return one === null || one === undefined ? state : totalOfBoth(state, checkedTotal(one, 'sum'));
+    },
+  );
+  summands.set(made.add, value);
+  return made;
 }
 
 /** The exact sum divided by the number of values, without null and undefined. Undefined: there are none. */
@@ -210,41 +278,56 @@ export function average<Row>(value: Column<Row, Numeric>): Measure<Row, number |
 /** The smallest `value` of all rows, without null and undefined. Undefined: there is none. For decimal texts, pass `compare: 'number'`. */
 export function min<Row, Value extends Ordered>(
   value: Column<Row, Value>,
-  options: Comparing = {},
+  options: Collating = {},
 ): Measure<Row, Value | undefined> {
+  if (options?.compare === 'codepoint') return extreme('textMin', 'min', value);
   return extreme(comparesNumbers(options, 'min') ? 'numericMin' : 'min', 'min', value);
 }
 
 /** The largest `value` of all rows, without null and undefined. Undefined: there is none. For decimal texts, pass `compare: 'number'`. */
 export function max<Row, Value extends Ordered>(
   value: Column<Row, Value>,
-  options: Comparing = {},
+  options: Collating = {},
 ): Measure<Row, Value | undefined> {
+  if (options?.compare === 'codepoint') return extreme('textMax', 'max', value);
   return extreme(comparesNumbers(options, 'max') ? 'numericMax' : 'max', 'max', value);
 }
 
 function extreme<Row, Result>(
-  is: 'min' | 'max' | 'numericMin' | 'numericMax',
+  is: 'min' | 'max' | `${'numeric' | 'text'}${'Min' | 'Max'}`,
   name: string,
   value: Column<Row, Ordered>,
 ): Measure<Row, Result> {
   const combine = combiners[is];
-  const isNumber = isNumeric(is);
+  const isNumber = collationOf(is) === 'number';
   return measure(is, undefined, (state, row: Row) => combine(state, orderedOf(value(row), name, isNumber)));
 }
 
-/** Count, sum, minimum, maximum and sum of squares, without null and undefined. The sums are those of `sum`. */
+/** Count, sum, minimum, maximum, sum of squares and variance, without null and undefined. The sums are those of `sum`. */
 export function stats<Row>(value: Column<Row, number>): Measure<Row, Stats>;
 export function stats<Row>(value: Column<Row, bigint>): Measure<Row, Stats<bigint>>;
 export function stats<Row>(value: Column<Row, string>): Measure<Row, Stats<string>>;
 export function stats<Row>(value: Column<Row, Numeric>): Measure<Row, Stats<Numeric>>;
 export function stats<Row>(value: Column<Row, Numeric>): Measure<Row, Stats<Numeric>> {
-  const none: StatsState = { count: 0, sum: nothing, squares: nothing, min: undefined, max: undefined };
-  return measure('stats', none, (state, row: Row) => {
+  return statistics('stats', value);
+}
+
+/**
+ * The variance of a sample, as SQL's `VAR_SAMP`, without null and undefined. Its square root is the standard deviation. Only the result is
+ * rounded, so it is right for large values that differ little. Undefined: there are fewer than two values.
+ */
+export function variance<Row>(value: Column<Row, Numeric>): Measure<Row, number | undefined> {
+  return statistics('variance', value);
+}
+
+function statistics<Row, Result>(is: 'stats' | 'variance', value: Column<Row, Numeric>): Measure<Row, Result> {
+  const none: StatsState = { count: 0, sum: nothing, lost: nothing, squares: nothing, min: undefined, max: undefined };
+  return measure(is, none, (state, row: Row) => {
     const one = value(row);
     if (one === null || one === undefined) return state;
-    const total = checkedTotal(one, 'stats');
-    return combiners.stats(state, { count: 1, sum: total, squares: squareOf(total), min: one, max: one });
+    const total = checkedTotal(one, is);
+    const lost = typeof one === 'number' ? [lostInSquare(one)] : nothing;
+    return combiners.stats(state, { count: 1, sum: total, squares: squareOf(total), lost, min: one, max: one });
   });
 }
 
@@ -368,7 +451,7 @@ function comparesNumbers(options: object, measure: string): boolean {
   throw badOptions(`${measure}() takes { compare: 'number' }, or no compare; got ${shown(compare)}.`);
 }
 
-function checkedTotal(value: unknown, measure: string): Total {
+export function checkedTotal(value: unknown, measure: string): Total {
   const total = totalOf(value);
   if (total === undefined) throw notNumeric(value, measure);
   return total;
@@ -384,4 +467,19 @@ function orderedOf(value: unknown, measure: string, isNumber = false): Ordered |
   throw badOptions(
     `${measure} needs values that can travel, without NaN and invalid dates; a row returned ${shown(value)}. Turn an instance of a class into a text or a number.`,
   );
+}
+
+/** Whether released coordinators read a state correctly, for the kinds that they know and whose states have grown since. */
+const isReleased: { readonly [Kind in MeasureKind]?: (state: States[Kind]) => boolean } = {
+  sum: Array.isArray,
+  stats: ({ sum }) => Array.isArray(sum),
+  min: hasReleasedOrder,
+  max: hasReleasedOrder,
+  top: ({ compare, entries }) => compare === undefined && entries.every(({ by }) => hasReleasedOrder(by)),
+};
+
+/** A state as it is sent. */
+export function partialOf(is: MeasureKind, state: unknown): Partial {
+  const isKnown = isReleased[is] as ((state: unknown) => boolean) | undefined;
+  return { is: isKnown?.(state) === false ? `${is}+` : is, state };
 }

@@ -238,7 +238,7 @@ export function listComparatorOf(fields: readonly Sorting[]): (a: readonly unkno
   };
 }
 
-function collated({ compare, locale = 'en' }: Sorting): Compare {
+export function collated({ compare, locale = 'en' }: Sorting): Compare {
   if (compare === undefined) return compareOrdered;
   if (compare === 'number') return compareNumeric;
   const collator = compare === 'locale' ? new Intl.Collator(locale) : { compare: byCodePoint };

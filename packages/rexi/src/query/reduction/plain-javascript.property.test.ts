@@ -58,6 +58,7 @@ describe('For any distribution of rows, a measure equals plain JavaScript', () =
         expect(over(parts, stats(same<number | null | undefined>))).toEqual({
           count: known.length,
           sum: total,
+          ...(known.length > 1 && { variance: expect.any(Number) as number }),
           sumOfSquares: known.reduce((a, b) => a + b * b, 0),
           min: least,
           max: greatest,

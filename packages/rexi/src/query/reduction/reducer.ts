@@ -5,7 +5,7 @@ import { mergedRuns } from './runs.ts';
 import type { Finished, GroupField } from './selection.ts';
 import { orderOf, sortFieldsOf } from './selection.ts';
 import type { Bundle, PageRow, Place, ReducerOrder } from './shuffle.ts';
-import { eachPartIn, groupsIn, hashOf, pagesOf } from './shuffle.ts';
+import { addSlice, groupsIn, hashOf, pagesOf } from './shuffle.ts';
 
 export interface ReducerPort {
   readonly job: string;
@@ -41,17 +41,27 @@ export class Reducer {
   /** @throws ClusterError `bad_options` if the selection does not fit the groups, `incomplete` if it cannot continue at its place */
   async *pages(): AsyncGenerator<PageRow, void> {
     const { from, last, isOrdered } = this.#order;
+    if (isOrdered) return yield* this.#pagesOf(this.batches(), from);
+    for (let bucket = from.bucket; bucket <= last; bucket += 1) {
+      const place = bucket === from.bucket ? from : { bucket, count: 0, sum: 0 };
+      yield* this.#pagesOf([await this.#groupsOf(bucket, true)], place);
+    }
+  }
+
+  /** The groups without pages and places, for a reader in this process. */
+  async *batches(): AsyncGenerator<readonly Finished[], void> {
+    const { from, last, isOrdered } = this.#order;
     const { codec } = this.#port;
     const runs: Generator<Finished[], void>[] = [];
     for (let bucket = from.bucket; bucket <= last; bucket += 1) {
-      const groups = await this.#groupsOf(bucket);
+      const groups = await this.#groupsOf(bucket, isOrdered);
       if (isOrdered) runs.push(unpacked([...pagesOf(groups, keptGroups, codec)], codec));
-      else yield* this.#pagesOf([groups], bucket === from.bucket ? from : { bucket, count: 0, sum: 0 });
+      else if (groups.length > 0) yield groups;
     }
-    if (isOrdered) yield* this.#pagesOf(mergedRuns(runs, orderOf(this.#fields ?? [])), from);
+    yield* mergedRuns(runs, orderOf(this.#fields ?? []));
   }
 
-  async #groupsOf(bucket: number): Promise<Finished[]> {
+  async #groupsOf(bucket: number, sorts: boolean): Promise<Finished[]> {
     const { bundles, from, selection } = this.#order;
     const { job, codec } = this.#port;
     const due = bundles.filter(({ first, last }) => Math.max(first, from.bucket) === bucket && bucket <= last);
@@ -59,15 +69,13 @@ export class Reducer {
       await Promise.all(due.slice(at, at + fetches).map(async (bundle) => this.#fetch(bundle, bucket)));
     const groups = new Groups(job, { maxGroups: Infinity }, selection);
     for (const slice of this.#slices.get(bucket) ?? []) {
-      eachPartIn(slice, codec, (part) => {
-        this.#fields ??= sortFieldsOf(selection.orderBy, part);
-        groups.addPart(part);
-      });
+      addSlice(groups, slice, codec);
+      this.#fields ??= groups.sample && sortFieldsOf(selection.orderBy, groups.sample);
       const paused = this.#port.pause();
       if (paused !== undefined) await paused;
     }
     this.#slices.delete(bucket);
-    return groups.value;
+    return groups.select(sorts);
   }
 
   async #fetch(bundle: Bundle, from: number): Promise<void> {

@@ -1,9 +1,11 @@
 import { ClusterError, shown } from '@muster/base';
-import type { GroupKey, GroupPart } from './groups.ts';
-import type { Partial } from './measures.ts';
-import { isNumeric, resultOf } from './measures.ts';
-import type { Ordered, SortField } from './order.ts';
-import { comparatorOf, compareNumeric, compareOrdered, compareStrictly, kindOf, numberIn } from './order.ts';
+import type { GroupColumns, GroupPart } from './group-columns.ts';
+import type { GroupKey } from './keys.ts';
+import type { Stats } from './measures.ts';
+import { collationOf, kindOfMeasure } from './measures.ts';
+import type { Collation, Ordered, SortField } from './order.ts';
+import { collated, comparatorOf, compareNumeric, compareOrdered, compareStrictly, kindOf, numberIn } from './order.ts';
+import type { Sketch } from './quantiles.ts';
 
 const relations = {
   '=': (order: number): boolean => order === 0,
@@ -15,11 +17,14 @@ const relations = {
 };
 
 type Relation = '=' | '!=' | '<' | '<=' | '>' | '>=';
+const figuresOfStats = ['count', 'sum', 'sumOfSquares', 'variance', 'min', 'max'];
+
+type FieldOf<Name extends string> = Name | number | `${Name}.${keyof Stats | number}`;
 type Condition<Field> = readonly [field: Field, relation: Relation, value: Ordered];
 
 /**
- * Which groups are returned, and in which order. A field is the name of a measure, or the index of an element of the key. It is plain data,
- * so it can be applied wherever groups are complete.
+ * Which groups are returned, and in which order. A field is the name of a measure, the index of an element of the key, or one figure of
+ * `stats` or `quantiles`, such as `'ms.max'` or `'ms.1'`. It is plain data, so it can be applied wherever groups are complete.
  */
 export interface Selection<Name extends string = string> {
   /**
@@ -27,13 +32,13 @@ export interface Selection<Name extends string = string> {
    * @example
    * await cluster.jobs.byOrder.reduce(undefined, { where: [['quantity', '>', 300]] });
    */
-  readonly where?: readonly Condition<Name | number>[];
+  readonly where?: readonly Condition<FieldOf<Name>>[];
   /**
    * The fields to sort by. Groups that are equal in them are sorted by key. Default: none.
    * @example
    * await cluster.jobs.byOrder.reduce(undefined, { orderBy: [{ field: 'revenue', direction: 'desc' }, 1], limit: 10 });
    */
-  readonly orderBy?: readonly (Name | number | SortField<Name | number>)[];
+  readonly orderBy?: readonly (FieldOf<Name> | SortField<FieldOf<Name>>)[];
   /** Returns only the first so many groups. Default: all. */
   readonly limit?: number;
 }
@@ -51,12 +56,14 @@ export function isRelation(relation: unknown): boolean {
 }
 
 /**
- * Finishes complete groups, and filters, sorts and cuts them.
+ * Filters, sorts and cuts groups. `like` returns a partial group with the same measures. Without `sorts`, there must be no limit.
  * @throws ClusterError `bad_options` for a measure or an index that a group lacks, or a value that cannot be compared with theirs
  */
 export function selected(
-  parts: Iterable<GroupPart>,
+  all: Iterable<Finished>,
+  like: (group: Finished) => GroupPart,
   { where = [], orderBy = [], limit = Infinity }: Selection,
+  sorts: boolean,
 ): Finished[] {
   let compare: GroupOrder | undefined;
   let groups: Finished[] = [];
@@ -64,19 +71,35 @@ export function selected(
   let last: Finished | undefined;
   const fields = [...where.map(([field]) => field), ...orderBy.map((by) => (typeof by === 'object' ? by.field : by))];
   const lastIndex = Math.max(-1, ...fields.filter((field) => typeof field === 'number'));
-  for (const part of parts) {
-    if (part.key.length <= lastIndex) throw noIndex(part.key, lastIndex);
-    compare ??= orderOf(sortFieldsOf(orderBy, part));
-    const value: Record<string, unknown> = { ...part.of };
-    for (const name in value) value[name] = resultOf(value[name] as Partial);
-    const group = { key: part.key, value };
-    if (!where.every((condition) => meets(group, condition, hasNumbers(part, condition[0])))) continue;
+  for (const group of all) {
+    if (group.key.length <= lastIndex) throw noIndex(group.key, lastIndex);
+    compare ??= orderOf(sortFieldsOf(orderBy, like(group)));
+    if (!where.every((condition) => meets(group, condition, collationIn(like(group), condition[0])))) continue;
     if (last === undefined || compare(group, last) < 0) groups.push(group);
     if (groups.length <= 2 * limit + 64) continue;
     groups = groups.sort(compare).slice(0, limit);
     last = groups.at(-1);
   }
-  return groups.sort(compare).slice(0, limit);
+  return sorts ? groups.sort(compare).slice(0, limit) : groups;
+}
+
+/** Finishes the groups, except those that one column of numbers shows to be beyond the limit. */
+export function* candidatesIn(groups: GroupColumns, selection: Selection): Generator<Finished, void> {
+  const isBeyond = beyondLimit(groups, selection);
+  for (let at = 0; at < groups.size; at += 1)
+    if (isBeyond?.(at) !== true) yield { key: groups.keyAt(at), value: groups.resultsAt(at) };
+}
+
+function beyondLimit(
+  groups: GroupColumns,
+  { where = [], orderBy: [by] = [], limit = Infinity }: Selection,
+): ((at: number) => boolean) | undefined {
+  if (by === undefined || where.length > 0 || limit >= groups.size) return undefined;
+  const { field, direction }: GroupField = typeof by === 'object' ? by : { field: by };
+  const cells = groups.columns[groups.names.indexOf(field as string)]?.cells;
+  if (cells === undefined || !cells.every((cell) => typeof cell === 'number')) return undefined;
+  const bound = new Float64Array(cells).sort().at(direction === 'desc' ? -1 - limit : limit) as number;
+  return (at) => (direction === 'desc' ? (cells[at] as number) < bound : (cells[at] as number) > bound);
 }
 
 function noIndex(key: GroupKey, index: number): ClusterError {
@@ -88,7 +111,9 @@ function noIndex(key: GroupKey, index: number): ClusterError {
 export function sortFieldsOf(orderBy: Selection['orderBy'] = [], sample: GroupPart): GroupField[] {
   return orderBy.map((each): GroupField => {
     const given = typeof each === 'object' ? each : { field: each };
-    return hasNumbers(sample, given.field) ? { ...given, compare: 'number' } : given;
+    const compare = collationIn(sample, given.field);
+    if (compare === 'number') return { ...given, compare };
+    return compare === undefined ? given : { compare, ...given };
   });
 }
 
@@ -104,24 +129,44 @@ export function orderOf(fields: readonly GroupField[]): GroupOrder {
 }
 
 function fieldOf({ key, value }: Finished, field: string | number): unknown {
-  return typeof field === 'number' ? key[field] : value[field];
+  if (typeof field === 'number') return key[field];
+  if (field in value) return value[field];
+  const [name, figure] = atLastDot(field);
+  return (value[name] as Finished['value'] | undefined)?.[figure];
 }
 
-/** Whether the texts in this field are numbers, as those of a sum of decimals. */
-function hasNumbers({ of }: GroupPart, field: string | number): boolean {
-  if (typeof field === 'number') return false;
-  const partial = Object.hasOwn(of, field) ? of[field] : undefined;
-  if (partial !== undefined) return isNumeric(partial.is);
+function atLastDot(field: string): [name: string, figure: string] {
+  const dot = field.lastIndexOf('.');
+  return dot < 0 ? [field, ''] : [field.slice(0, dot), field.slice(dot + 1)];
+}
+
+/** How the texts in this field compare. Those of a sum of decimals are numbers. */
+function collationIn({ of }: GroupPart, field: string | number): Collation | undefined {
+  if (typeof field === 'number') return undefined;
+  const [name, figure] = Object.hasOwn(of, field) ? [field, ''] : atLastDot(field);
+  const partial = Object.hasOwn(of, name) ? of[name] : undefined;
+  const kind = partial && kindOfMeasure(partial.is);
+  if (kind !== undefined && kind !== 'stats' && name === field) return collationOf(kind);
+  if (kind === 'stats' || kind === 'quantiles') {
+    const figures = kind === 'stats' ? figuresOfStats : Object.keys((of[name] as { state: Sketch }).state.shares);
+    if (figures.includes(figure)) return 'number';
+    const choice = figures.map((each) => `${name}.${each}`).join(', ');
+    throw new ClusterError('bad_options', `${shown(field)} is no single figure of ${kind}; name one of ${choice}.`);
+  }
   const text = `The groups have no measure ${shown(field)}; name one of theirs (${Object.keys(of).join(', ')}), or an element of the key by its index.`;
   throw new ClusterError('bad_options', text);
 }
 
-function meets(group: Finished, [field, relation, bound]: Condition<string | number>, isNumber: boolean): boolean {
+function meets(
+  group: Finished,
+  [field, relation, bound]: Condition<string | number>,
+  compare: Collation | undefined,
+): boolean {
   const value = fieldOf(group, field) ?? null;
   if (bound === null) return relation === (value === null ? '=' : '!=');
   if (value === null) return false;
   const isAlike = kindOf(value) === kindOf(bound);
-  if (isAlike && !isNumber) return relations[relation](compareOrdered(value, bound));
+  if (isAlike && compare !== 'number') return relations[relation](collated({ compare })(value, bound));
   if (numberIn(value) !== undefined && numberIn(bound) !== undefined)
     return relations[relation](compareNumeric(value, bound));
   const text = `where cannot compare ${shown(value)} in the field ${shown(field)} with ${shown(bound)}; pass a value of the same type.`;

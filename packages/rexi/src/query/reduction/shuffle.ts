@@ -7,9 +7,11 @@
  */
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
+import type { Groups } from './combined.ts';
 import { isPart } from './combined.ts';
-import type { GroupKey, GroupPart } from './groups.ts';
-import { idOf } from './groups.ts';
+import type { Block, GroupColumns, GroupPart } from './group-columns.ts';
+import type { GroupKey, KeyId } from './keys.ts';
+import { idOf, idOfCell } from './keys.ts';
 import type { Partial } from './measures.ts';
 import { kindOfMeasure } from './measures.ts';
 import type { Finished, GroupField, Selection } from './selection.ts';
@@ -23,6 +25,8 @@ export interface Bundle {
   readonly first: number;
   readonly last: number;
   readonly bytes: number;
+  /** Its slices may be blocks, which released nodes cannot read. */
+  readonly blocks?: boolean;
 }
 
 /** How far a reducer has come: in the run that begins with `bucket`, behind `count` groups whose hashes add up to `sum`. */
@@ -42,7 +46,7 @@ export interface ReducerOrder {
   readonly isOrdered: boolean;
 }
 
-export type ShuffleOrder = { readonly do: 'partition' } | ReducerOrder;
+export type ShuffleOrder = { readonly do: 'partition'; readonly blocks?: boolean } | ReducerOrder;
 
 /** The request cannot be answered, whichever node is asked. */
 interface Refusal {
@@ -67,7 +71,10 @@ const halves = new Uint32Array(bits.buffer);
 
 /** 32 bits. It is a part of the protocol: nodes that disagreed would return a group twice. */
 export function hashOf(key: GroupKey): number {
-  const id = idOf(key);
+  return hashOfId(idOf(key));
+}
+
+function hashOfId(id: KeyId): number {
   let hash = 0x81_1c_9d_c5;
   if (typeof id === 'string') {
     for (let at = 0; at < id.length; at += 1) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01_00_01_93);
@@ -186,6 +193,16 @@ export class Slicer {
     if (this.#count === sliceGroups) this.#pack();
   }
 
+  /** Adds these groups as blocks. It yields after each bucket, so that its caller can pause. */
+  *addColumns(groups: GroupColumns, indexes: readonly number[]): Generator<void, void> {
+    const members = this.#slices.map((): number[] => []);
+    for (const at of indexes) members[hashOfId(idOfCell(groups.keys[at])) % buckets]?.push(at);
+    for (const [bucket, some] of members.entries()) {
+      for (const block of groups.blocks(some)) this.#keep(bucket, this.#codec.pack(block, 'a group'));
+      yield;
+    }
+  }
+
   /** Returns the slices of each bucket, and starts again. */
   take(): Uint8Array[][] {
     this.#pack();
@@ -195,23 +212,26 @@ export class Slicer {
     return slices;
   }
 
+  #keep(bucket: number, slice: Uint8Array): void {
+    this.#slices[bucket]?.push(slice);
+    this.bytes += slice.length;
+  }
+
   #pack(): void {
-    for (const [bucket, cells] of this.#cells) {
-      for (const [slice] of packed(this.#heading as Heading, cells, this.#codec)) {
-        this.#slices[bucket]?.push(slice);
-        this.bytes += slice.length;
-      }
-    }
+    for (const [bucket, cells] of this.#cells)
+      for (const [slice] of packed(this.#heading as Heading, cells, this.#codec)) this.#keep(bucket, slice);
     this.#cells.clear();
     this.#count = 0;
   }
 }
 
-export function eachPartIn(slice: Uint8Array, codec: ValueCodec, each: (part: GroupPart) => void): void {
+export function addSlice(groups: Groups, slice: Uint8Array, codec: ValueCodec): void {
+  const content = codec.unpack(slice) as Sheet | Block;
+  if ('columns' in content) return groups.addBlock(content);
   eachOf(
-    codec.unpack(slice) as Sheet,
+    content,
     (state, is): Partial => ({ is, state }),
-    (key, of) => each({ key, of }),
+    (key, of) => groups.addPart({ key, of }),
   );
 }
 

@@ -83,14 +83,14 @@ export function portionsOf<Item>(items: readonly Item[], room: number): Item[][]
 }
 
 /** More than the bytes that a value needs. `above`: its containers, since a cycle is only refused when it is sent. */
-function weightOf(value: unknown, above: Set<object>): number {
+export function weightOf(value: unknown, above?: Set<object>): number {
   if (typeof value === 'string') return itemWeight + Buffer.byteLength(value);
-  if (typeof value !== 'object' || value === null || above.has(value)) return itemWeight;
+  if (typeof value !== 'object' || value === null || above?.has(value) === true) return itemWeight;
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return itemWeight + value.byteLength;
-  above.add(value);
+  const path = (above ?? new Set<object>()).add(value);
   let weight = itemWeight;
-  for (const item of itemsOf(value)) weight += weightOf(item, above);
-  above.delete(value);
+  for (const item of itemsOf(value)) weight += weightOf(item, path);
+  path.delete(value);
   return weight;
 }
 

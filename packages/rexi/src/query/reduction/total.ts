@@ -44,7 +44,7 @@ export function totalOfBoth(a: Total, b: Total): Total {
   };
 }
 
-function widened(total: Total): WideSum {
+export function widened(total: Total): WideSum {
   return isNarrow(total) ? { numbers: total, exact: zero, hasTexts: false } : total;
 }
 

@@ -2,30 +2,37 @@
 import type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow } from '@muster/rexi';
 import { ClusterError, Reducer, Slicer } from '@muster/rexi';
 import { StoreError } from '@muster/store';
-import { many } from '../../job/partials.ts';
+import type { Columns } from '../../job/handing-over.ts';
+import { inColumns } from '../../job/handing-over.ts';
 import type { RunningTask } from './running-task.ts';
 
 /** Slices are stored when there are so many bytes of them, in bundles of about the other size. */
 const [heldBytes, bundleBytes] = [16 * 2 ** 20, 512 * 2 ** 10];
 
-/** Stores the partial groups of a job in bundles at its node, and yields those. Returns their keys. */
-export async function* partitioned(task: RunningTask, rows: AsyncGenerator): AsyncGenerator<BundleRow, string[]> {
+/** Stores the partial groups of a job in bundles at its node, and yields those. Returns their keys. `blocks`: the caller allows them. */
+export async function* partitioned(
+  task: RunningTask,
+  rows: AsyncGenerator,
+  blocks: boolean,
+): AsyncGenerator<BundleRow, string[]> {
   const slicer = new Slicer(task.host.plainCodec);
   const keys: string[] = [];
   async function* stored(): AsyncGenerator<BundleRow> {
     for (const { slices, ...about } of bundlesOf(slicer.take())) {
       const { key } = await task.context.store.put(slices);
       keys.push(key);
-      yield { bundle: { key, ...about } };
+      yield { bundle: { key, ...about, ...(blocks && { blocks }) } };
     }
   }
   const asked: AsyncIterableIterator<unknown> = {
-    next: () => rows.next(many),
+    next: () => rows.next(blocks ? inColumns : undefined),
     return: () => rows.return(undefined),
     [Symbol.asyncIterator]: () => asked,
   };
   for await (const given of asked) {
-    const refusal = add(slicer, (given as { readonly [many]?: unknown[] } | undefined)?.[many] ?? [given]);
+    const columns = (given as Columns | undefined)?.[inColumns];
+    if (columns !== undefined) for (const _ of slicer.addColumns(...columns)) await pause(task);
+    const refusal = columns === undefined ? add(slicer, given) : undefined;
     if (refusal !== undefined) {
       yield refusal;
       return [];
@@ -39,9 +46,9 @@ export async function* partitioned(task: RunningTask, rows: AsyncGenerator): Asy
   return keys;
 }
 
-function add(slicer: Slicer, rows: readonly unknown[]): BundleRow | undefined {
+function add(slicer: Slicer, row: unknown): BundleRow | undefined {
   try {
-    for (const row of rows) slicer.add(row);
+    slicer.add(row);
     return undefined;
   } catch (error) {
     return refusalOf(error);

@@ -2,6 +2,7 @@ import type { ShuffleOrder, Timer } from '@muster/rexi';
 import { handOver } from '@muster/store';
 import { withConversion } from '@muster/rexi';
 import type { Failure, Totals } from '../../contract/executor.ts';
+import { inBlocks } from '../../job/handing-over.ts';
 import type { Thrown } from './failure.ts';
 import { described, failure, notSerializable, thrown } from './failure.ts';
 import { Flow } from './flow.ts';
@@ -35,6 +36,8 @@ export class StreamTask extends RunningTask {
   readonly #flow: Flow = new Flow();
   readonly #rows: HeldRows;
   #generator: AsyncGenerator | undefined;
+  /** What is passed to `next()`. */
+  #wanted: typeof inBlocks | undefined;
   /** Whether a call of `next()` is running. */
   #pending = false;
   /** Undefined: there may be more rows. */
@@ -69,7 +72,8 @@ export class StreamTask extends RunningTask {
     if (this.#generator !== undefined) return; // The window is larger from the next credit on.
     this.host.inside(this, () => {
       try {
-        const { shuffle } = this.context;
+        const { shuffle, takesBlocks } = this.context;
+        if (takesBlocks) this.#wanted = inBlocks;
         this.#generator = shuffle === undefined ? this.#run() : this.#shuffle(shuffle);
       } catch (error) {
         return this.#onError(error); // a default value of its parameters
@@ -87,7 +91,7 @@ export class StreamTask extends RunningTask {
     if (loaded === undefined) return;
     const { partitioned, reduced } = loaded;
     if (order.do === 'reduce') return yield* reduced(this, order);
-    const keys = yield* partitioned(this, this.#run());
+    const keys = yield* partitioned(this, this.#run(), order.blocks === true);
     // Until the caller has read the keys, it could not drop the objects. So they stay the job's, and go with it.
     while (this.state === 'open' && this.#flow.held + this.#flow.unacked > 0)
       await new Promise<void>((resolve) => (this.#onCredit = resolve));
@@ -157,7 +161,7 @@ export class StreamTask extends RunningTask {
 
   #next(): void {
     this.#pending = true;
-    (this.#generator as AsyncGenerator).next().then(this.#onRow, this.#onError);
+    (this.#generator as AsyncGenerator).next(this.#wanted).then(this.#onRow, this.#onError);
   }
 
   readonly #onRow = ({ done, value }: IteratorResult<unknown>): void => {

@@ -26,13 +26,22 @@ interface JobPart {
   readonly after: unknown;
   readonly groupLevel: number | undefined;
   readonly shuffle: ShuffleOrder | undefined;
+  readonly takesBlocks: boolean | undefined;
 }
 
 function partOf(decoded: unknown): JobPart {
-  const { after, groupLevel, part, shuffle, term: _, ...rest } = decoded as Partial<JobPart> & { term?: number };
+  const {
+    after,
+    groupLevel,
+    part,
+    shuffle,
+    takesBlocks,
+    term: _,
+    ...rest
+  } = decoded as Partial<JobPart> & { term?: number };
   // A part without a shard only has options.
   const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
-  return { after, groupLevel, part, shard, shuffle };
+  return { after, groupLevel, part, shard, shuffle, takesBlocks };
 }
 
 /**
@@ -122,6 +131,11 @@ export class TaskContext implements MessageContext<unknown> {
   /** What the executor does for a request of `groups`. */
   get shuffle(): ShuffleOrder | undefined {
     return this.#packedShard.length === 0 ? undefined : this.#unpacked.shuffle;
+  }
+
+  /** Whether the caller reads partial groups in blocks. */
+  get takesBlocks(): boolean {
+    return this.#packedShard.length > 0 && this.#unpacked.takesBlocks === true;
   }
 
   /** The decoded part: the shard and its options. */

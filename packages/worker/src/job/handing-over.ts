@@ -1,0 +1,13 @@
+// An executor passes one of these to `next()` if it takes many partial groups at once. Only `yield*` passes the argument on to `partials`,
+// so a job that looks at its groups still gets them one by one.
+import type { Slicer } from '@muster/rexi';
+
+/** Asks for rows `{ block }`, which go to the caller of `reduce`. */
+export const inBlocks: unique symbol = Symbol.for('muster.blocks');
+
+/** Asks for one row `Columns`, which the executor sorts into buckets. */
+export const inColumns: unique symbol = Symbol.for('muster.columns');
+
+export interface Columns {
+  readonly [inColumns]?: Parameters<Slicer['addColumns']>;
+}
