@@ -18,6 +18,7 @@ export function evenOut(shards: readonly Wanted[], zones: readonly unknown[]): n
 }
 
 interface Placed extends Wanted {
+  readonly index: number;
   nodes: number[];
 }
 
@@ -31,13 +32,16 @@ class Layout {
   readonly #load: number[];
   /** For each pair of nodes and each cost: how many shards could go from the one to the other. */
   readonly #exchanges: Int32Array;
+  /** For the same: no shard before this index could. So a search goes on where the last one ended. */
+  readonly #firsts: Int32Array;
 
   constructor(shards: readonly Wanted[], zones: readonly unknown[]) {
     this.#zones = zones;
     this.#nodes = zones.map((_, node) => node);
     this.#load = zones.map(() => 0);
     this.#exchanges = new Int32Array(costs.length * zones.length ** 2);
-    this.shards = shards.map((shard) => ({ ...shard, nodes: [...shard.at] }));
+    this.#firsts = new Int32Array(this.#exchanges.length).fill(shards.length);
+    this.shards = shards.map(({ replicas, at }, index) => ({ replicas, at, index, nodes: [...at] }));
     for (const shard of this.shards) this.#count(shard, 1);
     for (const shard of this.shards) this.#place(shard, this.#bestFor(shard));
   }
@@ -62,15 +66,21 @@ class Layout {
   shift(chain: readonly number[]): void {
     const steps = chain.slice(1).map((to, i) => {
       const from = chain[i] as number;
-      const cost = this.#cheapest(from, to);
-      const shard = this.shards.find((one) => one.nodes.includes(from) && this.#costOf(one, from, to) === cost);
-      return { from, to, shard: shard as Placed };
+      return { from, to, shard: this.#cheapestShard(from, to) };
     });
     for (const { from, to, shard } of steps)
       this.#place(
         shard,
         shard.nodes.map((node) => (node === from ? to : node)),
       );
+  }
+
+  #cheapestShard(from: number, to: number): Placed {
+    const cost = this.#cheapest(from, to);
+    for (const exchange = this.#indexOf(from, to, cost); ; (this.#firsts[exchange] as number) += 1) {
+      const shard = this.shards[this.#firsts[exchange] as number] as Placed;
+      if (shard.nodes.includes(from) && this.#costOf(shard, from, to) === cost) return shard;
+    }
   }
 
   /** Bellman-Ford. Of equally cheap chains the shortest wins: only then are its exchanges possible together. */
@@ -113,7 +123,10 @@ class Layout {
       this.#load[from] = this.#loadOf(from) + sign;
       for (const to of this.#nodes) {
         const cost = this.#costOf(shard, from, to);
-        if (cost !== undefined) (this.#exchanges[this.#indexOf(from, to, cost)] as number) += sign;
+        if (cost === undefined) continue;
+        const exchange = this.#indexOf(from, to, cost);
+        (this.#exchanges[exchange] as number) += sign;
+        this.#firsts[exchange] = Math.min(this.#firsts[exchange] as number, shard.index);
       }
     }
   }

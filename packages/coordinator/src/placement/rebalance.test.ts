@@ -54,6 +54,14 @@ describe('rebalance', () => {
     expect(sharesOf(map).map(({ copies }) => copies)).toEqual(names.map(() => 128));
   });
 
+  it('keeps to the label by which the ring was spread, and refuses nodes that are only names', () => {
+    const nodes = names.map((name, i) => ({ name, labels: { rack: i === 0 ? 'x' : 'y' } }));
+    const map = ring({ shards: 8, replicas: 2, nodes: nodes.slice(0, 2), spread: 'rack' });
+    const next = rebalance(map, nodes).map;
+    expect(sharesOf(next)[0]).toMatchObject({ node: 'a', copies: 8 });
+    expect(() => rebalance(next, names)).toThrow(/"rack", but node a is only a name/);
+  });
+
   it('names a shard whose replicas are all lost', () => {
     const map = { version: 1, shards: [{ id: 7, nodes: ['a', 'b'] }] };
     expect(rebalance(map, names.slice(0, 3), { lost: ['a'] }).moves).toEqual([{ shard: 7, from: 'a', to: 'c' }]);

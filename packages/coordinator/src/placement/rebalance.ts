@@ -16,7 +16,7 @@ export interface MovePlan<Given extends ShardMap = ShardMap> {
 }
 
 export interface RebalanceOptions {
-  /** Spreads the replicas of a shard over nodes with different values of this label. Default: `zone`, if nodes have it. */
+  /** Spreads the replicas of a shard over nodes with different values of this label. Default: that of the map, or `zone` if nodes have it. */
   readonly spread?: string;
   /** Nodes whose data is gone. They get no replicas, and a shard that only they have is an error. */
   readonly lost?: readonly string[];
@@ -41,14 +41,19 @@ export function rebalance<Given extends ShardMap>(
 ): MovePlan<Given> {
   checkOptions(options, rules, { of: 'rebalance' });
   checkOptions({ nodes: nodes ?? null }, { nodes: someNodes }, { of: 'rebalance' });
-  const { spread, lost = [] } = options;
   const from = movable(map) as Given;
+  const { spread = from.spread, lost = [] } = options;
+  const bare = nodes.find((node) => typeof node === 'string' && !lost.includes(node));
+  if (spread !== options.spread && typeof bare === 'string' && from.shards.some((shard) => shard.nodes.length > 1))
+    throw badOptions(
+      `The map spreads its replicas by the label "${spread}", but node ${bare} is only a name; pass nodes with their labels, as cluster.nodes() lists them.`,
+    );
   const staying = nodes
     .map((node) => (typeof node === 'string' ? { name: node } : node))
     .filter(({ name }) => !lost.includes(name))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const names = staying.map(({ name }) => name);
-  if (spread !== undefined) checkSpread(spread, staying);
+  if (spread !== undefined && (options.spread !== undefined || bare === undefined)) checkSpread(spread, staying);
   check(from, names, lost);
   const places = new Map(names.map((name, i) => [name, i]));
   const chosen = evenOut(
@@ -70,7 +75,8 @@ export function rebalance<Given extends ShardMap>(
       return to === name ? [] : { shard: id, from: name, to };
     }),
   );
-  return { from, map: moves.length === 0 ? from : { ...from, version: from.version + 1, shards }, moves };
+  const next = { ...from, version: from.version + 1, ...(spread !== undefined && { spread }), shards };
+  return { from, map: moves.length === 0 ? from : next, moves };
 }
 
 /** Checks a map whose replicas are to move. @throws ClusterError `bad_options` */

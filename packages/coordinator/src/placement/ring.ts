@@ -95,7 +95,7 @@ export function ring(options: RingOptions): Ring {
     for (const name of chosen) load.set(name, (load.get(name) ?? 0) + 1);
     return { id, range, nodes: [...chosen] };
   });
-  return { version: 1, hash: 'sha256-32', shards };
+  return { version: 1, hash: 'sha256-32', ...(spread !== undefined && { spread }), shards };
 }
 
 /**

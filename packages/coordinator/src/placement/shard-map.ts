@@ -20,6 +20,8 @@ export interface ShardMap {
   readonly version: number;
   /** Set by `ring`: the ranges are hashes of keys and cover all of them, so requests can name a `key`. */
   readonly hash?: 'sha256-32';
+  /** Set by `ring`: the label over which replicas are spread. `rebalance` keeps to it. */
+  readonly spread?: string;
   readonly shards: readonly Shard[];
 }
 
