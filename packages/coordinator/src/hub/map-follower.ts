@@ -42,6 +42,13 @@ export function keepsMaps({ state, session }: ClusterNode): boolean {
   return (state === 'up' || state === 'draining') && session.supports('stored-shards');
 }
 
+/** Every plain list has version 1, so among equal versions a further shard decides. A ring has all keys whatever its shards. */
+function isNewer(own: ShardMap, stored: ShardMap): boolean {
+  if (own.version !== stored.version || stored.hash !== undefined) return own.version > stored.version;
+  const known = new Set(stored.shards.map(({ id }) => id));
+  return own.shards.some(({ id }) => !known.has(id));
+}
+
 /** Keeps a service on the newest map that nodes have stored. Only speed depends on it: nodes refuse what an old map gets wrong. */
 export class MapFollower implements MapSource {
   /** The stored map that the service has. Undefined: none yet. */
@@ -124,8 +131,11 @@ export class MapFollower implements MapSource {
   /** Returns whether the map was newer. */
   offer(stored: StoredMap | undefined): boolean {
     if (stored === undefined || stored.term <= this.#term) return false;
-    this.map = unpackMap(stored, this.#options.codec);
+    const [map, used] = [unpackMap(stored, this.#options.codec), this.#options.used()];
     this.#term = stored.term;
+    // Nodes refuse the shards that they do not know, so requests fail instead of leaving them out.
+    if (used !== this.map && isNewer(used, map)) return false;
+    this.map = map;
     this.#options.adopt(this.map);
     return true;
   }
