@@ -5,6 +5,7 @@ import type { Holdings, Link, Transport } from '@muster/rexi';
 import { ClusterError, firstBuild, memoryNetwork, ownBuild } from '@muster/rexi';
 import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import type { JobContext } from '@muster/worker/jobs';
+import { job } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
 import { memoryNode } from '@muster/worker/testing';
 import assert from 'node:assert/strict';
@@ -32,6 +33,8 @@ class Stage {
   readonly nodes = new Map<string, MemoryNode>();
   /** Called before and after each write of a node, and of a job. */
   onStep: () => void = () => undefined;
+  /** Whether nodes that start have a job that writes. */
+  hasWriter = false;
   readonly #holdings = new Map<string, Holdings>();
   readonly #seams;
 
@@ -42,8 +45,9 @@ class Stage {
     this.#seams = { clock, entropy, transport: memoryNetwork({ clock, entropy }) };
   }
 
-  static async open(seed = 0, map: ShardMap = first): Promise<Stage> {
+  static async open(seed = 0, map: ShardMap = first, { hasWriter = false } = {}): Promise<Stage> {
     const stage = new Stage(seed);
+    stage.hasWriter = hasWriter;
     for (const { id, nodes } of map.shards) for (const node of nodes) stage.disks.get(node)?.set(id, rowsOf(id));
     for (const name of names) await stage.start(name);
     return stage;
@@ -135,7 +139,20 @@ class Stage {
     const write = (change: () => unknown): Promise<void> =>
       this.#write(() => this.nodes.get(id) === life() && change());
     const wait = (): Promise<void> => this.wait(12);
+    const add = async (row: string, { shard }: JobContext): Promise<void> => {
+      await this.wait(80);
+      disk.get(shard?.id)?.push(row);
+    };
     return {
+      ...(this.hasWriter && { add: job({ writes: true, run: add }) }),
+      ignore: async () => undefined,
+      async *returnRows(_: unknown, { shard }: JobContext) {
+        yield* [];
+        return disk.get(shard?.id);
+      },
+      async *firstRow(_: unknown, { shard }: JobContext) {
+        yield disk.get(shard?.id)?.[0];
+      },
       async *read(_: unknown, { shard }: JobContext) {
         for (let at = 0; at < (disk.get(shard?.id)?.length ?? 0); at += 1) {
           yield disk.get(shard?.id)?.[at];
@@ -397,5 +414,59 @@ describe('Shards that move', () => {
     await expect(move(['a', 'z'])).rejects.toThrow(/no node "z"/);
     await move(['a', 'c']);
     await expect(move(['a', 'd'])).rejects.toThrow(/Plan again/);
+  });
+});
+
+describe('The only replica of a shard', () => {
+  const single = { version: 1, shards: [{ id: 0, nodes: ['a'] }] };
+
+  it.each([
+    [{ import: 'ignore' }, /has 0 of 9 rows or bytes/],
+    [{ export: 'returnRows' }, /yield it instead/],
+    [{ export: 'firstRow', check: 'count' }, /gives 1, but 3 at the source/],
+    [{ check: 'ignore' }, /returns nothing/],
+  ])('stays, and takes writes again, if its copy with %o fails the check', async (options, why) => {
+    const stage = await Stage.open(0, single, { hasWriter: true });
+    const service = await stage.service(single);
+    await expect(stage.run(stage.moveTo(service, ['b'], options))).rejects.toThrow(why);
+    await stage.run(service.cluster.call('add', 'new', { shard: 0 }));
+    await stage.run(stage.moveTo(service, ['b'], { check: 'count' }));
+    expect(stage.disks.get('b')?.get(0)).toEqual([...rowsOf(0), 'new']);
+  });
+
+  it.each([8, 16, 22, 28, 34, 38, 42, 46])(
+    'keeps every acknowledged write if the mover crashes at step %i',
+    async (step) => {
+      const stage = await Stage.open(step, single, { hasWriter: true });
+      const [mover, writer] = [await stage.service(single), await stage.service(single)];
+      const state = { steps: 0, isOver: false };
+      const acknowledged = rowsOf(0);
+      const add = (row: string) => writer.cluster.call('add', row, { shard: 0 }).then(() => acknowledged.push(row));
+      const writing = (async () => {
+        for (let row = 0; !state.isOver; row += 1)
+          await add(`w${row}`).catch(({ code }: ClusterError) => (assert.equal(code, 'unavailable'), stage.wait(20)));
+      })();
+      const crashed = new Promise(
+        (resolve) => (stage.onStep = () => void (++state.steps === step && resolve(mover.crash()))),
+      );
+      await stage.run(Promise.race([crashed, stage.moveTo(mover, ['b'])]));
+      await stage.clock.pass(200);
+      await stage.run(stage.moveTo(await stage.service(single), ['b']));
+      state.isOver = true;
+      await stage.run(writing.then(() => add('last')));
+      expect(await stage.run(read(writer))).toEqual(acknowledged.sort());
+    },
+  );
+
+  it.each([1, 2])('is not left out if only the own map of version %i has it', async (version) => {
+    const newer = { version, shards: [...single.shards, { id: 1, nodes: ['a'] }] };
+    const stage = await Stage.open(0, newer);
+    await stage.run(stage.moveTo(await stage.service(single), ['a']));
+    const service = await stage.service(newer);
+    expect(await stage.run(service.cluster.followShards())).toEqual(newer);
+    await expect(stage.run(read(service))).rejects.toThrow(/not in the stored shard map/);
+    const map = { ...newer, version: 2 };
+    await stage.run(service.cluster.moveShards({ from: map, map, moves: [] }, jobs));
+    expect(await stage.run(read(service))).toEqual([0, 1].flatMap(rowsOf));
   });
 });

@@ -347,8 +347,10 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   /** `scatter` with rows in one order, in which each job must yield them. */
   merge<Row = unknown>(job: string, args?: unknown, options: MergeOptions<Row> = {}): RowStream<Row> {
     checkRequest('merge', job, options);
-    const { by, compare, direction, nulls, locale, ...rest } = options;
-    const given = Object.entries({ by, compare, direction, nulls, locale }).filter(([, value]) => value !== undefined);
+    const { by, compare, direction, nulls, locale, unique, ...rest } = options;
+    const given = Object.entries({ by, compare, direction, nulls, locale, unique }).filter(
+      ([, value]) => value !== undefined,
+    );
     return this.scatter<Row>(job, args, { ...rest, merge: Object.fromEntries(given) as MergeBy<Row> });
   }
 

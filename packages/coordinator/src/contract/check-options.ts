@@ -220,6 +220,7 @@ const mergeBy: Rules<MergeBy<unknown>> = {
   locale: { holds: isLocale, is: 'a language tag, e.g. "de" or "sv-SE"' },
   direction: oneOf('asc', 'desc'),
   nulls: oneOf('first', 'last'),
+  unique: aSwitch,
 };
 const sortField: Rules<SortField> = {
   field: anything,

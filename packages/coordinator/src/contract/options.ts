@@ -279,8 +279,14 @@ export type { Collation } from '@muster/rexi';
  * Merges the rows of all parts into one ordered stream. Each part must already yield its rows in this order. Give `by`, a field or several,
  * or `compare`, a comparison function. Without both, the rows themselves are the keys.
  */
-export type MergeBy<T> = Pick<Sorting, 'direction'> &
-  (
+export type MergeBy<T> = Pick<Sorting, 'direction'> & {
+  /**
+   * Declares that no two rows are equal in this order, also across shards. A bookmark or token then holds one position, and every shard gets
+   * the same `ctx.startAfter`: the caller's last row, which may be of another shard. A tie, or a row that is not behind that one, ends the
+   * request with `bad_options`. With `partial`, later pages do not bring back the rows of a missing shard. Default: a position for each shard.
+   */
+  readonly unique?: boolean;
+} & (
     | (Omit<Sorting, 'direction'> & {
         /**
          * The field to order by, or several. The other options are the defaults of each. Absent: the rows themselves are the keys.

@@ -82,6 +82,8 @@ export interface Position {
 export interface Bookmark {
   /** Parts that have delivered a row. All other parts start from the beginning. */
   readonly parts: readonly Position[];
+  /** Names the order of a `unique` merge. There is one position then, which holds for all parts. */
+  readonly unique?: string;
 }
 
 /** What `groups` returns. */

@@ -1,10 +1,11 @@
-import { ClusterError, pause } from '@muster/base';
+import { ClusterError, pause, shown } from '@muster/base';
 import type { StoredMap } from '@muster/rexi';
-import { storedPart } from '@muster/rexi';
+import { isSameValue, storedPart } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { followInterval, packMap, unpackMap } from '../hub/map-follower.ts';
 import { callAt } from '../operations/call.ts';
 import { streamAt } from '../operations/scatter.ts';
+import type { PartSpec } from '../placement/placement.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 import type { Shard } from '../placement/shard-map.ts';
 import { Claim } from './claim.ts';
@@ -12,11 +13,13 @@ import type { MoveOptions, MoveProgress, MoveResult } from './options.ts';
 import { checkMove } from './options.ts';
 import type { Copy, NodeSteps } from './steps.ts';
 import { keyOf, stepsOf } from './steps.ts';
+import { WriteGuard } from './write-guard.ts';
 
 // A move from top to bottom. A node records each order before it answers, so the next mover can begin anywhere.
 //
 //   claim    each node, with a greater term         it says what it has, and refuses earlier movers
-//   copy     retire, drop, import …, hold           nobody reads the replica until it is held
+//   freeze   the shard, and wait for its writers    until its old replicas are retired, jobs that write are refused
+//   copy     retire, drop, import …, check, hold    nobody reads the replica until it is held
 //   switch   store the map at each node             services learn it from any of them
 //   drop     retire, wait for readers, drop, forget a service that still asks is refused, and fetches the map
 
@@ -91,10 +94,23 @@ class Move {
     });
     this.#checkJobs(copies, nodes);
     this.#total = copies.length + nodes.flatMap(({ drop }) => drop).length;
-    await this.#atEach(nodes, ({ node, adopt }) => claim.order(node, { do: 'hold', shards: adopt }));
-    await this.#each(copies, concurrency, (copy) => this.#copy(copy));
+    const guard = new WriteGuard(claim);
+    try {
+      // The pieces of a split shard may share its data.
+      await this.#atEach(nodes, ({ node, forget }) => guard.freeze(node, forget));
+      await this.#atEach(nodes, ({ node, adopt }) => claim.order(node, { do: 'hold', shards: adopt }));
+      await this.#each(copies, concurrency, async (copy) => {
+        await this.#freeze(guard, copy, nodes);
+        await this.#copy(copy);
+      });
+    } catch (error) {
+      await guard.undo();
+      throw error;
+    }
     await this.#switch(nodes, { term: claim.term, bytes: packMap(this.#plan.map, codec) });
     if (nodes.some(({ forget }) => forget.length > 0)) await this.#awaitFollowers();
+    await this.#atEach(nodes, (steps) => this.#retire(steps));
+    await this.#atEach(nodes, ({ node }) => guard.thaw(node));
     await this.#atEach(nodes, (steps) => this.#clear(steps));
     return { copied: copies.length, dropped: this.#done - copies.length, left: [...claim.absent].sort() };
   }
@@ -103,9 +119,18 @@ class Move {
   #checkJobs(copies: readonly Copy[], nodes: readonly NodeSteps[]): void {
     if (copies.length === 0 && nodes.every(({ drop }) => drop.length === 0)) return;
     const { jobs } = this.#coordinator.current().members;
-    for (const name of ['export', 'import', 'drop'] as const) {
+    for (const name of ['export', 'import', 'drop', 'check'] as const) {
       const job = this.#options[name];
-      if (!jobs.has(job)) throw new ClusterError('unknown_job', `${name} names the job "${job}", which no node has.`);
+      if (job !== undefined && !jobs.has(job))
+        throw new ClusterError('unknown_job', `${name} names the job "${job}", which no node has.`);
+    }
+  }
+
+  async #freeze(guard: WriteGuard, { shard, sources }: Copy, nodes: readonly NodeSteps[]): Promise<void> {
+    for (const { node, drop } of nodes) {
+      if (!guard.guards(node) || !(shard.nodes.includes(node) || drop.includes(shard))) continue;
+      const freeze = (): Promise<void> => guard.freeze(node, [keyOf(shard)]).then(() => this.#awaitReaders(node));
+      await (sources.includes(node) ? freeze() : this.#claim.ifThere(node, freeze));
     }
   }
 
@@ -128,22 +153,65 @@ class Move {
 
   /** Returns the error of the source, and throws any other. */
   async #transfer(shard: Shard, source: string, node: string): Promise<ClusterError | undefined> {
-    const { id, range } = shard;
-    const parts = [{ shard: id, value: this.#coordinator.codec.pack(storedPart(id, range)), nodes: [source] }];
+    const [original, copy] = [this.#partAt(shard, source, 0), this.#partAt(shard, node)];
+    let rows = 0;
+    this.#tell({ step: 'copy', shard: shard.id, node, rows });
+    const size = await this.#export(original, async (batch) => {
+      for (const some of this.#fitting(batch)) await this.#call('import', shard, node, { rows: some, last: false });
+      rows += batch.length;
+      this.#tell({ step: 'copy', shard: shard.id, node, rows });
+    });
+    if (size instanceof Error) return size;
+    await this.#call('import', shard, node, { rows: [], last: true });
+    await this.#check(original, copy, size);
+    return undefined;
+  }
+
+  /** Returns the size of the export, or its error. */
+  async #export(part: PartSpec, take?: (rows: readonly unknown[]) => Promise<void>): Promise<number | ClusterError> {
+    let size = 0;
+    let returned: unknown;
+    const onReturn = (packed: Uint8Array): void => {
+      if (size === 0 && packed.length > 0) returned = this.#coordinator.readingCodec.large().unpack(packed);
+    };
     const options = { signal: this.#signal, timeout: Infinity, retry: once };
-    await using stream = streamAt(this.#coordinator, this.#options.export, undefined, options, { parts });
+    await using stream = streamAt(this.#coordinator, this.#options.export, undefined, options, {
+      parts: [part],
+      onReturn,
+    });
     const batches = stream.batches()[Symbol.asyncIterator]();
-    for (let rows = 0; ;) {
-      this.#tell({ step: 'copy', shard: id, node, rows });
+    for (;;) {
       const next = await batches.next().catch((error: ClusterError) => error);
       if (next instanceof Error) return next;
       if (next.done === true) break;
-      for (const some of this.#fitting(next.value))
-        await this.#call('import', shard, node, { rows: some, last: false });
-      rows += next.value.length;
+      for (const row of next.value) size += lengthOf(row) ?? 1;
+      await take?.(next.value);
     }
-    await this.#call('import', shard, node, { rows: [], last: true });
-    return undefined;
+    return size === 0 && lengthOf(returned)
+      ? badCopy(part, 'the export has returned its data; yield it instead')
+      : size;
+  }
+
+  /** @throws ClusterError `incomplete` if the copy differs from the original, whose export had this size */
+  async #check(original: PartSpec, copy: PartSpec, size: number): Promise<void> {
+    const { check } = this.#options;
+    if (check === undefined) {
+      const found = await this.#export(copy);
+      // Without rows, an import may have created nothing that an export could open.
+      if (found instanceof Error && (size > 0 || found.code !== 'job_failed')) throw found;
+      if (found instanceof Error || found >= size) return;
+      throw badCopy(
+        copy,
+        `its export has ${found} of ${size} rows or bytes. Correct the import, or compare replicas with the option check`,
+      );
+    }
+    const [expected, found] = [await this.#run(check, original), await this.#run(check, copy)];
+    if (expected === undefined) throw badCopy(original, `"${check}" returns nothing; return counts or a checksum`);
+    if (!isSameValue(expected, found))
+      throw badCopy(
+        copy,
+        `"${check}" gives ${shown(found)}, but ${shown(expected)} at the source. Correct export and import, and declare the jobs that write`,
+      );
   }
 
   #fitting(rows: readonly unknown[]): (readonly unknown[])[] {
@@ -167,10 +235,13 @@ class Move {
     this.#coordinator.follower.follow();
   }
 
-  async #clear({ node, forget, drop }: NodeSteps): Promise<void> {
+  async #retire({ node, forget, drop }: NodeSteps): Promise<void> {
     if (forget.length > 0) await this.#claim.order(node, { do: 'forget', shards: forget });
+    if (drop.length > 0) await this.#claim.order(node, { do: 'retire', shards: drop.map(keyOf) });
+  }
+
+  async #clear({ node, drop }: NodeSteps): Promise<void> {
     if (drop.length === 0) return;
-    await this.#claim.order(node, { do: 'retire', shards: drop.map(keyOf) });
     await this.#awaitReaders(node);
     for (const shard of drop) {
       await this.#call('drop', shard, node);
@@ -189,12 +260,17 @@ class Move {
     while ((await this.#claim.order(node, { do: 'readers' })) !== 0) await this.#wait({ node });
   }
 
-  async #call(job: 'import' | 'drop', { id, range }: Shard, node: string, args?: unknown): Promise<void> {
-    const value = this.#coordinator.codec.pack(storedPart(id, range, this.#claim.term));
+  async #call(job: 'import' | 'drop', shard: Shard, node: string, args?: unknown): Promise<void> {
+    await this.#run(this.#options[job], this.#partAt(shard, node), args);
+  }
+
+  #run(job: string, part: PartSpec, args?: unknown): Promise<unknown> {
     const options = { signal: this.#signal, timeout: Infinity, retry: once };
-    await callAt(this.#coordinator, this.#options[job], args, options, {
-      parts: [{ shard: id, value, nodes: [node] }],
-    });
+    return callAt(this.#coordinator, job, args, options, { parts: [part] });
+  }
+
+  #partAt({ id, range }: Shard, node: string, term = this.#claim.term): PartSpec {
+    return { shard: id, value: this.#coordinator.codec.pack(storedPart(id, range, term)), nodes: [node] };
   }
 
   async #atEach(nodes: readonly NodeSteps[], work: (steps: NodeSteps) => Promise<unknown>): Promise<void> {
@@ -234,4 +310,14 @@ class Move {
       throw new ClusterError('cancelled', 'A callback of the caller has thrown.', { cause });
     }
   }
+}
+
+/** Bytes, characters or elements of a chunk, since a copy may be cut into other chunks. Undefined: it is one row. */
+function lengthOf(row: unknown): number | undefined {
+  return typeof row === 'string' || row instanceof Uint8Array || Array.isArray(row) ? row.length : undefined;
+}
+
+function badCopy({ shard, nodes: [node] }: PartSpec, why: string): ClusterError {
+  const text = `The copy of shard ${shard} has failed its check, so its replicas stay where they are: ${why}.`;
+  return new ClusterError('incomplete', text, { shard, node, detail: 'copy' });
 }

@@ -15,6 +15,11 @@ export interface MoveOptions {
   readonly import: string;
   /** Removes a replica, also half of one or none. It runs before each import too. */
   readonly drop: string;
+  /**
+   * A function that sums up a replica as your queries see it, e.g. by counts and a checksum. It runs at the source and at the copy, and the
+   * move fails with `incomplete` if the values differ. Default: the copy is exported, and must not be smaller than the source's export.
+   */
+  readonly check?: string;
   /** How many replicas are copied at a time. Default: 2. */
   readonly concurrency?: number;
   /** Shards that you have loaded yourself at all their nodes of the new map. They are not copied. */
@@ -24,7 +29,7 @@ export interface MoveOptions {
 }
 
 export interface MoveProgress {
-  /** `wait`: for another mover, for services to learn of a split, or for jobs that still read a retired replica at `node`. */
+  /** `wait`: for another mover, for services to learn of a split, or for jobs that still read a retired replica or write to a moving one at `node`. */
   readonly step: 'wait' | 'copy' | 'switch' | 'drop';
   readonly shard?: number | string;
   readonly node?: string;
@@ -46,6 +51,7 @@ const rules: Rules<MoveOptions> = {
   export: aText,
   import: aText,
   drop: aText,
+  check: aText,
   concurrency: anInteger(1, 64),
   loaded: { holds: Array.isArray, is: 'a list of shard ids' },
   onProgress: aFunction,

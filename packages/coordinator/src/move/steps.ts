@@ -9,6 +9,7 @@ import type { Shard, ShardMap } from '../placement/shard-map.ts';
 export interface Stock {
   readonly held: readonly string[] | undefined;
   readonly stale: readonly string[];
+  readonly guardsWrites?: boolean;
 }
 
 export interface Copy {
@@ -54,12 +55,26 @@ export function stepsOf(situation: Situation): { readonly copies: Copy[]; readon
     const drop = plan.map.shards.filter((shard) => known.has(keyOf(shard)) && !shard.nodes.includes(node));
     return { node, adopt, drop, forget: [...known].filter((key) => !keys.has(key)) };
   });
+  const isWritten = [...stocks.values()].some(({ guardsWrites }) => guardsWrites === true);
+  const current = currentNodes(plan.from, situation.stored);
   const copies = plan.map.shards.flatMap((shard) => {
-    const sources = [...whole].flatMap(([node, held]) => (held.has(keyOf(shard)) ? node : []));
+    const holders = [...whole].flatMap(([node, held]) => (held.has(keyOf(shard)) ? node : []));
+    // A replica outside the current map has missed the writes since it was made.
+    const mayLag = isWritten && !situation.loaded.includes(shard.id);
+    const sources = mayLag ? holders.filter((node) => current.get(keyOf(shard))?.includes(node)) : holders;
     if (sources.length === 0) throw noReplica(shard.id, 'no node that is up has a whole one');
-    return shard.nodes.filter((node) => !sources.includes(node)).map((node) => ({ shard, node, sources }));
+    // A write may have reached only the replica that will be dropped, so that is the one to copy.
+    const leaving = mayLag ? sources.filter((node) => !shard.nodes.includes(node)) : [];
+    return shard.nodes
+      .filter((node) => !sources.includes(node))
+      .map((node, i) => ({ shard, node, sources: i < leaving.length ? leaving.slice(i, i + 1) : sources }));
   });
   return { copies, nodes };
+}
+
+/** The nodes to which requests for each shard go before the switch. */
+function currentNodes(from: ShardMap, stored: ShardMap | undefined): Map<string, readonly string[]> {
+  return new Map([...from.shards, ...(stored?.shards ?? [])].map((shard) => [keyOf(shard), shard.nodes]));
 }
 
 export function keyOf({ id }: Shard): string {

@@ -35,7 +35,7 @@ export function scatter<Row>(
   options: ScatterOptions<Row>,
 ): RowStream<Row> {
   checkRequest('scatter', job, options);
-  const startAfter = bookmarkIn(options.startAfter, job, coordinator);
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator, options.merge);
   const parts = coordinator.placement.of(options);
   return scatterOver(coordinator, job, args, options, { parts, startAfter });
 }
@@ -81,7 +81,7 @@ export function cover<Row>(
   options: CoverOptions<Row>,
 ): RowStream<Row> {
   checkRequest('cover', job, options);
-  const startAfter = bookmarkIn(options.startAfter, job, coordinator);
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator, options.merge);
   const { exclusive = false, race = !exclusive } = options;
   const parts = coordinator.placement.overlapping(options.prefer);
   return scatterOver(coordinator, job, args, { ...options, race }, { parts, startAfter });
@@ -129,9 +129,9 @@ export function streamAt<Row>(
   job: string,
   args: unknown,
   options: StreamOptions,
-  { parts, after, startAfter }: RequestTarget & Pick<RequestSpec<Row>, 'startAfter'>,
+  { parts, after, startAfter, onReturn }: RequestTarget & Pick<RequestSpec<Row>, 'startAfter' | 'onReturn'>,
 ): RowStream<Row> {
   const { limit = Infinity } = options;
-  const overrides = { parts, after, stream: true, single: true, limit, startAfter };
+  const overrides = { parts, after, stream: true, single: true, limit, startAfter, onReturn };
   return new RowStream(startRequest<Row>(coordinator, job, args, options, overrides), undefined, coordinator);
 }

@@ -158,6 +158,15 @@ export class AttemptPlan {
     return [{ do: 'bury', ordinal }];
   }
 
+  /** The attempt was stopped or refused because parts take turns. That is no failure, so its node is asked again. */
+  postponed(ordinal: number): PlanEffect[] {
+    if (!this.#forget(ordinal) || this.#over) return [];
+    this.#untried.unshift(this.#nodes[ordinal] as string);
+    if (this.#chosen !== ordinal) return this.#live.length > 0 ? [] : [{ do: 'rest', retry: 2 }];
+    this.#chosen = undefined;
+    return this.#castNext();
+  }
+
   /** Whether this error of the chosen attempt would end the part. */
   wouldEndWith(error: ClusterError): boolean {
     if (this.#isFinal(error) || (this.#handed && !this.#resumable) || this.#hasLostObjects(error)) return true;

@@ -70,6 +70,7 @@ export interface AttemptOptions<P extends TriedPart> {
   /** The trace of the cast of a counter. */
   readonly trace: (counter: number) => Trace | undefined;
   readonly events: AttemptEvents<P>;
+  readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
 }
 
 /**
@@ -99,6 +100,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #lastRead: { readonly count: number; readonly size: number } = nothing;
   /** The batch that was read last. */
   lastBatch: { readonly bytes: Uint8Array; readonly count: number } | undefined;
+  /** Whether it was stopped to make room. Its rows count, but the part may have more. */
+  wasStopped = false;
   /** Whether `lastBatch` is kept. */
   keeps = false;
   #acked: Window = closed;
@@ -137,6 +140,12 @@ export class Attempt<P extends TriedPart> implements CastHandler {
 
   get hasRows(): boolean {
     return this.#batches.length > 0;
+  }
+
+  /** Whether the job is out of credit, or may be with its next row. */
+  get isAhead(): boolean {
+    const { rows, bytes } = this.#window;
+    return this.received - this.#acked.rows >= rows || 2 * (this.#receivedBytes - this.#acked.bytes) >= bytes;
   }
 
   /** The rows of the next batch. Most are decoded only now, since nobody may ever read them. */
@@ -230,10 +239,11 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#complete();
   }
 
-  last(rows: number): void {
+  last(rows: number, value?: Uint8Array): void {
     if (rows !== this.received) {
       throw new ProtocolError(CloseCode.badState, `The peer ended after ${rows} rows, of which ${this.received} came.`);
     }
+    if (value !== undefined) this.#options.onReturn?.(value);
     this.#complete();
   }
 

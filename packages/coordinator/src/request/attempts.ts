@@ -28,6 +28,8 @@ export interface AttemptsEvents {
   changed(part: Part, attempt: PartAttempt): void;
   /** Whether the rows of the failed attempt are still delivered. `failed` is called after them. */
   outlasts(part: Part, attempt: PartAttempt, error: ClusterError): boolean;
+  /** Whether the failed attempt has only come before its turn. */
+  mayWait(attempt: PartAttempt, error: ClusterError): boolean;
   /** An attempt has failed. Its undelivered rows are void. */
   lost(part: Part, attempt: PartAttempt): void;
   /** No replica of the part is left to try. */
@@ -178,6 +180,23 @@ export class Attempts {
     this.#record?.ended(attempt, 'answered');
     this.finish(part);
     this.perform(part, part.plan.complete(attempt.ordinal));
+  }
+
+  /** Ends the job of a started attempt to free its executor. The rows that have arrived are still read. */
+  stop(attempt: PartAttempt): void {
+    this.options.request.stats.cancelled += 1;
+    attempt.state = 'complete';
+    attempt.wasStopped = true;
+    this.#toKill.push(attempt);
+    this.#sendKills();
+  }
+
+  /** Asks again for a part whose attempt had to leave the executors to others. */
+  postpone(part: Part, attempt: PartAttempt): void {
+    this.#record?.ended(attempt, 'cancelled');
+    part.remove(attempt);
+    if (part.attempt === attempt) part.attempt = undefined;
+    this.perform(part, part.plan.postponed(attempt.ordinal));
   }
 
   /** All rows that arrived before the failure were read. */
@@ -366,6 +385,7 @@ export class Attempts {
       constants,
       batches: windows.batches,
       memory: windows,
+      onReturn: request.spec.onReturn,
       clock,
       ref: (counter) => incarnation.ref(counter),
       trace: (counter) => trace && traceOf(trace, counter),
@@ -417,6 +437,7 @@ export class Attempts {
 
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
+    if (this.options.events.mayWait(attempt, error)) return this.postpone(part, attempt);
     part.failed = attempt;
     const { count = 0, first = attempt.counter } = part.failures ?? {};
     if (verdictOf(error) === 'failed') part.failures = { count: count + 1, first };

@@ -1,4 +1,4 @@
-import { badOptions } from '@muster/base';
+import { badOptions, isObject } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { isSameValue } from '@muster/rexi';
 import { repack } from '@muster/store';
@@ -38,6 +38,7 @@ export function bookmarkOf(
   startAfter: Bookmark | undefined,
   codec: ValueCodec,
 ): Bookmark {
+  if (startAfter?.unique !== undefined) return uniqueBookmark(startAfter.parts[0]?.after, startAfter.unique, codec);
   const parts = [...marks].flatMap(([{ spec }, mark]): Position[] => {
     const position = mark === undefined ? positionOf(spec, startAfter, codec) : { after: rowAt(mark, codec) };
     if (position === undefined) return [];
@@ -54,6 +55,35 @@ export function bookmarkOf(
     (position) => handedDown(position, asked, unplaced, read) ?? remaindersOf(position, asked, map, read),
   );
   return { parts: [...parts, ...others].map((position) => keepable(position, codec)) };
+}
+
+/** The bookmark of a unique merge with this fingerprint. */
+export function uniqueBookmark(after: unknown, unique: string, codec: ValueCodec): Bookmark {
+  return { parts: [keepable({ shard: '*', after }, codec)], unique };
+}
+
+/** The position that holds for all parts. Undefined: each has its own. */
+export function commonPosition(bookmark: Bookmark | undefined): Position | undefined {
+  return bookmark?.unique === undefined ? undefined : bookmark.parts[0];
+}
+
+/** Whether parts have delivered rows, and yet each is where it began. The next page would then be the same again. */
+export function standsStill(
+  marks: ReadonlyMap<Part, Mark | undefined>,
+  startAfter: Bookmark,
+  codec: ValueCodec,
+): boolean {
+  const read = [...marks].flatMap(([{ spec }, mark]) => (mark === undefined ? [] : { spec, mark }));
+  return (
+    read.length > 0 &&
+    read.every(({ spec, mark }) => isAt(rowAt(mark, codec), positionOf(spec, startAfter, codec)?.after))
+  );
+}
+
+/** A position from a token may have only some fields of its row. */
+function isAt(row: unknown, after: unknown): boolean {
+  const isRecord = isObject(row) && isObject(after) && Object.getPrototypeOf(after) === Object.prototype;
+  return after !== undefined && isSameValue(row, isRecord ? { ...row, ...after } : after);
 }
 
 /** A shard, or the part of one that a request asks. */
@@ -123,7 +153,7 @@ export function positionOf(
   bookmark: Bookmark | undefined,
   codec: ValueCodec,
 ): { readonly after: unknown } | undefined {
-  if (bookmark === undefined) return undefined;
+  if (bookmark === undefined || bookmark.unique !== undefined) return commonPosition(bookmark);
   const range = rangeOf(spec, codec);
   const same = bookmark.parts.find((position) => isSame(position, { shard: spec.shard, range }));
   if (range === undefined || (same !== undefined && isSameValue(same.range ?? range, range))) return same;

@@ -14,6 +14,8 @@ export interface IntakeOptions<T> {
   readonly parts: readonly Part[];
   /** The order of the rows. Absent: rows are delivered as they arrive. */
   readonly merge: RowOrder<T> | undefined;
+  /** The position behind which all rows of a unique merge must be. */
+  readonly start?: { readonly after: unknown } | undefined;
   /** Wraps each value for the caller. Absent: bare values. Cannot be combined with `merge`. */
   readonly replyFormat?: ReplyFormat<T> | undefined;
   /** Keeps the rows of a part until the part is complete. Absent: rows are delivered as they arrive. */
@@ -36,6 +38,10 @@ export class Intake<T> {
   #reports: T[] = [];
   /** The part of each row of the last step, if parts are resumable. */
   #origins: Part[] = [];
+  /** The last row of the steps before, in a unique merge. */
+  #lastMark: Mark | undefined;
+  /** The key of the last row that a unique merge has taken. */
+  #lastKey: unknown;
   /** Whether `#origins` is recorded. */
   tracksOrigins = false;
   /** Whether the last step moved rows into the part buffer. There may be more, even if the step returned none. */
@@ -48,6 +54,7 @@ export class Intake<T> {
   constructor(options: IntakeOptions<T>) {
     this.#options = options;
     this.#lastParts = options.parts;
+    this.#lastKey = options.start && options.merge?.keys([options.start.after as T])[0];
     this.#heads = options.merge && new Heads<Part, unknown>(options.merge);
     this.#inHeads = options.merge && new Set();
   }
@@ -88,7 +95,16 @@ export class Intake<T> {
     return new Map([...taken].map(([part, rows]) => [part, part.markAfter(rows)]));
   }
 
+  /** The caller's last row of a unique merge, if it has consumed this many rows of the last step. */
+  lastMark(consumed: number = this.#origins.length): Mark | undefined {
+    const part = this.#origins[consumed - 1];
+    return (
+      part?.markAfter(this.#origins.filter((origin, at) => origin === part && at < consumed).length) ?? this.#lastMark
+    );
+  }
+
   #begin(): void {
+    if (this.#options.merge?.isUnique === true) this.#lastMark = this.lastMark();
     this.#origins = [];
     this.#lastParts = [...this.#options.parts];
     for (const part of this.#lastParts) part.settle();
@@ -105,6 +121,9 @@ export class Intake<T> {
   forget(part: Part): void {
     part.attempt = undefined;
     part.drop();
+    // Rows may have been inserted between the part's last row and the caller's.
+    const mark = this.#options.merge?.isUnique === true ? this.lastMark() : undefined;
+    if (mark !== undefined) part.skipTo(mark);
     this.#options.partBuffer?.forget(part);
     this.#read?.delete(part);
     if (this.#inHeads?.delete(part) === true) this.#heads?.remove(part);
@@ -148,11 +167,16 @@ export class Intake<T> {
 
   /** Returns rows in order, as long as every unfinished part has a row to compare. */
   #takeInOrder(heads: Heads<Part, unknown>, max: number): T[] {
-    const { parts } = this.#options;
+    const { parts, merge } = this.#options;
+    const unique = merge?.isUnique === true ? merge : undefined;
     if (!parts.every((part) => this.#showHead(heads, part))) return [];
     const rows: T[] = [];
     for (let top = heads.top(); top !== undefined && rows.length < max; top = heads.top()) {
       const part = top.source;
+      if (unique !== undefined) {
+        unique.checkUnique(top.key, this.#lastKey, part.spec.shard);
+        this.#lastKey = top.key;
+      }
       rows.push(part.head as T);
       if (this.tracksOrigins) this.#origins.push(part);
       part.advance();
@@ -163,6 +187,11 @@ export class Intake<T> {
         if (!part.over) break;
       }
     }
+    if (unique === undefined || rows.length === 0) return rows;
+    // If the page ends here, the next one would leave out a row that ties with the last.
+    const next = heads.top();
+    if (next !== undefined) unique.checkUnique(next.key, this.#lastKey, next.source.spec.shard);
+    this.#lastKey = unique.snapshot(this.#lastKey);
     return rows;
   }
 

@@ -3,13 +3,21 @@ import { ClusterError, isObject, shown, survivesJson } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { MergeBy } from '../contract/options.ts';
 import type { Bookmark, Position } from '../contract/results.ts';
+import { fingerprintOf, namesOf } from './row-order.ts';
 
 /** What bookmarks need of their coordinator. */
 export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know. */
   pageKey(): Buffer;
+}
+
+interface Opened extends Pick<Bookmark, 'parts'> {
+  /** The fingerprint of its merge. Undefined: it fits any order. */
+  readonly order: string | undefined;
+  readonly isUnique: boolean;
 }
 
 /**
@@ -24,15 +32,29 @@ export function keepable(position: Position, codec: ValueCodec): Position {
   return kept as object as Position;
 }
 
-/** The bookmark in a checked `startAfter`. @throws ClusterError `bad_options` if it was changed */
-export function bookmarkIn(
+/** The bookmark in a checked `startAfter`. @throws ClusterError `bad_options` if it was changed, or is from another order */
+export function bookmarkIn<T>(
   given: Bookmark | string | null | undefined,
   job: string,
   keeper: BookmarkKeeper,
+  merge?: MergeBy<T>,
 ): Bookmark | undefined {
   if (given === undefined || given === null) return undefined;
-  if (typeof given === 'string') return openToken(given, job, keeper);
-  return { parts: given.parts.map((part) => unpacked(part, job, keeper.readingCodec)) };
+  const { parts, order, isUnique }: Opened =
+    typeof given === 'string'
+      ? openToken(given, job, keeper)
+      : {
+          parts: given.parts.map((part) => unpacked(part, job, keeper.readingCodec)),
+          order: given.unique,
+          isUnique: given.unique !== undefined,
+        };
+  if (order === undefined || (!isUnique && merge === undefined)) return { parts };
+  if (merge !== undefined && order === fingerprintOf(merge)) {
+    if (!isUnique) return { parts };
+    if (merge.unique === true && parts.length === 1) return { parts, unique: order };
+  }
+  const text = `startAfter is from a merge in another order; pass the same by, direction, nulls, compare and unique for every page, or start again without it.`;
+  throw new ClusterError('bad_options', text, { job, detail: 'token' });
 }
 
 function unpacked(
@@ -55,27 +77,37 @@ function unpacked(
   return { shard, ...(range && { range }), after };
 }
 
-const tokenVersion = 1;
+/** Earlier releases refuse the second. They would take its position for that of one shard. */
+const versions = { perShard: 1, unique: 2 };
 const tagBytes = 16;
 
 /**
  * A version, a tag, and the encrypted positions. The tag authenticates them and the job, and is also the cipher's start value (SIV).
- * `fields`: all that is kept of each row.
+ * `fields`: all that is kept of each row. The first position ends with the fingerprint of the order, which earlier releases ignore.
  */
-export function tokenOf(
-  { parts }: Bookmark,
+export function tokenOf<T>(
+  { parts, unique }: Bookmark,
   fields: readonly string[] | undefined,
   job: string,
   keeper: BookmarkKeeper,
+  merge?: MergeBy<T>,
 ): string {
-  const list = parts.map(({ shard, range, after }) => [shard, range, fields ? picked(after, fields, job) : after]);
+  const version = unique === undefined ? versions.perShard : versions.unique;
+  const keys = unique === undefined || merge === undefined ? [] : namesOf(merge);
+  const kept = (row: unknown): unknown => {
+    if (keys.length === 0 || Array.isArray(row)) return fields ? picked(row, fields, job) : row;
+    return { ...picked(row, keys, job), ...(fields && picked(row, fields, job)) };
+  };
+  const list = parts.map(({ shard, range, after }) => [shard, range, kept(after)]);
+  // One shard can be read in either direction from its position.
+  if (merge !== undefined && (unique !== undefined || list.length > 1)) list[0]?.push(fingerprintOf(merge));
   const plain = deflateRawSync(keeper.readingCodec.pack(list, 'the bookmark'));
   const key = keeper.pageKey();
-  const tag = tagOf(key, job, plain);
-  return Buffer.concat([Buffer.of(tokenVersion), tag, crypted(key, tag, plain)]).toString('base64url');
+  const tag = tagOf(key, version, job, plain);
+  return Buffer.concat([Buffer.of(version), tag, crypted(key, tag, plain)]).toString('base64url');
 }
 
-function picked(row: unknown, fields: readonly string[], job: string): unknown {
+function picked(row: unknown, fields: readonly string[], job: string): object {
   const isList = Array.isArray(fields) && fields.length > 0;
   const lacking = isList ? fields.filter((field) => !isObject(row) || !Object.hasOwn(row, field)) : [fields];
   if (lacking.length === 0)
@@ -84,21 +116,28 @@ function picked(row: unknown, fields: readonly string[], job: string): unknown {
   throw new ClusterError('bad_options', text, { job });
 }
 
-function openToken(token: string, job: string, keeper: BookmarkKeeper): Bookmark {
+function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
   const bytes = Buffer.from(token, 'base64url');
+  const version = Object.values(versions).find((known) => known === bytes[0]);
   // The decoder skips what it does not know, so several texts have the same bytes.
-  if (bytes[0] !== tokenVersion || bytes.length <= 1 + tagBytes || bytes.toString('base64url') !== token)
+  if (version === undefined || bytes.length <= 1 + tagBytes || bytes.toString('base64url') !== token)
     throw badToken(token, job);
   const key = keeper.pageKey();
   const tag = bytes.subarray(1, 1 + tagBytes);
   const plain = crypted(key, tag, bytes.subarray(1 + tagBytes));
-  if (!timingSafeEqual(tag, tagOf(key, job, plain))) throw badToken(token, job);
-  const list = keeper.readingCodec.unpack(inflateRawSync(plain)) as [Position['shard'], Position['range'], unknown][];
-  return { parts: list.map(([shard, range, after]) => ({ shard, ...(range && { range }), after })) };
+  if (!timingSafeEqual(tag, tagOf(key, version, job, plain))) throw badToken(token, job);
+  const list = keeper.readingCodec.unpack(inflateRawSync(plain)) as [
+    Position['shard'],
+    Position['range'],
+    unknown,
+    string?,
+  ][];
+  const parts = list.map(([shard, range, after]) => ({ shard, ...(range && { range }), after }));
+  return { parts, order: list[0]?.[3], isUnique: version === versions.unique };
 }
 
-function tagOf(key: Buffer, job: string, plain: Buffer): Buffer {
-  const mac = createHmac('sha256', key.subarray(0, 32)).update(JSON.stringify([tokenVersion, job]));
+function tagOf(key: Buffer, version: number, job: string, plain: Buffer): Buffer {
+  const mac = createHmac('sha256', key.subarray(0, 32)).update(JSON.stringify([version, job]));
   return mac.update(plain).digest().subarray(0, tagBytes);
 }
 

@@ -85,6 +85,8 @@ export class Part {
   #packed: PackedRows | undefined;
   /** The last row that was delivered before the last step. */
   #before: Mark | undefined;
+  /** The row of `skipTo`, until the part delivers one. */
+  #skipped: Mark | undefined;
 
   constructor(part: PartSpec, rank: number, spec: AttemptRules, cover?: Strand) {
     this.spec = part;
@@ -170,12 +172,18 @@ export class Part {
 
   /** The last delivered row. */
   get mark(): Mark | undefined {
-    return this.markAfter(this.#at - this.#from);
+    return this.#skipped ?? this.markAfter(this.#at - this.#from);
+  }
+
+  /** The next attempt continues after this row, which may be of another part. Only while no rows wait. */
+  skipTo(mark: Mark): void {
+    this.#skipped = mark;
   }
 
   /** Delivers the first waiting row. */
   advance(): void {
     this.#at += 1;
+    this.#skipped = undefined;
     this.plan.handedOn();
   }
 

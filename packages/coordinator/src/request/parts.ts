@@ -9,6 +9,7 @@ import type { PartSpec } from '../placement/placement.ts';
 import { resumeAdvice } from './attempt-plan.ts';
 import type { AttemptsEvents, AttemptsOwner, SentCast } from './attempts.ts';
 import { Attempts } from './attempts.ts';
+import { commonPosition } from './bookmark.ts';
 import { canCover, Covering } from './covering.ts';
 import { areLasting, retold, ScatterError } from './exit-error.ts';
 import { Intake } from './intake.ts';
@@ -16,6 +17,7 @@ import { PartTimeouts } from './part-timeouts.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
 import type { RequestSpec } from './request-spec.ts';
+import { Turns } from './turns.ts';
 
 /** A request, as its parts see it. */
 export interface PartsOwner<T> extends AttemptsOwner {
@@ -41,6 +43,8 @@ export class Parts<T> implements AttemptsEvents {
   #attempts: Attempts;
   /** Decides which of several overlapping parts answer. */
   #covering: Covering | undefined;
+  /** Undefined: there are no streams that could take turns. */
+  #turns: Turns | undefined;
   /** The first part that is not over, if parts do not overlap. */
   #firstOpen = 0;
   /** Failed attempts with rows that are still to be read. */
@@ -59,10 +63,21 @@ export class Parts<T> implements AttemptsEvents {
     const parts = (this.all = this.overlap ? [] : spec.parts.map((part, rank) => new Part(part, rank, spec)));
     this.#attempts = new Attempts({ incarnation, request, events: this, deadline, record });
     const exhausted = (part: Part, attempt: PartAttempt): void => {
+      if (attempt.wasStopped && attempt.received < rowsNeeded(spec)) {
+        this.#attempts.postpone(part, attempt);
+        return this.#endLate();
+      }
       this.#hasAnswer = true;
       this.#attempts.complete(part, attempt);
     };
-    this.intake = new Intake<T>({ parts, merge, replyFormat, partBuffer, exhausted });
+    this.intake = new Intake<T>({
+      parts,
+      merge,
+      start: commonPosition(spec.startAfter),
+      replyFormat,
+      partBuffer,
+      exhausted,
+    });
     if (spec.stream === false && messageTimeout === Infinity) return;
     const { clock, constants } = incarnation;
     const timedOut: Attempts['timedOut'] = (...what) => this.#attempts.timedOut(...what);
@@ -100,6 +115,17 @@ export class Parts<T> implements AttemptsEvents {
       this.#attempts.perform(part, part.plan.begin(stream, resumable));
     };
     if (this.overlap) return this.#cover(begin);
+    if (stream && this.all.length > 1)
+      this.#turns = new Turns({
+        parts: this.all,
+        isMerged: spec.merge !== undefined,
+        needed: rowsNeeded(spec),
+        mayInterrupt: resumable && spec.exclusive !== true && spec.escorts === undefined,
+        stop: (attempt) => {
+          this.#attempts.stop(attempt);
+          this.#request.wake();
+        },
+      });
     for (const part of this.all) {
       if (!partial || this.#incarnation.hasUp(part.spec.nodes)) begin(part);
       else void this.#beginLater(part, until, begin);
@@ -152,8 +178,13 @@ export class Parts<T> implements AttemptsEvents {
   changed(part: Part, attempt: PartAttempt): void {
     if (!part.counts) return this.#covering?.ready(part);
     part.attempt = attempt;
+    this.#turns?.arrived(attempt);
     this.intake.changed(part);
     this.#request.wake();
+  }
+
+  mayWait(attempt: PartAttempt, error: ClusterError): boolean {
+    return this.#request.spec.retry?.overloaded !== 0 && this.#turns?.mayWait(attempt, error) === true;
   }
 
   /** The caller has got rows. */
@@ -271,6 +302,10 @@ export class Parts<T> implements AttemptsEvents {
     this.#attempts.end(this.all, failure);
     for (const part of this.all) if (part.hasRows) this.#incarnation.release(part.unread);
   }
+}
+
+function rowsNeeded<T>({ limit, skip = 0 }: RequestSpec<T>): number {
+  return limit + skip;
 }
 
 function isDrained(attempt: PartAttempt): boolean {

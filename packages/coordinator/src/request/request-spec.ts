@@ -76,6 +76,8 @@ export interface RequestSpec<T> {
   readonly ofMap?: number | undefined;
   /** Called with the counters of its jobs whenever some were cast. */
   readonly onCast?: ((node: ClusterNode, counters: readonly number[]) => void) | undefined;
+  /** Gets what a generator has returned. The bytes are valid only during the call. */
+  readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
   /** Milliseconds for everything; Infinity: none. */
   readonly timeout: number;
   /** Milliseconds that an awaited part may be silent; Infinity: no limit. */
@@ -207,6 +209,7 @@ export function specOf<T>(
       single: overrides.single,
       limit: overrides.limit,
       skip: overrides.skip,
+      onReturn: overrides.onReturn,
       startAfter: overrides.startAfter,
       after: overrides.after,
       isOrder: overrides.isOrder,

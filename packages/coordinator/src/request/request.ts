@@ -11,13 +11,14 @@ import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
 import type { CastHandler } from '../session/casts.ts';
 import type { SentCast } from './attempts.ts';
 import { callBack } from './attempts.ts';
-import { bookmarkOf } from './bookmark.ts';
+import { bookmarkOf, rowAt, standsStill, uniqueBookmark } from './bookmark.ts';
 import { asClusterError, givesRows, retold } from './exit-error.ts';
 import type { PartAttempt } from './part.ts';
 import type { PartsOwner } from './parts.ts';
 import { Parts } from './parts.ts';
 import type { GatherStats, RequestOverrides, RequestSpec } from './request-spec.ts';
 import { specOf } from './request-spec.ts';
+import { fingerprintOf } from './row-order.ts';
 
 /** How far a plain call has come: it has its place; its node is up and has the job; its cast has left. */
 export type CallProgress = { readonly is: 'admitted' | 'ready' } | ({ readonly is: 'sent' } & SentCast);
@@ -177,7 +178,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
           await this.#incarnation.readTime.next();
         } else if (!this.#isDone() && !parts.hasDrained) await this.#news();
       }
-      if (this.#state.is !== 'over') this.#finish(parts.unanswered());
+      if (this.#state.is !== 'over') this.#finish(parts.unanswered() ?? this.#circle());
       if (this.#state.error !== undefined) throw this.#state.error;
       return undefined;
     } catch (error) {
@@ -216,8 +217,19 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     // Every part that delivered a row has answered.
     for (const { attempt, plan } of this.#record === undefined ? [] : this.#parts.all)
       if (attempt !== undefined && plan.hasHandedOn) this.#record?.ended(attempt, 'answered');
-    this.end();
+    if (this.#state.is !== 'over') this.#finish(this.#circle());
     return some;
+  }
+
+  /** The error of a page that ends where it began. A unique merge checks each row instead. */
+  #circle(): ClusterError | undefined {
+    const { startAfter, job } = this.spec;
+    if (startAfter === undefined || startAfter.unique !== undefined) return undefined;
+    if (!standsStill(this.#parts.intake.marks(this.#consumed), startAfter, this.#incarnation.readingCodec))
+      return undefined;
+    const text =
+      'The page ends where it began, so paging would never end. Yield only rows behind ctx.startAfter, and keep the fields that tell rows apart in the token.';
+    return new ClusterError('bad_options', text, { job, detail: 'order' });
   }
 
   #isDone(): boolean {
@@ -331,7 +343,11 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   bookmark(unread: number): Bookmark | undefined {
     const { intake } = this.#parts;
     if (!intake.tracksOrigins) return this.firstBookmark();
-    return bookmarkOf(intake.marks(this.#consumed - unread), this.spec.startAfter, this.#incarnation.readingCodec);
+    const { merge: order, startAfter } = this.spec;
+    const codec = this.#incarnation.readingCodec;
+    if (order?.isUnique !== true) return bookmarkOf(intake.marks(this.#consumed - unread), startAfter, codec);
+    const last = intake.lastMark(this.#consumed - unread);
+    return last ? uniqueBookmark(rowAt(last, codec), fingerprintOf(order.merge), codec) : this.firstBookmark();
   }
 
   /** The position before its first row. A later page has one even if it reaches no node, or its caller would go back to the first page. */

@@ -1,6 +1,7 @@
 import { badOptions, CallerContext, shown, type ClusterError } from '@muster/base';
 import type { Collation, SortField } from '@muster/rexi';
 import { comparatorOf, hasNullsFirst, isOrdered, kindOf, listComparatorOf, numberIn, plainCopy } from '@muster/rexi';
+import { createHash } from 'node:crypto';
 import type { Compare, MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
 
@@ -15,6 +16,8 @@ export class RowOrder<T> implements KeyOrder<unknown> {
   readonly measure: (key: unknown) => number;
   /** Compares the keys of two rows. */
   readonly compare: Compare<unknown>;
+  readonly isUnique: boolean;
+  readonly merge: MergeBy<T>;
   readonly #fields: readonly [Field, ...Field[]];
   readonly #isCustom: boolean;
   readonly #job: string;
@@ -25,6 +28,8 @@ export class RowOrder<T> implements KeyOrder<unknown> {
 
   /** `copy` returns a deep copy of a row. A custom comparison needs one. */
   constructor(merge: MergeBy<T>, job: string, copy: (row: T) => T) {
+    this.merge = merge;
+    this.isUnique = merge.unique === true;
     this.#fields = fieldsOf(merge);
     this.#isCustom = typeof merge.compare === 'function';
     const measure = this.#isCustom ? () => 0 : measurer(this.#fields[0]);
@@ -66,6 +71,15 @@ export class RowOrder<T> implements KeyOrder<unknown> {
     const keyProblem = this.#keyProblem(key);
     if (keyProblem === undefined && (before === undefined || this.#isInOrder(before, key))) return undefined;
     return this.#disorder(keyProblem ?? this.#inversion(key, before), shard);
+  }
+
+  /** @throws ClusterError `bad_options` unless `key` is strictly behind `before`, the key of the caller's last row */
+  checkUnique(key: unknown, before: unknown, shard: number | string | undefined): void {
+    if (before === undefined || this.measure(before) < this.measure(key) || this.compare(before, key) < 0) return;
+    throw badOptions(
+      `The order of the merge is declared unique, but ${this.#inversion(key, before)}. End the order with a field that no two rows share, and yield only rows behind ctx.startAfter.`,
+      { job: this.#job, shard, detail: 'order' },
+    );
   }
 
   #isInOrder(before: unknown, key: unknown): boolean {
@@ -139,6 +153,23 @@ function fieldsOf<T>(merge: MergeBy<T>): [Field, ...Field[]] {
     const compare = own.compare ?? (typeof merge.compare === 'function' ? undefined : merge.compare);
     return { field, direction, nulls, compare, locale };
   }) as [Field, ...Field[]];
+}
+
+/** The fields that a merge compares. None: it compares whole rows. */
+export function namesOf<T>(merge: MergeBy<T>): string[] {
+  return fieldsOf(merge).flatMap(({ field }) => field ?? []);
+}
+
+/** A short name that all spellings of one order share. Tokens hold it, so it must stay the same in later releases. */
+export function fingerprintOf<T>(merge: MergeBy<T>): string {
+  const fields = fieldsOf(merge).map((one) => [
+    one.field,
+    one.direction === 'desc',
+    hasNullsFirst(one),
+    one.compare,
+    one.locale,
+  ]);
+  return createHash('sha256').update(JSON.stringify(fields)).digest('base64url').slice(0, 8);
 }
 
 /** Compares the keys of rows. Those of a custom comparison are the rows themselves. */

@@ -63,13 +63,18 @@ export class RowStream<Row> extends RowReader<Row> {
 
   /**
    * The bookmark as a text for a URL, which `startAfter` takes too. It is encrypted with the cluster's secret, so it shows no rows, and is
-   * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. Undefined: there is no bookmark.
+   * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. That of a `unique` merge
+   * keeps the fields of `by`, and `fields` besides. It is not tied to arguments or a user, and does not expire. Undefined: there is no bookmark.
    * @example
    * const next = `/events?page=${rows.pageToken(['time', 'id'])}`;
    */
   pageToken(fields?: readonly string[]): string | undefined {
     const { bookmark } = this;
-    return bookmark && this.#keeper && tokenOf(bookmark, fields, this.#source.job, this.#keeper);
+    return (
+      bookmark &&
+      this.#keeper &&
+      tokenOf(bookmark, fields, this.#source.job, this.#keeper, this.#source.request.spec.merge?.merge)
+    );
   }
 }
 

@@ -28,12 +28,16 @@ export interface Holdings {
   readonly held: readonly string[] | undefined;
   /** Replicas that are half imported or retired, until they are dropped. */
   readonly stale: readonly string[];
+  /** Shards that move, and so take no job that writes. They stay so if the mover dies, since it may have switched elsewhere. */
+  readonly frozen?: readonly string[] | undefined;
+  /** Only in an answer: the node has jobs that write, or frozen shards, and expects `freeze` and `thaw`. */
+  readonly guardsWrites?: boolean;
 }
 
 /** What a mover tells a node. */
 export type ShardOrder =
   | { readonly do: 'claim' | 'release' | 'readers' }
-  | { readonly do: 'hold' | 'retire' | 'forget'; readonly shards: readonly string[] }
+  | { readonly do: 'hold' | 'retire' | 'forget' | 'freeze' | 'thaw'; readonly shards: readonly string[] }
   | { readonly do: 'store'; readonly map: Uint8Array };
 
 /** Tells the shard 1 from the shard '1'. */

@@ -49,6 +49,8 @@ export interface JobEntry {
   readonly resumable?: boolean | undefined;
   /** Declared: it handles the key range that it gets. Default: only its whole shard. */
   readonly ranged?: boolean | undefined;
+  /** Declared: it changes its shard. Default: no. */
+  readonly writes?: boolean | undefined;
 }
 
 /** Limits that can only be set at the start of an executor. Absent: no limit. */
@@ -217,6 +219,8 @@ export interface AcquireOptions {
    * Default: yes. Others do not wait for such executors.
    */
   readonly parks?: boolean;
+  /** Whether others may wait for the exclusive task although it parks, until `setRead` says otherwise. Default: no. */
+  readonly isRead?: boolean;
   /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
   readonly fresh?: boolean;
   /** Whether all such tasks of the owner share one executor, which does not count towards the maximum. Default: no. */
@@ -295,6 +299,8 @@ export interface Executors {
    * one whose incarnation has ended, are replaced.
    */
   release(executor: Executor): void;
+  /** The reader of an exclusive stream has stalled, or reads again. */
+  setRead?(executor: Executor, isRead: boolean): void;
   /**
    * A job starts to wait for jobs that it requested. If all jobs of an executor do so, it does not count towards the
    * maximum. Absent: all executors count.

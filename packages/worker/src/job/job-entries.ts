@@ -25,11 +25,11 @@ function isEntry(value: unknown): value is JobEntry {
   if (typeof value !== 'object' || value === null) return false;
   const entry = value as Partial<Record<keyof JobEntry, unknown>>;
   const { name, stream, isolation, lane, limits, actor } = entry;
-  const { idempotent = false, resumable = false, ranged = false } = entry;
+  const { idempotent = false, resumable = false, ranged = false, writes = false } = entry;
   if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes) return false;
   if (limits !== undefined && !isLimits(limits)) return false;
   if (actor !== undefined && !isRole(actor, name)) return false;
-  if ([idempotent, resumable, ranged].some((declared) => typeof declared !== 'boolean')) return false;
+  if ([idempotent, resumable, ranged, writes].some((declared) => typeof declared !== 'boolean')) return false;
   return typeof stream === 'boolean' && isIsolation(isolation) && typeof lane === 'string';
 }
 

@@ -22,6 +22,7 @@ export interface Job<Input = unknown, Result = unknown, Args = never, Context = 
   readonly idempotent: boolean | undefined;
   readonly resumable: boolean | undefined;
   readonly ranged: boolean | undefined;
+  readonly writes?: boolean | undefined;
   readonly stream: boolean | undefined;
   /** The job's own function, for unit tests. It checks no schema, and fetches no references. */
   readonly run: (args: Args, ctx: Context) => Result;
@@ -53,6 +54,11 @@ interface Manner {
   readonly resumable?: boolean;
   /** The job answers only for the keys in `ctx.shard.range`, which may be a part of the node's shard. Default: false. */
   readonly ranged?: boolean;
+  /**
+   * The job changes its shard. A move waits for such jobs before it copies the shard, and until it has switched, new ones are refused with
+   * `unavailable` before they begin. A call without a shard is refused while any shard of its node moves. Default: no.
+   */
+  readonly writes?: boolean;
   /**
    * Whether the job yields rows. Set it to `true` if `run` is not an `async function*` but returns an async generator, such as after a
    * decorator or an older compiler. Default: what the function shows.
@@ -109,7 +115,7 @@ export function job<Args, Result>(options: JobOfValues<Args, Result>): Job<OrRef
 export function job<Args, Result>(
   options: CheckedJobOptions<unknown, Args, Result> | JobOptions<Args, Result> | JobOfValues<Args, Result>,
 ): Job<unknown, Result> {
-  const { args, isolation, lane, limits, idempotent, resumable, ranged, stream, run, ...rest } = options;
+  const { args, isolation, lane, limits, idempotent, resumable, ranged, writes, stream, run, ...rest } = options;
   // Unknown options stay in the object. The node that loads the module rejects them, and can name the job.
   return Object.freeze({
     ...rest,
@@ -121,6 +127,7 @@ export function job<Args, Result>(
     idempotent,
     resumable,
     ranged,
+    writes,
     stream,
     run,
   });

@@ -34,6 +34,7 @@ const options: readonly string[] = [
   'idempotent',
   'resumable',
   'ranged',
+  'writes',
   'stream',
   'run',
 ] satisfies (keyof Job)[];
@@ -136,7 +137,7 @@ function messages(kind: string, actor: Actor): LoadedJob[] {
 }
 
 function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): LoadedJob {
-  const { run, args, isolation, lane, limits, idempotent, resumable, ranged } = described;
+  const { run, args, isolation, lane, limits, idempotent, resumable, ranged, writes } = described;
   checkName(name);
   checkOptions(name, described);
   if (typeof run !== 'function') throw badOptions(`The job "${name}" has no function "run".`);
@@ -158,6 +159,7 @@ function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): Loaded
     idempotent: idempotent === true,
     resumable: resumable === true,
     ranged: ranged === true,
+    ...(writes === true && { writes }),
     schema: typeof args === 'object' ? args : undefined,
     refs,
     run: refs === 'values' ? withValues(streamed, stream) : streamed,
@@ -171,10 +173,10 @@ function checkOptions(name: string, described: Partial<Job>): void {
     throw badOptions(
       `The job "${name}" has the unknown option "${unknownOption}"; known options: ${options.join(', ')}.`,
     );
-  const { lane, idempotent, resumable, ranged, stream } = described as Readonly<Record<string, unknown>>;
+  const { lane, idempotent, resumable, ranged, writes, stream } = described as Readonly<Record<string, unknown>>;
   if (lane !== undefined && (typeof lane !== 'string' || lane === ''))
     throw badOptions(`The job "${name}": lane must be the name of a lane; got ${JSON.stringify(lane)}.`);
-  for (const [option, value] of Object.entries({ idempotent, resumable, ranged, stream })) {
+  for (const [option, value] of Object.entries({ idempotent, resumable, ranged, writes, stream })) {
     if (value !== undefined && typeof value !== 'boolean')
       throw badOptions(`The job "${name}": ${option} must be true or false; got ${JSON.stringify(value)}.`);
   }

@@ -146,12 +146,22 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(
     isolation: Isolation,
     incarnation: string,
-    { left, parks = true, fresh = false, aside = false, leavesRoom = false, make, priority }: AcquireOptions = {},
+    {
+      left,
+      parks = true,
+      isRead,
+      fresh = false,
+      aside = false,
+      leavesRoom = false,
+      make,
+      priority,
+    }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
       parks,
+      isRead,
       fresh,
       aside,
       leavesRoom,
@@ -269,6 +279,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (this.#waiters.size > 0 || !this.#suspensions.isEmpty) this.#serve();
   }
 
+  setRead(executor: Executor, isRead: boolean): void {
+    const slot = this.#bySlot.get(executor);
+    if (slot?.state.is !== 'exclusive') return;
+    slot.state = { ...slot.state, isRead };
+    if (!isRead) this.#refuseHopeless();
+  }
+
   suspend(executor: Executor): Suspension | undefined {
     const slot = this.#bySlot.get(executor);
     return slot && this.#suspensions.suspend(slot);
@@ -339,14 +356,14 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     await this.#launcher.close();
   }
 
-  #take(slot: PoolSlot, { isolation, incarnation, parks, aside }: ExecutorRequest): Executor {
+  #take(slot: PoolSlot, { isolation, incarnation, parks, isRead, aside }: ExecutorRequest): Executor {
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
     // A job that was sent ahead may have begun just before its executor died.
     if (state.is === 'ending') return executor;
     if (state.is !== 'shared') executor.lend(isolation);
     slot.verdict = slot.job = undefined;
-    if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks };
+    if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
     if (aside === true) this.#own.add(slot);

@@ -10,7 +10,7 @@ import type { Verdict } from '../wire/messages.ts';
 export type SlotState =
   | { readonly is: 'starting' }
   | { readonly is: 'spare' }
-  | { readonly is: 'exclusive'; readonly parks: boolean }
+  | { readonly is: 'exclusive'; readonly parks: boolean; readonly isRead?: boolean | undefined }
   /** Its job has ended. It is not known yet whether it can be reused. */
   | { readonly is: 'settling' }
   /** `tasks` changes in place with each job. */
@@ -53,6 +53,8 @@ export interface ExecutorRequest {
   readonly incarnation: string;
   /** The task may keep its executor for an unlimited time, so others cannot wait for its end. */
   readonly parks: boolean;
+  /** As in `AcquireOptions`. */
+  readonly isRead?: boolean | undefined;
   /** It takes no spare that has run jobs. Default: no. */
   readonly fresh?: boolean;
   /** See `AcquireOptions`. Default: no. */
@@ -84,7 +86,7 @@ export type Choice<S extends Slot> =
  * them are busy and more are allowed, a spare is added; but nobody waits for a new process if a shared one exists,
  * because one more task there costs less than the start. No job is added next to an aborted one, because both would be
  * killed if that does not end. Jobs wait only for executors that will certainly be free: a starting one, or one whose
- * job never parks. Waiting for a parked job could be a deadlock.
+ * job never parks or is being read. Waiting for a parked job could be a deadlock.
  */
 export function choose<S extends Slot>(
   slots: Iterable<S>,
@@ -170,11 +172,12 @@ export function executorsFor(wishes: readonly ExecutorRequest[]): number {
 }
 
 /**
- * Whether the executor will certainly be free again, because its job never parks, its users are idle, or all of its jobs
+ * Whether the executor will certainly be free again, because its job never parks or is being read, its users are idle, or all of its jobs
  * were asked to end: if they do not, the executor does.
  */
 export function willBeFree(slot: Slot): boolean {
-  return slot.isAside !== true && (slot.offered || endsByItself(slot));
+  const isRead = slot.state.is === 'exclusive' && slot.state.isRead === true && slot.suspended === 0;
+  return slot.isAside !== true && (slot.offered || isRead || endsByItself(slot));
 }
 
 /** Idle users give their executor back only when a new job asks for it. */
@@ -200,8 +203,8 @@ export function mayResume(slots: Iterable<Slot>, limits: Limits): boolean {
 }
 
 /** Whether it will certainly release its executor. */
-function willRelease({ isolation, parks }: ExecutorRequest): boolean {
-  return isolation === 'exclusive' && !parks;
+function willRelease({ isolation, parks, isRead }: ExecutorRequest): boolean {
+  return isolation === 'exclusive' && (!parks || isRead === true);
 }
 
 /** Whether it is in use. */

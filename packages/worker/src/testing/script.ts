@@ -63,6 +63,7 @@ export interface Script {
   readonly idempotent?: boolean;
   readonly resumable?: boolean;
   readonly ranged?: boolean;
+  readonly writes?: boolean;
   /** Delay in ms until its executor accepts it. Infinity: never. Default: 0. */
   readonly takes?: number;
   /** Delay in ms from an abort to its end. Infinity: it ignores the abort. Default: 0. */

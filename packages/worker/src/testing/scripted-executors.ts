@@ -302,6 +302,6 @@ export class ScriptedExecutor implements Executor {
 
 function entryOf(name: string, script: Script): JobEntry {
   const { stream = false, isolation = stream ? 'shared' : 'exclusive', lane = 'default' } = script;
-  const { limits, actor, idempotent, resumable, ranged } = script;
-  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged };
+  const { limits, actor, idempotent, resumable, ranged, writes } = script;
+  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes };
 }

@@ -100,7 +100,7 @@ export class Admission {
         `"${name}" takes no ${largeValues}; send a reference.`,
         'args',
       );
-    const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard) : undefined;
+    const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard, entry.writes) : undefined;
     if (moved !== undefined) return this.#refuse(arrival, part, 'unavailable', moved, shardMoved);
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
     if (poison !== undefined) return this.#refuse(arrival, part, 'poisoned', poison);

@@ -80,6 +80,8 @@ export interface Job extends JobView {
   map: string | undefined;
   /** Since when it waits for credit. */
   parkedSince: number | undefined;
+  /** Runs while a stream that takes turns waits for its reader. */
+  stall: Timer | undefined;
   /** How long it has waited for credit before, in ms. */
   parkedMs: number;
   /** When it was ordered to end early. */
@@ -152,6 +154,7 @@ export function newJob(base: Admitted): Job {
     wasSentAhead: false,
     map: undefined,
     parkedSince: undefined,
+    stall: undefined,
     parkedMs: 0,
     dyingSince: undefined,
     outcome: undefined,

@@ -36,7 +36,7 @@ import { MapPlaces } from './map-places.ts';
 import { Outlets } from './outlets.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
-import { Streams } from './streams.ts';
+import { Streams, takesTurns } from './streams.ts';
 import { Termination } from './termination.ts';
 
 // A job from top to bottom:
@@ -112,8 +112,11 @@ export class Jobs implements JobsContext {
     this.port = port;
     this.admission = new Admission(this, options.limits, options.room);
     this.parents = new Parents(options.lanes, executors);
-    const parts = (): Uint8Array[] => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : [task.shard]));
-    this.replicas = new Replicas(parts, options.holdings);
+    this.replicas = new Replicas(
+      () => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : { part: task.shard, writes: entry.writes })),
+      options.holdings,
+      () => [...executors.jobs.values()].some(({ writes }) => writes === true),
+    );
     this.limiter = new Limiter(this, (job, reason, grace) => this.termination.end(job, reason, grace));
     this.history = new History(clock);
     this.metrics = options.metrics ?? new JobMetrics(clock);
@@ -267,6 +270,7 @@ export class Jobs implements JobsContext {
     const executor = this.executors.acquire(job.isolation, job.session.incarnation, {
       left: () => slotSignal(job),
       parks: job.entry.stream,
+      isRead: takesTurns(job),
       leavesRoom: job.leavesRoom,
       priority: job.priority,
       make: this.limiter.makeFor(job),

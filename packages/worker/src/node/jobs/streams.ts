@@ -9,6 +9,14 @@ import type { Termination, TerminationContext } from './termination.ts';
 
 export type StreamsContext = TerminationContext & { readonly termination: Termination };
 
+/** After so many milliseconds without credit, nobody waits for a stream's executor: its reader may be waiting for them. */
+const stallMs = 1_000;
+
+/** Whether others wait for the job's executor while it is read. A stream for a shard or part is expected to end; others may be feeds. */
+export function takesTurns({ entry, isolation, task }: Job): boolean {
+  return entry.stream && isolation === 'exclusive' && entry.actor === undefined && task.shard.length > 0;
+}
+
 /** Passes rows to coordinators and credit to executors. A stream that waits for credit holds no slot. */
 export class Streams {
   /** Rows of all jobs since the start of the node. */
@@ -88,6 +96,9 @@ export class Streams {
   /** A waiting stream must not block others. */
   park(job: Job): void {
     releaseSlot(job);
+    const { executor } = job;
+    if (executor === undefined || !takesTurns(job)) return;
+    job.stall ??= this.#jobs.clock.after(stallMs, () => this.#jobs.executors.setRead?.(executor, false));
   }
 
   /** Calls `go` when the stream has a slot again. A message to an actor holds the actor instead. */
@@ -96,6 +107,9 @@ export class Streams {
       job.state = 'streaming';
       return job.executor && go(job.executor);
     }
+    if (job.stall !== undefined && job.executor !== undefined) this.#jobs.executors.setRead?.(job.executor, true);
+    job.stall?.cancel();
+    job.stall = undefined;
     job.state = 'resuming';
     const withSlot = (slot: Slot): void => {
       if (job.state !== 'resuming' || job.isOver || job.executor === undefined) return slot();

@@ -376,6 +376,7 @@ export class Termination {
   stopWaiting(job: Job): void {
     job.wait?.cancel();
     job.deadline?.cancel();
+    job.stall?.cancel();
     job.wait = job.deadline = undefined;
     this.#jobs.limiter.over(job);
     releaseSlot(job);

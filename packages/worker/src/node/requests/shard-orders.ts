@@ -6,7 +6,17 @@ import type { RequestedNode } from './requested-node.ts';
 
 const aTerm = whole(0, Number.MAX_SAFE_INTEGER);
 const someBytes: FieldType<Uint8Array> = { matches: (value) => value instanceof Uint8Array, is: 'bytes' };
-const anOrder = oneOf<ShardOrder['do']>('claim', 'release', 'readers', 'hold', 'retire', 'forget', 'store');
+const anOrder = oneOf<ShardOrder['do']>(
+  'claim',
+  'release',
+  'readers',
+  'hold',
+  'retire',
+  'forget',
+  'freeze',
+  'thaw',
+  'store',
+);
 
 /** The request `shard-map`. */
 export function storedMap({ agent }: RequestedNode, question: unknown): unknown {

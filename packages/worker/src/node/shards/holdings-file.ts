@@ -37,9 +37,15 @@ export async function holdingsFile(dataDir: string): Promise<HoldingsStore> {
 function parse(path: string, text: string): Holdings {
   let cause: unknown;
   try {
-    const { version, term, map, held, stale } = JSON.parse(text) as Written;
-    if (version === 1 && Number.isInteger(term) && Array.isArray(held ?? []) && Array.isArray(stale))
-      return { term, held, stale, map: map && { term: map.term, bytes: Buffer.from(map.base64, 'base64') } };
+    const { version, term, map, held, stale, frozen } = JSON.parse(text) as Written;
+    if (version === 1 && Number.isInteger(term) && [held ?? [], stale, frozen ?? []].every(Array.isArray))
+      return {
+        term,
+        held,
+        stale,
+        ...(frozen && { frozen }),
+        map: map && { term: map.term, bytes: Buffer.from(map.base64, 'base64') },
+      };
   } catch (error) {
     cause = error;
   }

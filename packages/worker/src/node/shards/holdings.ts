@@ -9,6 +9,8 @@ export function holdingsAfter(before: Holdings, order: ShardOrder, term: number)
   if (!('shards' in order)) return before;
   const named = new Set(order.shards);
   const others = (keys: readonly string[] = []): string[] => keys.filter((key) => !named.has(key));
+  if (order.do === 'freeze') return { ...before, frozen: [...others(before.frozen), ...named] };
+  if (order.do === 'thaw') return { ...before, frozen: others(before.frozen) };
   return {
     ...before,
     held: [...others(before.held), ...(order.do === 'hold' ? named : [])],

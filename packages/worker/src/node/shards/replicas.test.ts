@@ -7,7 +7,7 @@ const partOf = (term: number): Uint8Array => codec.pack(storedPart(1, undefined,
 
 describe('The replicas of a node', () => {
   it('refuse a mover that was cut off and returns, and count the job that it has left running', async () => {
-    const replicas = new Replicas(() => [partOf(1)]);
+    const replicas = new Replicas(() => [{ part: partOf(1) }]);
     let isThere = true;
     const early = { incarnation: 'early', term: 1, isThere: () => isThere };
     const late = { incarnation: 'late', term: 2, isThere: () => true };
@@ -27,6 +27,22 @@ describe('The replicas of a node', () => {
     await replicas.obey({ do: 'claim' }, mover);
     await replicas.obey({ do: 'hold', shards: ['1'] }, mover);
     expect([0, 1].map((term) => replicas.refusal(partOf(term)) === undefined)).toEqual([true, false]);
+  });
+
+  it('refuse a mover that would not guard writes, and stay frozen after a restart', async () => {
+    const replicas = new Replicas(
+      () => [],
+      undefined,
+      () => true,
+    );
+    const mover = { incarnation: 'one', term: 1, isThere: () => true };
+    await replicas.obey({ do: 'claim' }, mover);
+    await expect(replicas.obey({ do: 'hold', shards: ['1'] }, mover)).rejects.toThrow(/Upgrade the service/);
+    await replicas.obey({ do: 'freeze', shards: ['1'] }, mover);
+    await replicas.obey({ do: 'hold', shards: ['1'] }, mover);
+    const restarted = new Replicas(() => [], { found: replicas.holdings, write: async () => undefined });
+    expect(restarted.refusal(partOf(0))).toBeUndefined();
+    for (const part of [partOf(0), new Uint8Array()]) expect(restarted.refusal(part, true)).toMatch(/is moving/);
   });
 
   it('stay as they are if the disk fails', async () => {

@@ -12,6 +12,11 @@ export interface Mover {
   readonly isThere: () => boolean;
 }
 
+interface RunningJob {
+  readonly part: Uint8Array;
+  readonly writes?: boolean | undefined;
+}
+
 const inMemory: HoldingsStore = { found: undefined, write: async () => undefined };
 
 /**
@@ -20,15 +25,19 @@ const inMemory: HoldingsStore = { found: undefined, write: async () => undefined
  */
 export class Replicas {
   readonly #store: HoldingsStore;
-  /** The packed parts of the node's jobs. */
-  readonly #running: () => Uint8Array[];
+  readonly #running: () => RunningJob[];
+  /** Whether the jobs module declares a job that writes. */
+  readonly #hasWriters: () => boolean;
+  /** Whether the mover has yet to show, by a first `freeze`, that it guards writes. */
+  #expectsFreeze = false;
   #holdings: Holdings;
   #held: ReadonlySet<string> | undefined;
   /** Undefined: the last mover has finished, or the node has started since. */
   #mover: Mover | undefined;
   #orders: Promise<unknown> = Promise.resolve();
 
-  constructor(running: () => Uint8Array[], store: HoldingsStore = inMemory) {
+  constructor(running: () => RunningJob[], store: HoldingsStore = inMemory, hasWriters: () => boolean = () => false) {
+    this.#hasWriters = hasWriters;
     this.#store = store;
     this.#running = running;
     this.#holdings = store.found ?? noHoldings;
@@ -40,7 +49,9 @@ export class Replicas {
   }
 
   /** Why no job may begin for this packed part. Undefined: one may. */
-  refusal(packed: Uint8Array): string | undefined {
+  refusal(packed: Uint8Array, writes = false): string | undefined {
+    if (writes && this.#isFrozen(packed))
+      return 'The job writes, and its shard is moving; it has not begun. Try again after the move. If that was interrupted, call moveShards again.';
     const part = this.#held !== undefined || mayBeStoredPart(packed) ? shardPartOf(packed) : undefined;
     if (part === undefined || this.#allows(part)) return undefined;
     if (part.term) return 'Another call of moveShards has taken over.';
@@ -63,9 +74,23 @@ export class Replicas {
     const { term } = this.#holdings;
     if (isOther || (order.do === 'claim' ? mover.term <= term : mover.term !== term)) return undefined;
     if (order.do === 'readers') return this.#readers();
+    if (order.do === 'hold' && this.#expectsFreeze)
+      throw new ClusterError(
+        'version_mismatch',
+        'The node has jobs that write. Upgrade the service that moves shards, or it would lose writes.',
+      );
     if (order.do !== 'release') await this.#write(holdingsAfter(this.#holdings, order, mover.term));
     this.#mover = order.do === 'release' ? undefined : mover;
-    return this.#holdings;
+    this.#expectsFreeze = order.do === 'claim' && (this.#hasWriters() || Boolean(this.#holdings.frozen?.length));
+    return this.#expectsFreeze ? { ...this.#holdings, guardsWrites: true } : this.#holdings;
+  }
+
+  /** A job without a shard may write to any. The mover's own jobs must write. */
+  #isFrozen(packed: Uint8Array): boolean {
+    const { frozen } = this.#holdings;
+    if (frozen === undefined || frozen.length === 0) return false;
+    const part = shardPartOf(packed);
+    return part === undefined || (!part.term && frozen.includes(part.key));
   }
 
   async #write(next: Holdings): Promise<void> {
@@ -76,9 +101,9 @@ export class Replicas {
     this.#held = next.held && new Set(next.held);
   }
 
-  /** Jobs that would be refused now: readers of retired replicas, and what earlier movers have left running. */
+  /** Jobs that would be refused now: readers of retired replicas, writers of frozen ones, and what earlier movers have left running. */
   #readers(): number {
-    return this.#running().filter((packed) => this.refusal(packed) !== undefined).length;
+    return this.#running().filter(({ part, writes }) => this.refusal(part, writes) !== undefined).length;
   }
 
   /** Whole replicas are only read. The others are only touched by the present mover. */

@@ -1,0 +1,41 @@
+import type { Claim } from './claim.ts';
+
+/** Keeps jobs that write away from shards that move. Nodes without such jobs get no orders. */
+export class WriteGuard {
+  readonly #claim: Claim;
+  /** The shards that this move has frozen at each node. */
+  readonly #frozen: Map<string, string[]> = new Map();
+
+  constructor(claim: Claim) {
+    this.#claim = claim;
+    for (const [node, { guardsWrites }] of claim.holdings) if (guardsWrites === true) this.#frozen.set(node, []);
+  }
+
+  guards(node: string): boolean {
+    return this.#frozen.has(node);
+  }
+
+  async freeze(node: string, shards: readonly string[]): Promise<void> {
+    this.#frozen.get(node)?.push(...shards);
+    if (this.guards(node)) await this.#claim.order(node, { do: 'freeze', shards });
+  }
+
+  /** The move has failed before its switch. What an earlier one has frozen stays so, since that one may have switched. */
+  async undo(): Promise<void> {
+    const thawing = [...this.#frozen].map(([node, own]) => {
+      const earlier = new Set(this.#earlier(node));
+      return this.#claim.order(node, { do: 'thaw', shards: [...new Set(own)].filter((key) => !earlier.has(key)) });
+    });
+    await Promise.allSettled(thawing);
+  }
+
+  /** Call it when the old replicas are retired. */
+  async thaw(node: string): Promise<void> {
+    const shards = [...new Set([...this.#earlier(node), ...(this.#frozen.get(node) ?? [])])];
+    if (shards.length > 0) await this.#claim.order(node, { do: 'thaw', shards });
+  }
+
+  #earlier(node: string): readonly string[] {
+    return this.#claim.holdings.get(node)?.frozen ?? [];
+  }
+}

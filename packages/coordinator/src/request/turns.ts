@@ -1,0 +1,57 @@
+import type { ClusterError } from '@muster/base';
+import type { Part, PartAttempt } from './part.ts';
+
+export interface TurnsOptions {
+  readonly parts: readonly Part[];
+  readonly isMerged: boolean;
+  /** The most rows that the request can need of one part. */
+  readonly needed: number;
+  /** Whether a part may be stopped, and continued after its last row. */
+  readonly mayInterrupt: boolean;
+  /** Ends the job, and keeps the rows that have arrived. */
+  readonly stop: (attempt: PartAttempt) => void;
+}
+
+/**
+ * Lets the streams of a request take turns where a node has too few executors. The node queues them while the running ones are read, and
+ * refuses them otherwise. A merge reads nothing before every part has a row, so its running parts must make room.
+ */
+export class Turns {
+  readonly #options: TurnsOptions;
+  /** Whether a node has refused a part of the merge. From then on, no part waits for credit in an executor. */
+  #isCrowded = false;
+  /** Attempts that were waiting when room was made. Their refusal may have been on its way already. */
+  #excused: ReadonlySet<PartAttempt> | undefined;
+
+  constructor(options: TurnsOptions) {
+    this.#options = options;
+  }
+
+  /** Rows of the attempt have arrived. */
+  arrived(attempt: PartAttempt): void {
+    const { isMerged, needed, parts, stop } = this.#options;
+    if (!isMerged || attempt.state !== 'started') return;
+    if (attempt.received >= needed ? parts.some(isWaiting) : this.#isCrowded && attempt.isAhead) stop(attempt);
+  }
+
+  /** Whether the attempt was refused for lack of an executor, and one will be free. Makes room if that is necessary. */
+  mayWait(refused: PartAttempt, { code, detail }: ClusterError): boolean {
+    if (code !== 'overloaded' || detail !== 'executors' || refused.part.attempt === refused) return false;
+    if (this.#excused?.has(refused) === true) return true;
+    const { isMerged, needed, mayInterrupt, parts, stop } = this.#options;
+    const attempts = parts.flatMap((part) => part.attempts);
+    const running = attempts.filter(({ state }) => state === 'started');
+    if (!isMerged) return running.some(({ node }) => node === refused.node);
+    // Those at other nodes stop too, since another merge may wait for them while it holds the executors here.
+    const stoppable = running.filter(({ received }) => received >= (mayInterrupt ? 1 : needed));
+    if (stoppable.length === 0 && (this.#isCrowded || !mayInterrupt)) return false;
+    this.#isCrowded = mayInterrupt;
+    this.#excused = new Set(attempts.filter(({ state }) => state === 'cast'));
+    for (const attempt of stoppable) stop(attempt);
+    return true;
+  }
+}
+
+function isWaiting({ over, attempt }: Part): boolean {
+  return !over && attempt === undefined;
+}
