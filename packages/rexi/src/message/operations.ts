@@ -85,7 +85,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     says: 'An order of a mover of shards (section 4.8).',
     takes: '`{do, term, shards?, map?}`',
     answers:
-      'nothing if it is the turn of another mover. For `claim`: `{term, map?, held?, stale}`; for `readers`: a number; otherwise `true`',
+      'nothing if it is the turn of another mover. For `claim`: `{term, map?, held?, stale, frozen?, guardsWrites?}`; for `readers`: a number; otherwise `true`',
   },
   'node-info': {
     from: people,
