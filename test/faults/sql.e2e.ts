@@ -10,6 +10,7 @@ import fc from 'fast-check';
 import { duckdb, postgres, sqlite } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
+import { skipsFor } from '../harness/skips.ts';
 
 type Row = Record<string, unknown>;
 type Field = { field: string; direction?: 'asc' | 'desc'; nulls?: 'first' | 'last'; compare?: 'number' };
@@ -36,6 +37,11 @@ const names = Object.keys(columns);
 const anyRow = fc.tuple(...Object.values(columns).map(([, ...values]) => fc.constantFrom(null, ...values)));
 const numbers = (to: number): string => `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${to})`;
 
+function lacksSqlite(): boolean {
+  const isBuilt = existsSync(new URL('../../node_modules/better-sqlite3/build/Release', import.meta.url));
+  return skipsFor(!isBuilt && !process.getBuiltinModule('node:sqlite') && 'SQLite is missing: node scripts/build-sqlite.mjs.');
+}
+
 const dialects = {
   sqlite: {
     db: sqlite(),
@@ -59,7 +65,7 @@ const dialects = {
 };
 
 for (const [kind, { db, caseless, counted, failsLate }] of Object.entries(dialects))
-  describe.skipIf(kind === 'postgres' && lacksPostgres())(`Shards in ${kind}`, () => {
+  describe.skipIf((kind === 'postgres' && lacksPostgres()) || (kind === 'sqlite' && lacksSqlite()))(`Shards in ${kind}`, () => {
     let lab: Lab, cluster: Cluster, server: TestServer | undefined;
     let nextId = firstId;
 

@@ -102,10 +102,10 @@ export class Database {
   async *partials<const Of extends Measures>(ctx: JobContext, query: Sql, grouping: SqlGrouping<Of>): Groups<Of> {
     checked(query);
     await using transaction = await this.#connections.begin(ctx, 'read');
-    async function* rows(): AsyncGenerator<Row> {
-      for await (const batch of transaction.connection.read(query)) for (const row of batch) yield row;
+    async function* batches(): AsyncGenerator<Row[]> {
+      yield* transaction.connection.read(query);
     }
-    yield* partials(ctx, rows(), await groupingOf(transaction, query, grouping));
+    yield* partials(ctx, { batches }, await groupingOf(transaction, query, grouping));
   }
 
   /** The options for `job`. The node checks their values when it loads the module. */
@@ -116,6 +116,6 @@ export class Database {
     if (options.query === undefined) throw badOptions(`${of} needs query, a function that returns sql\`…\`.`);
     // Most limits need a process of their own.
     const { args, lane, limits, isolation = limits ? 'exclusive' : this.#driver.isolation[access] } = options;
-    return { args, lane, limits, isolation, ...(reads ? { stream: true, idempotent: true } : {}) };
+    return { args, lane, limits, isolation, ...(reads ? { stream: true, idempotent: true } : { writes: true }) };
   }
 }

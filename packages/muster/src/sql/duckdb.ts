@@ -4,7 +4,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type * as Api from '@duckdb/node-api';
 import { importPeer } from '@muster/backends';
-import { aFunction, anObject, checkOptions, ClusterError, messageOf } from '@muster/base';
+import { aFunction, anObject, badOptions, checkOptions, ClusterError, messageOf } from '@muster/base';
 import { Database } from './database.ts';
 import type { Connection } from './driver.ts';
 import { batchesOf, columnsOf, parametersOf } from './duckdb-values.ts';
@@ -14,17 +14,32 @@ import { numbered, sql, type Sql, subquery } from './statement.ts';
 type Settings = Readonly<Record<string, string>>;
 
 interface DuckDbOptions extends FileOptions {
-  /** DuckDB's settings for each connection, such as `memory_limit`. Default: one thread, since shards run side by side. */
+  /** DuckDB's settings for each open file, such as `memory_limit`. Default: one thread, since shards run side by side. */
   readonly settings?: Settings;
 }
 
-const load = (): Promise<typeof Api> =>
-  importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api'));
+/** An open file with its cache. It is closed with its last connection. */
+interface Instance {
+  readonly opened: Promise<Api.DuckDBInstance>;
+  users: number;
+}
+
+async function load(): Promise<typeof Api> {
+  const api = await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api'));
+  if (!/^v[01]\./.test(api.version())) return api;
+  throw badOptions(`The duckdb adapter needs @duckdb/node-api 2; got DuckDB ${api.version()}.`);
+}
+
+function instanceOf(path: string, settings: Settings = {}): Instance {
+  const all = { threads: '1', autoinstall_known_extensions: 'false', ...settings };
+  return { opened: load().then((api) => api.DuckDBInstance.create(path, all)), users: 0 };
+}
 
 /** Shards in DuckDB files, through `@duckdb/node-api` 2. Each job that writes copies its shard's file, so write in large batches. */
 export function duckdb(options: DuckDbOptions = {}): Database {
   checkOptions(options, { file: aFunction, setup: aFunction, settings: anObject }, { of: 'duckdb' });
   const files = inFiles(options, 'duckdb', ['.wal', '.new.wal', '.lock']);
+  const readers = new Map<string, Instance & { readonly isUnchanged: () => boolean }>();
   return new Database({
     ...files,
     // File locks belong to a process, so each writer needs its own.
@@ -35,12 +50,18 @@ export function duckdb(options: DuckDbOptions = {}): Database {
     isBusy: (error) => /Could not set lock|\.lock\b/.test(messageOf(error)),
     async open(replica, access) {
       const [path, setup] = [files.nameOf(replica), options.setup?.(replica)];
-      // By default, all connections to a file would spill into the same temporary files.
+      // By default, all readers of a file would spill into the same temporary files.
       const spills = join(replica.dataDir, `duckdb-${crypto.randomUUID()}.tmp`);
       const settings = { temp_directory: spills, ...options.settings };
       if (access === 'write') return openCopy(path, settings, setup);
-      const isUnchanged = watchFile(path);
-      const connection = await open(path, { ...settings, access_mode: 'READ_ONLY' }, setup);
+      let instance = readers.get(path);
+      // A setup may attach a file, which works only once in an instance.
+      if (!instance?.users || !instance.isUnchanged() || setup !== undefined) {
+        instance = { isUnchanged: watchFile(path), ...instanceOf(path, { ...settings, access_mode: 'READ_ONLY' }) };
+        readers.set(path, instance);
+      }
+      const { isUnchanged } = instance;
+      const connection = await open(instance, setup);
       return { ...connection, isUsable: () => connection.isUsable() && isUnchanged() };
     },
     dump: (replica, file) => copy(files.nameOf(replica), file),
@@ -50,7 +71,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
 async function copy(path: string, to: string): Promise<void> {
   // Another program has left changes in the log. If it still has the file open, either way of opening fails.
   const hasLog = existsSync(`${path}.wal`);
-  const source = await open(path, hasLog ? {} : { access_mode: 'READ_ONLY' });
+  const source = await open(instanceOf(path, hasLog ? {} : { access_mode: 'READ_ONLY' }));
   try {
     if (hasLog) await source.run(sql`CHECKPOINT`);
     await clone(path, to);
@@ -62,11 +83,11 @@ async function copy(path: string, to: string): Promise<void> {
 async function openCopy(path: string, settings: Settings, setup?: string): Promise<Connection> {
   await mkdir(dirname(path), { recursive: true });
   // Writers take turns by opening an empty database. The kernel frees its lock even after a kill.
-  const lock = await (await load()).DuckDBInstance.create(`${path}.lock`, { threads: '1' });
+  const lock = await instanceOf(`${path}.lock`).opened;
   try {
     for (const ending of ['.new', '.new.wal']) await rm(path + ending, { force: true });
     if (existsSync(path)) await copy(path, `${path}.new`);
-    const draft = await open(`${path}.new`, settings, setup);
+    const draft = await open(instanceOf(`${path}.new`, settings), setup);
     return {
       ...draft,
       isUsable: () => false,
@@ -87,14 +108,15 @@ async function openCopy(path: string, settings: Settings, setup?: string): Promi
   }
 }
 
-async function open(path: string, settings: Settings, setup = ''): Promise<Connection> {
-  const api = await load();
-  const instance = await api.DuckDBInstance.create(path, {
-    threads: '1',
-    autoinstall_known_extensions: 'false',
-    ...settings,
+async function open(instance: Instance, setup = ''): Promise<Connection> {
+  instance.users += 1;
+  const opened = await instance.opened.catch((error: unknown) => {
+    instance.users -= 1;
+    throw error;
   });
-  const connection = connectionOf(api, instance, await instance.connect());
+  const connection = connectionOf(await load(), await opened.connect(), () => {
+    if (--instance.users === 0) opened.closeSync();
+  });
   // All nodes must agree on when a day begins.
   await connection.run(sql.raw(`SET TimeZone = 'UTC'; ${setup}`)).catch((error: unknown) => {
     connection.close();
@@ -103,7 +125,7 @@ async function open(path: string, settings: Settings, setup = ''): Promise<Conne
   return connection;
 }
 
-function connectionOf(api: typeof Api, instance: Api.DuckDBInstance, handle: Api.DuckDBConnection): Connection {
+function connectionOf(api: typeof Api, handle: Api.DuckDBConnection, onClose: () => void): Connection {
   let isInterrupted = false;
   const run = (statement: Sql): Promise<Api.DuckDBResult> =>
     handle.run(numbered(statement), ...parametersOf(api, statement));
@@ -129,7 +151,7 @@ function connectionOf(api: typeof Api, instance: Api.DuckDBInstance, handle: Api
     },
     close() {
       handle.closeSync();
-      instance.closeSync();
+      onClose();
     },
   };
 }

@@ -41,9 +41,9 @@ export async function groupingOf<Of extends Measures>(
       );
     const column = columnOf(columns, name);
     const value = (row: Row): string => row[name] as string;
-    if (how === 'sum') return sum(value);
+    if (how === 'sum') return sum(value, { empty: null });
     await checkCollation(transaction, query, column, 'extreme');
-    return { min, max }[how](value, column.kind === 'decimal' ? { compare: 'number' } : {});
+    return { min, max }[how](value, { compare: column.kind === 'decimal' ? 'number' : 'codepoint' });
   }
 
   const measures: [string, unknown][] = [];
