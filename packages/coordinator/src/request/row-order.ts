@@ -205,9 +205,14 @@ function checked<T>(compare: Compare<T>): Compare<T> {
   };
 }
 
+const withoutStrings = new Set(['number', 'boolean', 'date', 'bytes']);
+
 /** The type of a value in the chosen comparison. Undefined: the comparison does not support it. */
 function kindIn(value: unknown, compare: Collation | undefined): string | undefined {
   if (compare === 'number') return Number.isNaN(numberIn(value) ?? Number.NaN) ? undefined : 'number';
   if (typeof value === 'string') return 'string';
-  return compare === undefined && isOrdered(value) ? kindOf(value) : undefined;
+  const kind = kindOf(value);
+  // The strings inside a list or an object would not be compared by code point.
+  const fits = compare === undefined || (compare === 'codepoint' && withoutStrings.has(kind));
+  return fits && isOrdered(value) ? kind : undefined;
 }
