@@ -27,7 +27,14 @@ const columns: Record<string, [string, ...unknown[]]> = {
   price: ['decimal(12, 2)', '97.50', '225.00', '-0.25', '1000.00'],
   ratio: ['float8', 0.1 + 0.2, 0.3, -1e300, 2],
   name: ['text', '😀', 'ｚ', '', 'a', 'B', 'a ', 'é', '10', '9', "'"],
-  made: ['timestamptz', '2024-01-31T12:00:00.000001Z', '2024-01-31T12:00:00.000000Z', '1969-12-31T23:59:59.500000Z', 'infinity', '-infinity'],
+  made: [
+    'timestamptz',
+    '2024-01-31T12:00:00.000001Z',
+    '2024-01-31T12:00:00.000000Z',
+    '1969-12-31T23:59:59.500000Z',
+    'infinity',
+    '-infinity',
+  ],
   due: ['date', '2024-02-29', '0987-01-01', 'infinity', '-infinity'],
   tag: ['uuid', 'ffffffff-0000-4000-8000-000000000000', '0fffffff-0000-4000-8000-000000000000'],
   paid: ['boolean', true, false],
@@ -35,11 +42,14 @@ const columns: Record<string, [string, ...unknown[]]> = {
 };
 const names = Object.keys(columns);
 const anyRow = fc.tuple(...Object.values(columns).map(([, ...values]) => fc.constantFrom(null, ...values)));
-const numbers = (to: number): string => `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${to})`;
+const numbers = (to: number): string =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${to})`;
 
 function lacksSqlite(): boolean {
   const isBuilt = existsSync(new URL('../../node_modules/better-sqlite3/build/Release', import.meta.url));
-  return skipsFor(!isBuilt && !process.getBuiltinModule('node:sqlite') && 'SQLite is missing: node scripts/build-sqlite.mjs.');
+  return skipsFor(
+    !isBuilt && !process.getBuiltinModule('node:sqlite') && 'SQLite is missing: node scripts/build-sqlite.mjs.',
+  );
 }
 
 const dialects = {
@@ -60,7 +70,8 @@ const dialects = {
     db: duckdb(),
     caseless: 'NOCASE',
     counted: "CREATE SEQUENCE ids; CREATE TABLE notes (id bigint PRIMARY KEY DEFAULT nextval('ids'), word text)",
-    failsLate: "SELECT CASE WHEN i < 20000 THEN repeat('x', 999) || i ELSE error('overflow') END AS x FROM range(20001) n(i)",
+    failsLate:
+      "SELECT CASE WHEN i < 20000 THEN repeat('x', 999) || i ELSE error('overflow') END AS x FROM range(20001) n(i)",
   },
 };
 
@@ -68,165 +79,204 @@ const dialects = {
 const chosen = Object.entries(dialects).filter(([kind]) => kind !== 'duckdb' || rounds(1, 0) > 0);
 
 for (const [kind, { db, caseless, counted, failsLate }] of chosen)
-  describe.skipIf((kind === 'postgres' && lacksPostgres()) || (kind === 'sqlite' && lacksSqlite()))(`Shards in ${kind}`, () => {
-    let lab: Lab, cluster: Cluster, server: TestServer | undefined;
-    let nextId = firstId;
+  describe.skipIf((kind === 'postgres' && lacksPostgres()) || (kind === 'sqlite' && lacksSqlite()))(
+    `Shards in ${kind}`,
+    () => {
+      let lab: Lab, cluster: Cluster, server: TestServer | undefined;
+      let nextId = firstId;
 
-    const write = (shard: number | string, text: string, values: unknown[] = []) => cluster.call('write', { text, values }, { shard });
-    const plain = (text: string, shard: number | string = 'whole') => cluster.scatter('plain', { text }, { over: [shard] }).toArray() as Promise<Row[]>;
-    const grouped = (text: string) => cluster.reduce('grouped', { text }, { over } as never) as unknown as Promise<{ key: unknown[]; value: Row }[]>;
-    function merged(text: string, fields: (Field | string)[], options: object = {}) {
-      const order = db.order(...fields);
-      return cluster.merge('sorted', { text, order }, { ...order, over, ...options } as never);
-    }
-
-    async function insert(shard: number, rows: unknown[][]): Promise<void> {
-      const values = rows.flatMap((row) => [nextId++, ...row]);
-      const text = `INSERT INTO items VALUES ${rows.map(() => `(?${', ?'.repeat(names.length)})`).join()}`;
-      for (const each of [shard, 'whole']) expect(await write(each, text, values)).toEqual({ changes: rows.length, rows: [] });
-    }
-
-    /** Each round has another seed, and sorts first by another column. */
-    async function expectSamePages(round: number, between?: (page: number) => unknown): Promise<void> {
-      const sorting = fc.record({ direction: fc.constantFrom('asc', 'desc'), nulls: fc.constantFrom(undefined, 'first', 'last') });
-      const sortings = fc.sample(sorting, { seed: round, numRuns: 3 });
-      const fields = [names[round % names.length], names[(2 * round + 1) % 7], 'id'].map(
-        (field, at) => ({ field, ...sortings[at], ...(field === 'price' && { compare: 'number' }) }) as Field,
-      );
-      const terms = fields.map(({ field, direction, nulls }) => `${field} ${direction} ${nulls ? `NULLS ${nulls}` : ''}`).join();
-      let startAfter: unknown, last: Row | undefined;
-      for (let page = 0; page === 0 || last !== undefined; page++) {
-        const all = await plain(`SELECT * FROM items ORDER BY ${terms}`);
-        const expected = all.slice(all.findIndex(({ id }) => id === last?.['id']) + 1).slice(0, 13);
-        const rows = merged('SELECT * FROM items;', fields, { limit: 13, startAfter });
-        expect({ terms, rows: await rows.toArray() }).toEqual({ terms, rows: expected });
-        [startAfter, last] = [rows.pageToken(), expected[12]];
-        await between?.(page);
+      const write = (shard: number | string, text: string, values: unknown[] = []) =>
+        cluster.call('write', { text, values }, { shard });
+      const plain = (text: string, shard: number | string = 'whole') =>
+        cluster.scatter('plain', { text }, { over: [shard] }).toArray() as Promise<Row[]>;
+      const grouped = (text: string) =>
+        cluster.reduce('grouped', { text }, { over } as never) as unknown as Promise<{ key: unknown[]; value: Row }[]>;
+      function merged(text: string, fields: (Field | string)[], options: object = {}) {
+        const order = db.order(...fields);
+        return cluster.merge('sorted', { text, order }, { ...order, over, ...options } as never);
       }
-    }
 
-    async function expectSameGroups(round: number): Promise<void> {
-      const [key, total, extreme] = [names[round % names.length], names[round % 2], names[(round + 1) % 6]];
-      const text = `SELECT ${key} AS k, sum(${total}) AS total, min(${extreme}) AS least, max(${extreme}) AS most FROM items GROUP BY 1`;
-      const found = (await grouped(text)).map(({ key: [k], value }) => ({ k, total: value['total'], least: value['least'] ?? null, most: value['most'] ?? null }));
-      expect(new Set(found)).toEqual(new Set(await plain(text)));
-      const first = 'SELECT * FROM items ORDER BY id DESC LIMIT 5';
-      expect(await cluster.reduce('greatest', { text: first }, { over } as never)).toEqual([{ key: [], value: { rows: await plain(first) } }]);
-    }
+      async function insert(shard: number, rows: unknown[][]): Promise<void> {
+        const values = rows.flatMap((row) => [nextId++, ...row]);
+        const text = `INSERT INTO items VALUES ${rows.map(() => `(?${', ?'.repeat(names.length)})`).join()}`;
+        for (const each of [shard, 'whole'])
+          expect(await write(each, text, values)).toEqual({ changes: rows.length, rows: [] });
+      }
 
-    beforeAll(async () => {
-      lab = new Lab({ spares: 0, timeouts: 'real' });
-      if (kind === 'postgres') server = await startPostgres(['fsync=off', 'timezone=Asia/Kolkata', 'datestyle=German']);
-      const env = { DATABASE: kind, DATABASE_URL: server?.url, TZ: 'America/Lima' };
-      const nodes = await lab.nodes(['a', 'b', 'c'], { jobs, env, args: ['--executors', '4'] });
-      cluster = await lab.cluster(nodes.map(({ address }) => address), { shards });
-      const types = Object.entries(columns).map(([name, [type]]) => `${name} ${type}`);
-      const schema = `CREATE TABLE items (id bigint PRIMARY KEY, ${types.join()}); ${counted}; CREATE UNIQUE INDEX words ON notes (word);
+      /** Each round has another seed, and sorts first by another column. */
+      async function expectSamePages(round: number, between?: (page: number) => unknown): Promise<void> {
+        const sorting = fc.record({
+          direction: fc.constantFrom('asc', 'desc'),
+          nulls: fc.constantFrom(undefined, 'first', 'last'),
+        });
+        const sortings = fc.sample(sorting, { seed: round, numRuns: 3 });
+        const fields = [names[round % names.length], names[(2 * round + 1) % 7], 'id'].map(
+          (field, at) => ({ field, ...sortings[at], ...(field === 'price' && { compare: 'number' }) }) as Field,
+        );
+        const terms = fields
+          .map(({ field, direction, nulls }) => `${field} ${direction} ${nulls ? `NULLS ${nulls}` : ''}`)
+          .join();
+        let startAfter: unknown, last: Row | undefined;
+        for (let page = 0; page === 0 || last !== undefined; page++) {
+          const all = await plain(`SELECT * FROM items ORDER BY ${terms}`);
+          const expected = all.slice(all.findIndex(({ id }) => id === last?.['id']) + 1).slice(0, 13);
+          const rows = merged('SELECT * FROM items;', fields, { limit: 13, startAfter });
+          expect({ terms, rows: await rows.toArray() }).toEqual({ terms, rows: expected });
+          [startAfter, last] = [rows.pageToken(), expected[12]];
+          await between?.(page);
+        }
+      }
+
+      async function expectSameGroups(round: number): Promise<void> {
+        const [key, total, extreme] = [names[round % names.length], names[round % 2], names[(round + 1) % 6]];
+        const text = `SELECT ${key} AS k, sum(${total}) AS total, min(${extreme}) AS least, max(${extreme}) AS most FROM items GROUP BY 1`;
+        const found = (await grouped(text)).map(({ key: [k], value }) => ({
+          k,
+          total: value['total'],
+          least: value['least'] ?? null,
+          most: value['most'] ?? null,
+        }));
+        expect(new Set(found)).toEqual(new Set(await plain(text)));
+        const first = 'SELECT * FROM items ORDER BY id DESC LIMIT 5';
+        expect(await cluster.reduce('greatest', { text: first }, { over } as never)).toEqual([
+          { key: [], value: { rows: await plain(first) } },
+        ]);
+      }
+
+      beforeAll(async () => {
+        lab = new Lab({ spares: 0, timeouts: 'real' });
+        if (kind === 'postgres')
+          server = await startPostgres(['fsync=off', 'timezone=Asia/Kolkata', 'datestyle=German']);
+        const env = { DATABASE: kind, DATABASE_URL: server?.url, TZ: 'America/Lima' };
+        const nodes = await lab.nodes(['a', 'b', 'c'], { jobs, env, args: ['--executors', '4'] });
+        cluster = await lab.cluster(
+          nodes.map(({ address }) => address),
+          { shards },
+        );
+        const types = Object.entries(columns).map(([name, [type]]) => `${name} ${type}`);
+        const schema = `CREATE TABLE items (id bigint PRIMARY KEY, ${types.join()}); ${counted}; CREATE UNIQUE INDEX words ON notes (word);
         CREATE TABLE people (name text COLLATE ${caseless})`;
-      for (const { id } of shards) await write(id, schema);
-      await insert(0, [Object.values(columns).map(([, value]) => value)]);
-      for (const shard of over) await insert(shard, fc.sample(anyRow, { seed: shard, numRuns: 14 }));
-    }, 120_000);
-    afterAll(() => lab.close().finally(() => server?.stop()));
+        for (const { id } of shards) await write(id, schema);
+        await insert(0, [Object.values(columns).map(([, value]) => value)]);
+        for (const shard of over) await insert(shard, fc.sample(anyRow, { seed: shard, numRuns: 14 }));
+      }, 120_000);
+      afterAll(() => lab.close().finally(() => server?.stop()));
 
-    it('return exact values, whatever the time zone', async () => {
-      for (const [name, [, ...values]] of Object.entries(columns)) {
-        // SQLite has neither decimals nor booleans.
-        if (kind === 'sqlite' && ['price', 'paid'].includes(name)) continue;
-        for (const { value } of await plain(`SELECT DISTINCT ${name} AS value FROM items WHERE ${name} IS NOT NULL`))
-          expect(values).toContainEqual(value instanceof Uint8Array ? Buffer.from(value) : value);
-      }
-    });
+      it('return exact values, whatever the time zone', async () => {
+        for (const [name, [, ...values]] of Object.entries(columns)) {
+          // SQLite has neither decimals nor booleans.
+          if (kind === 'sqlite' && ['price', 'paid'].includes(name)) continue;
+          for (const { value } of await plain(`SELECT DISTINCT ${name} AS value FROM items WHERE ${name} IS NOT NULL`))
+            expect(values).toContainEqual(value instanceof Uint8Array ? Buffer.from(value) : value);
+        }
+      });
 
-    it('give the pages of one database', async () => {
-      for (let round = 0; round < rounds(2); round++) await expectSamePages(8 + round);
-    });
+      it('give the pages of one database', async () => {
+        for (let round = 0; round < rounds(2); round++) await expectSamePages(8 + round);
+      });
 
-    it('continue behind the last page after inserts', async () => {
-      await expectSamePages(4, (page) => page < 2 && insert(page, fc.sample(anyRow, { seed: 9 + page, numRuns: 5 })));
-    });
+      it('continue behind the last page after inserts', async () => {
+        await expectSamePages(4, (page) => page < 2 && insert(page, fc.sample(anyRow, { seed: 9 + page, numRuns: 5 })));
+      });
 
-    it('give the groups and the top rows of one database', async () => {
-      for (let round = 0; round < rounds(2); round++) await expectSameGroups(3 + round);
-    });
+      it('give the groups and the top rows of one database', async () => {
+        for (let round = 0; round < rounds(2); round++) await expectSameGroups(3 + round);
+      });
 
-    it('make one group of 1 and 1.0', async () => {
-      const measures = '1 AS total, 1 AS least, 1 AS most';
-      expect(await grouped(`SELECT 1 AS k, ${measures} UNION ALL SELECT 1.0, ${measures}`)).toHaveLength(1);
-    });
+      it('make one group of 1 and 1.0', async () => {
+        const measures = '1 AS total, 1 AS least, 1 AS most';
+        expect(await grouped(`SELECT 1 AS k, ${measures} UNION ALL SELECT 1.0, ${measures}`)).toHaveLength(1);
+      });
 
-    it('refuse a collation that the service cannot follow', async () => {
-      await expect(merged('SELECT * FROM people', ['name']).toArray()).rejects.toThrow(/"name" has a collation/);
-      await expect(grouped('SELECT name AS k, 1 AS total, 1 AS least, 1 AS most FROM people')).rejects.toThrow(/"k" has a collation/);
-      await expect(grouped('SELECT 1 AS k, 1 AS total, min(name) AS least, 1 AS most FROM people')).rejects.toThrow(/"least" has a collation/);
-      const binary = kind === 'postgres' ? '"C"' : '"binary"';
-      expect(await merged(`SELECT name COLLATE ${binary} AS name FROM people`, ['name']).toArray()).toEqual([]);
-    });
+      it('refuse a collation that the service cannot follow', async () => {
+        await expect(merged('SELECT * FROM people', ['name']).toArray()).rejects.toThrow(/"name" has a collation/);
+        await expect(grouped('SELECT name AS k, 1 AS total, 1 AS least, 1 AS most FROM people')).rejects.toThrow(
+          /"k" has a collation/,
+        );
+        await expect(grouped('SELECT 1 AS k, 1 AS total, min(name) AS least, 1 AS most FROM people')).rejects.toThrow(
+          /"least" has a collation/,
+        );
+        const binary = kind === 'postgres' ? '"C"' : '"binary"';
+        expect(await merged(`SELECT name COLLATE ${binary} AS name FROM people`, ['name']).toArray()).toEqual([]);
+      });
 
-    it('refuse an order that would lose or misplace rows', async () => {
-      await expect(merged('SELECT * FROM items', ['paid'], { limit: 1 }).toArray()).rejects.toThrow(/not unique/);
-      await expect(merged("SELECT '1' AS n", [{ field: 'n', compare: 'number' }]).toArray()).rejects.toThrow(/as text/);
-      const mixed = kind === 'sqlite' ? "SELECT coalesce(price, 'none') AS price, id FROM items" : 'SELECT * FROM items';
-      await expect(merged(mixed, ['price', 'id']).toArray()).rejects.toThrow(/is a decimal|keys of the type/);
-    });
+      it('refuse an order that would lose or misplace rows', async () => {
+        await expect(merged('SELECT * FROM items', ['paid'], { limit: 1 }).toArray()).rejects.toThrow(/not unique/);
+        await expect(merged("SELECT '1' AS n", [{ field: 'n', compare: 'number' }]).toArray()).rejects.toThrow(
+          /as text/,
+        );
+        const mixed =
+          kind === 'sqlite' ? "SELECT coalesce(price, 'none') AS price, id FROM items" : 'SELECT * FROM items';
+        await expect(merged(mixed, ['price', 'id']).toArray()).rejects.toThrow(/is a decimal|keys of the type/);
+      });
 
-    it('report an error that comes after the first rows', async () => {
-      await expect(plain(failsLate).then(({ length }) => length)).rejects.toThrow(/overflow|by zero/);
-    });
+      it('report an error that comes after the first rows', async () => {
+        await expect(plain(failsLate).then(({ length }) => length)).rejects.toThrow(/overflow|by zero/);
+      });
 
-    it('keep all simultaneous writes, nothing of a failed one, and let no reader write', async () => {
-      await Promise.all(['a', 'b', 'c'].map((word) => write(0, 'INSERT INTO notes (word) VALUES (?)', [word])));
-      await expect(write(0, 'DELETE FROM notes; DELETE FROM absent')).rejects.toThrow(/absent/);
-      await expect(plain('DELETE FROM notes', 0)).rejects.toThrow(/read-?only|syntax/);
-      expect(await plain('SELECT count(*) AS n FROM notes', 0)).toEqual([{ n: 3n }]);
-    });
+      it('keep all simultaneous writes, nothing of a failed one, and let no reader write', async () => {
+        await Promise.all(['a', 'b', 'c'].map((word) => write(0, 'INSERT INTO notes (word) VALUES (?)', [word])));
+        await expect(write(0, 'DELETE FROM notes; DELETE FROM absent')).rejects.toThrow(/absent/);
+        await expect(plain('DELETE FROM notes', 0)).rejects.toThrow(/read-?only|syntax/);
+        expect(await plain('SELECT count(*) AS n FROM notes', 0)).toEqual([{ n: 3n }]);
+      });
 
-    it('read an endless result bit by bit, while another query times out', async () => {
-      const endless = kind === 'duckdb' ? 'WITH n(i) AS (FROM range(1000000000000))' : numbers(2e9);
-      const text = `${endless} SELECT i, '${'x'.repeat(2_000)}' AS filler FROM n`;
-      let count = 0;
-      for await (const _ of cluster.scatter('plain', { text }, { over: [0], limit: 5_000 })) {
-        if (count++ > 0) continue;
-        const slow = cluster.scatter('plain', { text: `${endless} SELECT sum(i) AS s FROM n` }, { over: [0], timeout: 400 });
-        await expect(slow.toArray()).rejects.toThrow(/time/);
-      }
-      expect(count).toBe(5_000);
-    });
+      it('read an endless result bit by bit, while another query times out', async () => {
+        const endless = kind === 'duckdb' ? 'WITH n(i) AS (FROM range(1000000000000))' : numbers(2e9);
+        const text = `${endless} SELECT i, '${'x'.repeat(2_000)}' AS filler FROM n`;
+        let count = 0;
+        for await (const _ of cluster.scatter('plain', { text }, { over: [0], limit: 5_000 })) {
+          if (count++ > 0) continue;
+          const slow = cluster.scatter(
+            'plain',
+            { text: `${endless} SELECT sum(i) AS s FROM n` },
+            { over: [0], timeout: 400 },
+          );
+          await expect(slow.toArray()).rejects.toThrow(/time/);
+        }
+        expect(count).toBe(5_000);
+      });
 
-    it('do not move if the target would drop the database of the source', async () => {
-      const plan = rebalance(await cluster.followShards(), ['b']);
-      await expect(cluster.moveShards(plan, { ...movers, drop: 'dropShared' })).rejects.toThrow(/may share|may use it too/);
-      await expectSameGroups(0);
-    });
+      it('do not move if the target would drop the database of the source', async () => {
+        const plan = rebalance(await cluster.followShards(), ['b']);
+        await expect(cluster.moveShards(plan, { ...movers, drop: 'dropShared' })).rejects.toThrow(
+          /may share|may use it too/,
+        );
+        await expectSameGroups(0);
+      });
 
-    it('move between two pages, with their indexes and sequences', async () => {
-      if (server) await sql(server, 'ALTER DATABASE postgres_a_0 SET search_path = other, public');
-      await write(0, "DELETE FROM notes WHERE id = 3; INSERT INTO notes VALUES (0, 'taken')");
-      const from = await cluster.followShards();
-      const nodes = [['b', 'c'], ['b', 'c'], ['a'], ['a']];
-      const map = shards.map(({ id }, at) => ({ id, nodes: nodes[at] }));
-      await expectSamePages(3, (page) => page === 0 && cluster.moveShards({ from, map, moves: [] } as never, movers));
-      await expectSameGroups(1);
-      const text = "INSERT INTO notes (word) VALUES ('d') RETURNING id";
-      expect(await cluster.quorum('write', { text }, { shard: 0, read: 2 })).toMatchObject({ agreed: 2, value: { changes: 1, rows: [{ id: 4n }] } });
-      await expect(write(0, "INSERT INTO notes (word) VALUES ('taken')")).rejects.toThrow(/unique|duplicate/i);
-      expect(existsSync(join(lab.dir, 'data-a', `0.${kind}`))).toBe(false);
-      if (server === undefined) return;
-      expect(await sql(server, "SELECT FROM pg_database WHERE datname = 'postgres_a_0'")).toEqual([]);
-      expect(await plain("SELECT current_setting('search_path') AS path", 0)).toEqual([{ path: 'other, public' }]);
-    });
+      it('move between two pages, with their indexes and sequences', async () => {
+        if (server) await sql(server, 'ALTER DATABASE postgres_a_0 SET search_path = other, public');
+        await write(0, "DELETE FROM notes WHERE id = 3; INSERT INTO notes VALUES (0, 'taken')");
+        const from = await cluster.followShards();
+        const nodes = [['b', 'c'], ['b', 'c'], ['a'], ['a']];
+        const map = { version: from.version + 1, shards: shards.map(({ id }, at) => ({ id, nodes: nodes[at] ?? [] })) };
+        await expectSamePages(3, (page) => page === 0 && cluster.moveShards({ from, map, moves: [] }, movers));
+        await expectSameGroups(1);
+        const text = "INSERT INTO notes (word) VALUES ('d') RETURNING id";
+        expect(await cluster.quorum('write', { text }, { shard: 0, read: 2 })).toMatchObject({
+          agreed: 2,
+          value: { changes: 1, rows: [{ id: 4n }] },
+        });
+        await expect(write(0, "INSERT INTO notes (word) VALUES ('taken')")).rejects.toThrow(/unique|duplicate/i);
+        expect(existsSync(join(lab.dir, 'data-a', `0.${kind}`))).toBe(false);
+        if (server === undefined) return;
+        expect(await sql(server, "SELECT FROM pg_database WHERE datname = 'postgres_a_0'")).toEqual([]);
+        expect(await plain("SELECT current_setting('search_path') AS path", 0)).toEqual([{ path: 'other, public' }]);
+      });
 
-    it('continue on another replica when a node is killed', async () => {
-      const text = `${numbers(100)} SELECT made, id, i, '${'x'.repeat(8_000)}' AS filler FROM items, n`;
-      const expected = await plain(`SELECT id, i FROM (${text}) AS wide ORDER BY made, id, i`, 1);
-      const found: Row[] = [];
-      const asked: string[] = [];
-      const options = { over: [1], onProgress: (node: string) => asked.push(node) };
-      for await (const { id, i } of merged(text, ['made', 'id', 'i'], options) as AsyncIterable<Row>)
-        if (found.push({ id, i }) === 1) lab.workers['abc'.indexOf(asked[0] ?? '')]?.signal('SIGKILL');
-      expect(found).toEqual(expected);
-      expect(new Set(asked).size).toBe(2);
-      await expectSamePages(1);
-      await expectSameGroups(2);
-    });
-  });
+      it('continue on another replica when a node is killed', async () => {
+        const text = `${numbers(100)} SELECT made, id, i, '${'x'.repeat(8_000)}' AS filler FROM items, n`;
+        const expected = await plain(`SELECT id, i FROM (${text}) AS wide ORDER BY made, id, i`, 1);
+        const found: Row[] = [];
+        const asked: string[] = [];
+        const options = { over: [1], onProgress: (node: string) => asked.push(node) };
+        for await (const { id, i } of merged(text, ['made', 'id', 'i'], options) as AsyncIterable<Row>)
+          if (found.push({ id, i }) === 1) lab.workers['abc'.indexOf(asked[0] ?? '')]?.signal('SIGKILL');
+        expect(found).toEqual(expected);
+        expect(new Set(asked).size).toBe(2);
+        await expectSamePages(1);
+        await expectSameGroups(2);
+      });
+    },
+  );

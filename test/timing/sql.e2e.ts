@@ -22,7 +22,8 @@ describe.skipIf(lacksPostgres())('A statement in PostgreSQL is gone within 2 s',
   });
   afterAll(() => lab.close().finally(() => server.stop()));
 
-  const start = (options: object): Promise<unknown> => cluster.scatter('announced', { text }, options).toArray().catch(String);
+  const start = (options: object): Promise<unknown> =>
+    cluster.scatter('announced', { text }, options).toArray().catch(String);
 
   async function expectGoneAfter(end: () => unknown): Promise<void> {
     await untilWaiting(server, 'PgSleep');

@@ -72,7 +72,7 @@ export class Connections {
 
   /** Takes the one that was used last, so that the others expire after a burst. */
   #take(key: string): Connection | undefined {
-    for (const [connection, idle] of [...this.#idle].reverse()) {
+    for (const [connection, idle] of [...this.#idle].toReversed()) {
       if (idle.key !== key) continue;
       if (this.#remove(connection).isUsable()) return connection;
       connection.close();

@@ -58,7 +58,9 @@ export function movesOf(driver: Driver, connections: Connections): Moves {
     const replica = replicaOf(ctx);
     const { shard, node, dataDir } = replica;
     const name = driver.nameOf(replica);
-    if (nameOrNone(driver, { ...replica, shard: typeof shard === 'number' ? shard + 1 : `_${shard}_` }) === name)
+    // A job does not know the other shards, so this tries likely ids.
+    const ids = typeof shard === 'number' ? [...Array(256).keys(), shard + 1] : [`_${shard}_`];
+    if (ids.some((id) => id !== shard && nameOrNone(driver, { ...replica, shard: id }) === name))
       throw badOptions(`Shards cannot move, since they share the database ${name}; put the shard into its name.`);
     const elsewhere = nameOrNone(driver, { shard, node: `${node}_`, dataDir: `${dataDir}_` }) ?? name;
     await driver.drop(replica, elsewhere === name);
