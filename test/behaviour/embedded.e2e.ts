@@ -1,18 +1,21 @@
 import { Cluster, type LocalOptions } from 'muster';
 import { dashboard } from '@muster/dashboard';
+import fastify from 'fastify';
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { Agent, createServer, get, type IncomingMessage } from 'node:http';
+import http2 from 'node:http2';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
-import { failureOf, until } from '../harness/wait.ts';
+import { failureOf, throughout, until } from '../harness/wait.ts';
 
 const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
@@ -23,6 +26,7 @@ const plainJobs = `
   import { setTimeout as sleep } from 'node:timers/promises';
   export const pid = async (_, ctx) => (ctx.log('asked'), process.ppid);
   export const fail = async () => { throw new Error('no paper'); };
+  export const linger = async (_, ctx) => ctx.waitUntil(sleep(60_000));
   export const long = async () => 'x'.repeat(200_000);
   export async function pass(gate) {
     writeFileSync(gate + '.reached', '');
@@ -64,7 +68,10 @@ describe('Cluster.local in a service', () => {
     process.kill((await cluster.call('pid')) as number, 'SIGKILL');
     await logged(/^warn a node is down, and restarts.*n1.*SIGKILL/);
     await queue.resume();
-    expect(await logged(/^error a background job has failed for good.*"job":"fail".*no paper/)).toContain(id);
+    await logged(/^warn a node is up again.*n1/);
+    expect(await logged(/^error a background job has failed for good.*"job":"fail".*no paper.*jobs\.mjs/)).toContain(
+      id,
+    );
     await cluster.call('pid');
     await logged(/^info asked .*"job":"pid"/);
 
@@ -76,7 +83,7 @@ describe('Cluster.local in a service', () => {
     expect(await command('status', folder)).toMatch(/^n1 /m);
     expect(await command('errors', folder)).toContain('no paper');
     expect(await command('queue', folder)).toMatch(/^work +0/m);
-    expect(await command('status', project(''))).toContain('--nodes is missing');
+    expect(await command('status', project(''))).toMatch(/^muster status: .*--nodes is missing/);
   }, 240_000);
 
   it('applies the limits of a lane, and has a dashboard that closes with it', async () => {
@@ -89,6 +96,13 @@ describe('Cluster.local in a service', () => {
     expect((await ask()).status).toBe(503);
   });
 
+  it('names the job whose late work keeps a call waiting', async () => {
+    const { cluster, logged } = await embed(plainJobs, { executors: 1 });
+    await cluster.call('linger');
+    cluster.call('pid').catch(() => {});
+    expect(await logged(/^warn .*ctx.waitUntil/)).toMatch(/"job":"linger".*"waiting":1/);
+  });
+
   it.each([
     ['node --watch', ['--watch']],
     ['tsx watch', [createRequire(import.meta.url).resolve('tsx-for-tests/cli'), 'watch']],
@@ -99,6 +113,7 @@ describe('Cluster.local in a service', () => {
       const save = (version: string): void =>
         writeFileSync(join(cwd, 'version.mjs'), `export const version = async () => '${version}';`);
       save('first');
+      writeFileSync(join(cwd, '.env'), 'ONLY_FOR_COMPOSE=1');
       writeFileSync(
         join(cwd, 'main.mjs'),
         `import { Cluster } from '${pathToFileURL(built('index.js')).href}';
@@ -111,6 +126,7 @@ describe('Cluster.local in a service', () => {
       save('second');
       await until('it runs the new code', () => service.output.includes('second'), 50_000);
       expect(service.errors).toContain('muster: the jobs module has changed');
+      expect(service.errors).not.toContain('.env');
     },
     240_000,
   );
@@ -148,6 +164,35 @@ describe('A shutdown', () => {
     expect(await failureOf(cluster.call('pid'))).toMatchObject({ code: 'closed' });
   });
 
+  it("waits for Fastify's second listener on localhost, but not for an idle HTTP/2 session", async () => {
+    const { cluster, gate } = await embed(plainJobs);
+    const both = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
+    const lookup = vi.spyOn(dns, 'lookup').mockImplementation((host: string, ...rest: unknown[]) => {
+      const found = host === 'localhost' ? both : [{ address: host, family: 4 }];
+      const answer = (rest[0] as dns.LookupOptions).all ? [found] : [found[0]?.address, 4];
+      process.nextTick(rest.at(-1) as () => void, null, ...answer);
+    });
+    let hasArrived = false;
+    const app = fastify().get('/', async () => {
+      hasArrived = true;
+      await until('the gate is open', () => existsSync(gate));
+      return cluster.call('pid');
+    });
+    const { port } = new URL(await app.listen({ port: 0 }).finally(() => lookup.mockRestore()));
+    const other = http2.createServer((_, response) => response.end());
+    await once(other.listen(0, '127.0.0.1'), 'listening');
+    const session = http2.connect(`http://127.0.0.1:${(other.address() as AddressInfo).port}`);
+    await once(session.request().resume(), 'end');
+
+    const response = fetch(`http://127.0.0.2:${port}`);
+    await until('the request has arrived', () => hasArrived);
+    const shutdown = cluster.shutdown({ server: [app.server, other], timeout });
+    await until('the session has ended', () => session.destroyed);
+    await throughout('the cluster stays open', 500, () => cluster.nodes()[0]?.state === 'up');
+    writeFileSync(gate, '');
+    expect([(await response).status, await shutdown]).toEqual([200, true]);
+  });
+
   it('stops a request that outlasts its timeout, and can follow one with a wrong option', async () => {
     const { cluster, gate } = await embed(plainJobs);
     const failure = failureOf(cluster.call('pass', gate));
@@ -161,6 +206,7 @@ describe('A shutdown', () => {
     await cluster.queue('work').add('pass', gate);
     await until('it runs', () => existsSync(`${gate}.reached`), timeout);
     const shutdown = cluster.shutdown({ timeout });
+    await until('the next start would wait for it', () => existsSync(join(lab.dir, 'kept/n1/ending')));
     writeFileSync(gate, '');
     expect([await shutdown, existsSync(`${gate}.passed`)]).toEqual([true, true]);
   });

@@ -4,7 +4,7 @@ import { processesWith } from '@muster/testkit/chaos';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Agent, request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -23,16 +23,23 @@ const large = Buffer.alloc(20_000_000, 'an upload');
 const accepted: string[] = [];
 let answered = 0;
 
-/** Makes the service print its live memory at SIGUSR2. */
-const probe = `process.on('SIGUSR2', () => (gc(), setTimeout(() => {
+/** Makes the service and its nodes write their live memory to a file at SIGWINCH. Resident memory would include garbage, and what malloc keeps. */
+const probe = join(lab.dir, 'probe.cjs');
+writeFileSync(
+  probe,
+  `if (/(service|node-main).js$/.test(process.argv[1])) process.on('SIGWINCH', () => {
+  require('node:v8').setFlagsFromString('--expose-gc');
+  const gc = require('node:vm').runInNewContext('gc');
   gc();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  console.log('memory', heapUsed + arrayBuffers);
-}, 200)));`;
+  setTimeout(() => {
+    gc();
+    require('node:fs').writeFileSync(__filename + process.pid, JSON.stringify(process.memoryUsage()));
+  }, 200);
+});`,
+);
 
 async function startService() {
-  const words = ['--expose-gc', '--import', `data:text/javascript,${encodeURIComponent(probe)}`, ...wordsOf('uploads')];
-  const service = node('uploads', words, { PORT: String(port), NODE_OPTIONS: '' });
+  const service = node('uploads', wordsOf('uploads'), { PORT: String(port), NODE_OPTIONS: `--require "${probe}"` });
   await until('the service listens', () => service.output.includes('/uploads'), 60_000);
   return service;
 }
@@ -85,9 +92,6 @@ async function round(kill?: () => void): Promise<void> {
 const agents = (): number[] =>
   processesWith(lab.mark).flatMap(({ pid, command }) => (command.includes('node-main') ? pid : []));
 const areArchived = (): boolean => accepted.every((id) => existsSync(join(copies, `uploads/archive/${id}.gz`)));
-const descriptorsOf = (pid: number): number => readdirSync(`/proc/${pid}/fd`).length;
-const residentMb = (pid: number): number =>
-  Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1e3;
 
 async function whenNoObjectIsLeft(): Promise<void> {
   const dir = join(lab.temporary, readdirSync(lab.temporary).find((name) => name.startsWith('muster-local-')) ?? '');
@@ -98,29 +102,28 @@ async function whenNoObjectIsLeft(): Promise<void> {
   await until('both nodes have no object', async () => (await counts()) === '0,0', 60_000);
 }
 
-async function usageOf(service: Awaited<ReturnType<typeof startService>>) {
+async function usageOf(pid: number) {
   await until('all uploads are archived', areArchived, 120_000);
   await whenNoObjectIsLeft();
-  const from = service.output.length;
-  service.signal('SIGUSR2');
-  const bytes = await until('it tells its memory', () => /memory (\d+)\n/.exec(service.output.slice(from))?.[1]);
-  return {
-    serviceMb: Number(bytes) / 1e6,
-    serviceFiles: descriptorsOf(service.pid),
-    nodeMb: Math.max(...agents().map(residentMb)),
-    nodeFiles: Math.max(...agents().map(descriptorsOf)),
-  };
+  writeFileSync(probe + pid, '');
+  process.kill(pid, 'SIGWINCH');
+  const told = await until('it tells its memory', () => readFileSync(probe + pid, 'utf8') || undefined);
+  const { heapUsed, arrayBuffers } = JSON.parse(told) as NodeJS.MemoryUsage;
+  return { heapMb: heapUsed / 1e6, buffersMb: arrayBuffers / 1e6, files: readdirSync(`/proc/${pid}/fd`).length };
 }
 
 it('The example uploads stays flat over 50,000 requests, outlives a node, and fails no request at SIGTERM', async () => {
   expect(compile('uploads')).toBe('');
   const service = await startService();
-  for (let n = 0; n < 3; n += 1) await round();
-  const warm = await usageOf(service);
+  await round();
   await round(() => process.kill(agents()[0] as number, 'SIGKILL'));
   await until('the service has heard of it', () => service.errors.includes('a node is down, and restarts'));
-  for (let n = 0; n < 6; n += 1) await round();
-  const late = await usageOf(service);
+  // The warm-up includes the restart, which loads and compiles code once.
+  for (let n = 0; n < 3; n += 1) await round();
+  const pids = [service.pid, ...agents()];
+  const warm = await Promise.all(pids.map(usageOf));
+  for (let n = 0; n < 5; n += 1) await round();
+  const late = await Promise.all(pids.map(usageOf));
   console.log({ answered, warm, late });
 
   // Each client goes on until the port is closed. Any other failure counts.
@@ -144,9 +147,12 @@ it('The example uploads stays flat over 50,000 requests, outlives a node, and fa
   next.signal('SIGTERM');
   expect([await next.ended, agents()]).toMatchObject([{ code: 0 }, []]);
 
-  expect(late.serviceMb - warm.serviceMb).toBeLessThan(5);
-  expect(late.serviceFiles - warm.serviceFiles).toBeLessThan(8);
-  // A node's figures include garbage, and the pipes of executors that come and go.
-  expect(late.nodeMb - warm.nodeMb).toBeLessThan(80);
-  expect(late.nodeFiles - warm.nodeFiles).toBeLessThan(24);
+  for (const [at, { heapMb, buffersMb, files }] of warm.entries()) {
+    // That is 80 bytes for each request.
+    expect(late[at]?.heapMb).toBeLessThan(heapMb + 2);
+    // Pools of buffers vary, but by less than an upload.
+    expect(late[at]?.buffersMb).toBeLessThan(buffersMb + 10);
+    // A node has the pipes of executors that come and go.
+    expect(late[at]?.files).toBeLessThan(files + (at === 0 ? 8 : 24));
+  }
 }, 900_000);

@@ -1,10 +1,23 @@
 import { isDoneWithin, type Clock } from '@muster/base';
 import type { Server as HttpServer, ServerResponse } from 'node:http';
-import type { Http2ServerResponse } from 'node:http2';
-import { Server, Socket } from 'node:net';
+import type { Http2ServerResponse, Http2Session } from 'node:http2';
+import { Server, Socket, type AddressInfo } from 'node:net';
 
 /** Idle connections are closed after so many milliseconds without a response, since a client that has just got one may ask again. */
 const sweepMs = 1_000;
+
+/** For each further address of `localhost`, Fastify starts a hidden server with the same port and handler. */
+export function withSiblings(server: Server): Server[] {
+  const [port, handlers] = [portOf(server), server.listeners('request')];
+  const samePort = activeHandles().filter(
+    (one): one is Server => one instanceof Server && port !== undefined && portOf(one) === port,
+  );
+  return [server, ...samePort.filter((one) => one.listeners('request').some((each) => handlers.includes(each)))];
+}
+
+function portOf(server: Server): number | undefined {
+  return (server.address() as Partial<AddressInfo> | null)?.port;
+}
 
 /** Stops listening, and resolves when all connections have ended, or the signal is aborted. */
 export async function drainServer(server: Server, clock: Clock, signal: AbortSignal): Promise<void> {
@@ -13,15 +26,28 @@ export async function drainServer(server: Server, clock: Clock, signal: AbortSig
   if (server.listenerCount('request') > 0) server.prependListener('request', endAfterResponse);
   // The `close` of HTTP/1 would reset idle connections at once, although their clients may be sending.
   const closer = 'updateSettings' in server ? server : Server.prototype;
+  // Fastify calls that `close` of a sibling as soon as the first server has closed.
+  const closeIdle = http.closeIdleConnections?.bind(server);
+  if (closeIdle) http.closeIdleConnections = () => {};
   const closed = new Promise((resolve) => void closer.close.call(server, resolve));
+  socketsOf(server).forEach(closeSession);
   let before = sentBytes(socketsOf(server));
   while (!(await isDoneWithin(closed, { ms: sweepMs, clock, signal })) && !signal.aborted) {
     const sockets = socketsOf(server);
     const now = sentBytes(sockets);
-    if (now === before) http.closeIdleConnections?.();
+    if (now === before) closeIdle?.();
     before = now;
     // Node takes a connection for busy before its first request.
     for (const socket of sockets) if (socket.bytesRead + socket.bytesWritten === 0) socket.destroy();
+  }
+  if (closeIdle) http.closeIdleConnections = closeIdle;
+}
+
+/** Lets a session of HTTP/2 end after its open streams, as Node 24 does by itself. Its socket has it under a key that varies. */
+function closeSession(socket: Socket): void {
+  for (const key of Reflect.ownKeys(socket)) {
+    const held = Reflect.get(socket, key) as Partial<Http2Session> | null | undefined;
+    if (held?.goaway !== undefined) held.close?.();
   }
 }
 
@@ -41,9 +67,14 @@ function endAfterResponse(_: unknown, response: ServerResponse | Http2ServerResp
   else response.shouldKeepAlive = false;
 }
 
-/** Node has no documented way to the connections that a server has already accepted. Without this one, the list is empty. */
 function socketsOf(server: Server): Socket[] {
+  return activeHandles().filter(
+    (one): one is Socket => one instanceof Socket && 'server' in one && one.server === server,
+  );
+}
+
+/** Node has no documented way to the connections that a server has already accepted. Without this one, the list is empty. */
+function activeHandles(): unknown[] {
   // oxlint-disable-next-line no-restricted-globals -- the sockets belong to the process
-  const handles = (process as { _getActiveHandles?(): unknown[] })._getActiveHandles?.() ?? [];
-  return handles.filter((one): one is Socket => one instanceof Socket && 'server' in one && one.server === server);
+  return (process as { _getActiveHandles?(): unknown[] })._getActiveHandles?.() ?? [];
 }

@@ -1,6 +1,7 @@
 import type { JobContext } from '@muster/worker/jobs';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { up } from '../../test/up.ts';
+import { coordinatorOf } from '../children/errand.ts';
 
 /** A cluster whose job has replied, and whose late work goes on until `finish` is called. */
 async function scene() {
@@ -28,4 +29,28 @@ it('A shutdown waits for the work of ctx.waitUntil', async () => {
   await world.clock.pass(1_000);
   work.finish?.();
   expect([await world.run(shutdown), work.signal?.aborted]).toEqual([true, false]);
+});
+
+it('A cancelled job gets no time for the work of ctx.waitUntil, although it returns', async () => {
+  const checkout = (_: undefined, { signal, waitUntil }: JobContext): Promise<void> => {
+    waitUntil(new Promise(() => {}));
+    return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+  };
+  const { world, cluster } = await up(['w1'], { module: { checkout } });
+  const caller = new AbortController();
+  cluster.call('checkout', undefined, { signal: caller.signal }).catch(() => {});
+  await world.clock.pass(100);
+  expect(world.jobs).toHaveLength(1);
+  caller.abort();
+  await world.clock.pass(50);
+  expect(world.jobs).toEqual([]);
+});
+
+it('A shutdown turns to the background jobs in time, although a request never ends', async () => {
+  const { world, cluster } = await up(['w1'], { module: { hang: () => new Promise(() => {}) } });
+  const finishing = vi.fn(async () => {});
+  Object.assign(coordinatorOf.get(cluster)?.seams ?? {}, { finishing });
+  cluster.call('hang').catch(() => {});
+  expect(await world.run(cluster.shutdown())).toBe(false);
+  expect(finishing).toHaveBeenNthCalledWith(1, 5_000);
 });

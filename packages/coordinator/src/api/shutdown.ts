@@ -1,7 +1,7 @@
 import { anInteger, checkOptions, isDoneWithin, pause, type Clock, type Rules } from '@muster/base';
 import { Server } from 'node:net';
 import type { Coordinator } from '../hub/coordinator.ts';
-import { cutConnections, drainServer } from './drain-server.ts';
+import { cutConnections, drainServer, withSiblings } from './drain-server.ts';
 
 /** Options of `cluster.shutdown`. */
 export interface ShutdownOptions {
@@ -23,6 +23,8 @@ const rules: Rules<ShutdownOptions> = {
 };
 
 const lookMs = 25;
+/** After this share of the timeout, background jobs no longer wait for requests, since a WebSocket may never end. */
+const requestShare = 3 / 4;
 
 /** Does the work of `cluster.shutdown`. @throws ClusterError `bad_options`, at once */
 export function shutdown(
@@ -32,17 +34,21 @@ export function shutdown(
 ): Promise<boolean> {
   checkOptions(options, rules, { of: 'shutdown' });
   const { timeout: ms = 20_000, server = [] } = options;
-  const servers = [server].flat();
+  const servers = [...new Set([server].flat().flatMap(withSiblings))];
   const { seams, closed: signal } = coordinator;
   const { clock } = seams;
   const deadline = clock.now() + ms;
   coordinator.leaving.abort();
+  seams.willFinish?.();
 
   // In this order, because an HTTP request may still call a job, and either may wait for a queued one.
   const finish = async (): Promise<void> => {
-    await Promise.all(servers.map((one) => drainServer(one, clock, signal)));
-    await whenIdle(coordinator, clock);
-    if (!signal.aborted) await seams.finishing?.(Math.max(0, deadline - clock.now()));
+    const drained = Promise.all(servers.map((one) => drainServer(one, clock, signal)));
+    const answered = drained.then(() => whenIdle(coordinator, clock));
+    for (let wait = ms * requestShare, isAnswered = false; !isAnswered && !signal.aborted; wait = 10 * lookMs) {
+      isAnswered = await isDoneWithin(answered, { ms: wait, clock, signal });
+      if (!signal.aborted) await seams.finishing?.(Math.max(0, deadline - clock.now()));
+    }
     await whenIdle(coordinator, clock);
     while (!signal.aborted && (await hasLateWork(coordinator))) await pause(lookMs, { clock });
   };

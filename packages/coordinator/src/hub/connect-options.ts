@@ -100,7 +100,9 @@ export interface Seams {
   readonly spawn: SpawnGuardian;
   /** Receives the events in the coordinator's history: casts, kills, ends, sessions. Default: none. */
   readonly note?: Note;
-  /** Called by `shutdown()` when the requests have finished, with the milliseconds that are left. @internal */
+  /** Called by `shutdown()` at once. @internal */
+  readonly willFinish?: () => void;
+  /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. @internal */
   readonly finishing?: (ms: number) => Promise<void>;
   /** Called by `close()` at once, before it waits for reminders. Default: none. */
   readonly willClose?: () => void;

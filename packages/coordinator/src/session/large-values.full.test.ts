@@ -9,6 +9,7 @@ const large = Buffer.alloc(17_000_000);
 const measure = vi.fn(async ({ length }: Buffer, { node }: JobContext) => [node, length]);
 const module = {
   measure: job({ idempotent: true, run: measure }),
+  make: async (size: number): Promise<Buffer> => large.subarray(0, size),
   read: async (ref: ObjectRef<Buffer>): Promise<number> => (await ref.get()).length,
 };
 
@@ -36,6 +37,21 @@ describe('Large arguments that are under way', () => {
     await world.clock.pass(10_000);
     expect(measure.mock.calls.length).toBe(1);
   });
+});
+
+it('A result by key is dropped if its call is cancelled while the reply waits behind a large one', async () => {
+  const { world, cluster } = await up(['w1'], { module, world: { latency: 10 } });
+  const [puts, drops] = [vi.spyOn(ObjectTable.prototype, 'put'), vi.spyOn(ObjectTable.prototype, 'drop')];
+  onTestFinished(() => [puts, drops].forEach((spy) => spy.mockRestore()));
+  const ahead = cluster.call('make', large.length);
+  await world.clock.pass(5);
+  const caller = new AbortController();
+  cluster.call('make', 1, { result: 'key', signal: caller.signal }).catch(() => {});
+  await world.clock.pass(5);
+  caller.abort();
+  await world.run(ahead);
+  await world.clock.pass(1_000);
+  expect([puts.mock.calls.length, drops.mock.calls.length]).toEqual([1, 1]);
 });
 
 describe('A value that a service has put', () => {

@@ -79,7 +79,7 @@ export async function main(argv: readonly string[], terminal: Terminal, version:
     return await command.run(rest, terminal);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    terminal.err(`muster ${name}: ${error.text}\n`);
+    terminal.err(`muster ${word}: ${error.text}\n`);
     return error.code === 'bad_options' ? 2 : 1;
   }
 }

@@ -12,6 +12,8 @@ import { markedIn } from './marks.ts';
 const maxLooks = 100;
 /** What the end of a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
 const beyondDrainMs = 20_000;
+/** The default timeout of a shutdown, which comes before that. */
+const shutdownMs = 20_000;
 
 /**
  * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.
@@ -62,7 +64,7 @@ function storeOf(temporary: string): Promise<string | undefined> {
 async function whenLeft(dir: string, drainMs: number): Promise<void> {
   // That module loads a whole node.
   const { ownerOf } = await import('@muster/worker');
-  for (let look = 0; look * 50 < drainMs + beyondDrainMs; look += 1) {
+  for (let look = 0; look * 50 < shutdownMs + drainMs + beyondDrainMs; look += 1) {
     const pid = await ownerOf(dir);
     if (pid === undefined || (look >= maxLooks && !isEnding(dir, pid))) return;
     await sleep(50);

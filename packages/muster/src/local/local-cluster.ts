@@ -180,7 +180,11 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       ...(constants && { constants }),
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
-        ...(keeps && { willClose: () => nodes.announceEnd(), closing: () => nodes.leaveQueues() }),
+        ...(keeps && {
+          willFinish: () => nodes.announceEnd(),
+          willClose: () => nodes.willClose(),
+          closing: () => nodes.leaveQueues(),
+        }),
         finishing: (ms: number) => nodes.finishQueues(cluster, ms),
         closed: () => nodes.stop(),
       },
@@ -223,6 +227,7 @@ class LocalNodes {
   #module = '';
   /** Background jobs that would be lost with the directory, as a shutdown has counted them last. */
   #unfinished = 0;
+  #leftQueues: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(dir: string, options: LocalOptions) {
@@ -301,6 +306,7 @@ class LocalNodes {
       throw error;
     }
     this.#admit(node);
+    this.#report('warn', 'a node is up again', { node: setup.id });
     return node;
   }
 
@@ -345,7 +351,7 @@ class LocalNodes {
       await pause(queueLookMs, { clock: systemClock });
     }
     // The shutdown's own deadline must come first, or killed jobs would count as finished.
-    await this.leaveQueues(ms + 1_000);
+    await (this.#leftQueues ??= this.leaveQueues(ms + 1_000));
   }
 
   /** May be called twice. */
@@ -353,8 +359,12 @@ class LocalNodes {
     return (this.#stopped ??= this.#stop());
   }
 
-  announceEnd(): void {
+  willClose(): void {
     void this.#stopRestarting();
+    this.announceEnd();
+  }
+
+  announceEnd(): void {
     for (const node of this.#nodes) node.announceEnd();
   }
 

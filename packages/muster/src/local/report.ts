@@ -20,11 +20,15 @@ export function report({ level, msg, ...facts }: LogLine, logger: Logger | undef
   const isProblem = level === 'warn' || level === 'error';
   // The node's own line about a failed job has a reference too, and a code.
   if (!isProblem && !('ref' in facts && !('code' in facts))) return;
+  // A local node comes back with its logs, so that advice would lose a queue for nothing.
+  if ('queue' in facts && typeof facts['why'] === 'string')
+    facts['why'] = facts['why'].split(' Bring the logs back')[0];
   try {
     if (logger !== undefined) return logger[isProblem ? level : 'info'](facts, msg);
   } catch {
     // Its stream may have ended before the cluster. That must not crash the service.
   }
+  if ('queue' in facts) delete facts['stack']; // It is unreadable in one line, and the queue keeps it.
   const details = Object.entries(facts).map(([name, value]) => ` ${name}=${JSON.stringify(value)}`);
   if (isProblem) print(`muster: ${printable(msg + details.join(''))}\n`);
 }

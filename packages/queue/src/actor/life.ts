@@ -147,7 +147,13 @@ export class Life {
     if (!((fact[0] === 'end' && fact[4] === 'failed') || (fact[0] === 'finish' && fact[3] === 'failed'))) return;
     const [id, error] = [fact[1], fact[0] === 'end' ? fact[6] : fact[4]];
     const why = error?.message.slice(0, maxReasonLength);
-    this.#ctx.warn?.('failed', { queue: this.#name, job: this.#table.find(id)?.name, id, why });
+    this.#ctx.warn?.('failed', {
+      queue: this.#name,
+      job: this.#table.find(id)?.name,
+      id,
+      why,
+      stack: error?.stack?.slice(0, maxReasonLength),
+    });
   }
 
   #warn(text: string): void {

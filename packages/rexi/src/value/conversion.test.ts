@@ -30,6 +30,8 @@ it.each<[string, unknown, unknown]>([
   ['an instance with toJSON', row({ toJSON: () => ({ url }) }), { url: url.href }],
   ['a plain object with toJSON', { password: 'x', toJSON: () => 7 }, 7],
   ['a list of a class of its own', class extends Array {}.of(1, 2), [1, 2]],
+  ['an instance with a getter', new (class extends Computed {})(), { id: 1, next: 2 }],
+  ['an instance whose fields are all unset', Object.create(Row.prototype), {}],
   ['an empty dictionary', Object.create(Object.create(null)), {}],
 ])('converts %s, but only where that is asked for', (_what, value, arrives) => {
   expect(sent([value])).toStrictEqual([arrives]);
@@ -39,8 +41,9 @@ it.each<[string, unknown, unknown]>([
 
 it.each<[unknown, string]>([
   [new Secretive(), 'private fields'],
-  [new Computed(), '"next" would be lost'],
-  [Object.create(Row.prototype), 'no public fields'],
+  [Object.defineProperty(new Row(), 'total', { get: () => 5 }), '"total" would be lost'],
+  [Object.assign(Object.create(new Row()), { name: 'a' }), '"id" would be lost'],
+  [Object.create(Computed.prototype), 'no public fields'],
   [Promise.resolve(), 'not awaited'],
   [/a/, 'more than its fields'],
   [new URLSearchParams('a=1'), 'more than its fields'],

@@ -26,12 +26,12 @@ export function hasJsonForm(value: object): value is { toJSON(): unknown } {
 }
 
 /** By convention, such a field is a library's own, like the parsers in a result of pg. */
-export function isInternal(field: string): boolean {
+function isInternal(field: string): boolean {
   return field.startsWith('_');
 }
 
 /** Whether an internal field is machinery, with functions in its first levels, and not data such as an `_id`. */
-export function holdsCode(value: unknown, levels: number = 3): boolean {
+function holdsCode(value: unknown, levels: number = 3): boolean {
   if (typeof value !== 'object' || value === null) return typeof value === 'function';
   if (levels === 0 || hasJsonForm(value) || ArrayBuffer.isView(value)) return false;
   return Object.values(value).some((item) => holdsCode(item, levels - 1));
@@ -45,26 +45,54 @@ export function flawOf(value: object, prototype: object): string | undefined {
   const isOrdinary = Object.prototype.toString.call(value) === '[object Object]';
   if (!isOrdinary || [Symbol.iterator, Symbol.asyncIterator, 'emit'].some((name) => has(value, name)))
     return 'it is more than its fields';
-  // Parsers of query strings make dictionaries without a class, which may well be empty.
-  if (fields.every(isInternal) && 'constructor' in prototype) return 'it has no public fields';
-  if (!flaws.has(prototype)) flaws.set(prototype, flawOfClass(prototype));
-  return flaws.get(prototype);
+  const { flaw, hasMembers } = classOf(prototype);
+  const own = Reflect.ownKeys(value);
+  // Without any member, it is a dictionary or a record whose fields are all unset.
+  if (fields.every(isInternal) && 'constructor' in prototype && (hasMembers || own.length > 0 || types.isProxy(value)))
+    return 'it has no public fields';
+  const hidden = own.length > fields.length ? own.find((name) => isHiddenGetter(value, name)) : undefined;
+  return hidden === undefined ? flaw : `its hidden getter "${String(hidden)}" would be lost`;
 }
 
-const flaws: WeakMap<object, string | undefined> = new WeakMap();
+/** The fields of an instance, and the values of its getters, which its type promises too. */
+export function dataOf(value: object, prototype: object): Record<string, unknown> {
+  const fields = Object.entries(value).filter(([name, item]) => !isInternal(name) || !holdsCode(item));
+  for (const name of classOf(prototype).getters) fields.push([name, Reflect.get(value, name)]);
+  return Object.fromEntries(fields);
+}
+
+function isHiddenGetter(value: object, name: string | symbol): boolean {
+  const property = Object.getOwnPropertyDescriptor(value, name);
+  return typeof name === 'string' && !isInternal(name) && property?.enumerable === false && 'get' in property;
+}
+
+/** What a class and those above it add to the fields of an instance. */
+interface ClassFacts {
+  getters: readonly string[];
+  hasMembers: boolean;
+  flaw?: string;
+}
+
+const classes: WeakMap<object, ClassFacts> = new WeakMap();
 
 /** Only the source of a class shows its private fields, also after a compiler has moved them to a WeakMap. */
 const privateField = /this\.#|__classPrivateField|__private(?:Add|Get)/;
 
-function flawOfClass(prototype: object | null): string | undefined {
+function classOf(prototype: object | null): ClassFacts {
   // That is `Object.prototype`, of any realm.
-  if (prototype === null || Object.hasOwn(prototype, 'isPrototypeOf')) return undefined;
-  for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
-    if (typeof value !== 'function' && !isInternal(name))
-      return `its getter or inherited field "${name}" would be lost`;
-    if (name === 'constructor' && privateField.test(String(value))) return 'its private fields would be lost';
+  if (prototype === null || Object.hasOwn(prototype, 'isPrototypeOf')) return { getters: [], hasMembers: false };
+  const known = classes.get(prototype);
+  if (known !== undefined) return known;
+  const facts = { ...classOf(Object.getPrototypeOf(prototype) as object | null) };
+  for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+    if (name !== 'constructor') facts.hasMembers = true;
+    else if (privateField.test(String(member.value))) facts.flaw = 'its private fields would be lost';
+    if (typeof member.value === 'function' || isInternal(name)) continue;
+    if ('get' in member) facts.getters = [...facts.getters, name];
+    else facts.flaw = `its inherited field "${name}" would be lost`;
   }
-  return flawOfClass(Object.getPrototypeOf(prototype) as object | null);
+  classes.set(prototype, facts);
+  return facts;
 }
 
 function has(value: object, method: string | symbol): boolean {

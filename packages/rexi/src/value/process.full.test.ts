@@ -92,3 +92,14 @@ test.each([1_500, 10_000])('frees a gigabyte of binaries of %i bytes in rows wit
   const { stdout } = spawnSync(process.execPath, [...flags, '-e', binaries(size)], { cwd: folder, encoding: 'utf8' });
   expect(Number.parseInt(stdout, 10)).toBeLessThan(10);
 });
+
+test('keeps nothing of a large value that it has unpacked', () => {
+  const code = `
+    import { ValueCodec } from './value.mjs';
+    const codec = new ValueCodec().large();
+    const read = (bytes) => (codec.unpack(bytes), new WeakRef(bytes.buffer));
+    const input = (() => read(Buffer.from(codec.pack(Buffer.alloc(17e6)))))();
+    setTimeout(() => (gc(), console.log(input.deref() ? 'kept' : 'freed')));`;
+  const flags = ['--expose-gc', '--input-type=module'];
+  expect(spawnSync(process.execPath, [...flags, '-e', code], { cwd: folder, encoding: 'utf8' }).stdout).toBe('freed\n');
+});

@@ -192,6 +192,8 @@ export class ValueCodec {
       // A separate Buffer, because the decoder adds a property to its input and uses its class for binaries.
       const body = Buffer.from(bytes.buffer, bytes.byteOffset + 1, bytes.byteLength - 1);
       const value: unknown = this.#unpackr.unpack(body);
+      // The decoder keeps a view of its last input, and small values never reach it.
+      if (bytes.length > valueLimits.bytes) this.#unpackr.unpack(Buffer.alloc(1));
       return bytes[0] === HEADER ? value : revive(value, this.#context.refs);
     } catch (error) {
       if (error instanceof ProtocolError) throw error;

@@ -1,4 +1,4 @@
-import { flawOf, hasJsonForm, holdsCode, isConverting, isInternal } from './conversion.ts';
+import { dataOf, flawOf, hasJsonForm, isConverting } from './conversion.ts';
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
 import { SHARED_BYTES, fitsBig, forms, isInt64, realms } from './forms.ts';
 import { excess } from './limits.ts';
@@ -267,8 +267,7 @@ export class Walk implements Snapshot {
         depth,
       );
     if (Array.isArray(value)) return this.#array(value, depth);
-    const fields = Object.entries(value).filter(([name, item]) => !isInternal(name) || !holdsCode(item));
-    return this.#record(Object.fromEntries(fields), depth);
+    return this.#record(dataOf(value, prototype), depth);
   }
 
   /** Sends `value` in place of the object at `depth`. */

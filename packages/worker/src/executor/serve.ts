@@ -24,7 +24,7 @@ import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { explainMissingFile } from './tasks/missing-file.ts';
 import type { Directories } from './working-directory.ts';
-import { findLostFiles, findUnreadEnv, useDirectories } from './working-directory.ts';
+import { findLostFiles, findUnreadEnv, hasLoadedDotenv, useDirectories } from './working-directory.ts';
 import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
@@ -169,7 +169,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
     keepCompiled();
     formatsWritten(); // Reads the environment now, so that no job seems to have read it.
-    const unread = anew ? findUnreadEnv(process.env) : undefined;
+    const unread = anew && hasLoadedDotenv() ? findUnreadEnv(process.env) : undefined;
     leftovers.setBaseline();
     await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers });
     runtime = new Runtime({

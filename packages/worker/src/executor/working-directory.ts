@@ -1,4 +1,5 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
@@ -49,6 +50,11 @@ export function findLostFiles(): Warning | undefined {
   } catch {
     return undefined; // A job has removed the directory.
   }
+}
+
+/** Otherwise a `.env` is probably for another program, such as Docker Compose. */
+export function hasLoadedDotenv(): boolean {
+  return Object.keys(createRequire(import.meta.url).cache).some((path) => path.includes('dotenv'));
 }
 
 /** Says so if the project's `.env` has a variable that neither the node nor the jobs module has set. */

@@ -92,9 +92,14 @@ describe('a line of the log', () => {
       never: 'no date',
       bytes: '[3 bytes]',
       map: { 1: [true] },
-      error: { name: 'RangeError', message: 'oh', code: 'E_OH' },
+      error: { name: 'RangeError', message: 'oh', code: 'E_OH', stack: expect.stringContaining('pino-log.test') },
       deep: { a: { b: { c: { d: { e: '[…]' } } } } },
     });
+  });
+
+  it('omits a stack rather than cut the fields beside it', () => {
+    const text = 'x'.repeat(1_950);
+    expect(written({ fields: { error: new Error('oh'), text } })['fields']).toMatchObject({ text });
   });
 
   it('never contains a secret, neither by its name nor within a text', () => {

@@ -30,15 +30,16 @@ export function truncate(text: string): string {
   return `${bytes.toString('utf8', 0, end)}…`;
 }
 
-function shorten(value: unknown): unknown {
+function shorten(value: unknown, hasStacks: boolean = true): unknown {
   if (typeof value === 'string') return truncate(value);
-  const plain = toPlain(value, maxDepth);
+  const plain = toPlain(value, maxDepth, hasStacks);
   const json = JSON.stringify(plain) as string | undefined;
-  return json === undefined || Buffer.byteLength(json) <= maxBytes ? plain : truncate(json);
+  if (json === undefined || Buffer.byteLength(json) <= maxBytes) return plain;
+  return hasStacks && json.includes('"stack":') ? shorten(value, false) : truncate(json);
 }
 
 /** Converts any value to plain JSON. Values that were decoded contain no cycles, but the agent's own may. */
-function toPlain(value: unknown, depth: number): unknown {
+function toPlain(value: unknown, depth: number, hasStacks: boolean): unknown {
   if (typeof value === 'bigint' || typeof value === 'function' || typeof value === 'symbol')
     return truncate(String(value));
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);
@@ -47,15 +48,18 @@ function toPlain(value: unknown, depth: number): unknown {
   if (types.isDate(value)) return Number.isNaN(value.getTime()) ? 'no date' : value.toISOString();
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return `[${value.byteLength} bytes]`;
   if (depth === 0) return '[…]';
-  if (types.isNativeError(value)) return { name: value.name, message: truncate(value.message), ...code(value) };
+  if (types.isNativeError(value)) {
+    const stack = hasStacks && typeof value.stack === 'string' && { stack: value.stack.slice(0, maxBytes / 2) };
+    return { name: value.name, message: truncate(value.message), ...code(value), ...stack };
+  }
   if (Array.isArray(value) || types.isSet(value)) {
-    return Array.from(value as Iterable<unknown>, (item) => toPlain(item, depth - 1));
+    return Array.from(value as Iterable<unknown>, (item) => toPlain(item, depth - 1, hasStacks));
   }
   const entries = types.isMap(value) ? [...value] : Object.entries(value);
   return Object.fromEntries(
     entries.map(([name, item]) => {
       const text = truncate(String(name));
-      return [text, confidential.test(text) ? withheld : toPlain(item, depth - 1)];
+      return [text, confidential.test(text) ? withheld : toPlain(item, depth - 1, hasStacks)];
     }),
   );
 }

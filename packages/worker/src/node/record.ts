@@ -18,6 +18,10 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
   ['start', ['debug', 'a job has started']],
   ['exit', ['info', 'a job has failed']],
   ['late-work-lost', ['warn', 'work that went on after the reply of a job was killed']],
+  [
+    'late-work-crowds',
+    ['warn', "work of ctx.waitUntil holds slots that other jobs may need; use a queue, or isolation: 'shared'"],
+  ],
   ['actor-up', ['debug', 'an actor has started']],
   ['actor-crashed', ['warn', 'an actor has crashed']],
   ['actor-over', ['debug', 'an actor has ended']],

@@ -385,10 +385,10 @@ export class Instance implements Running {
 function eventOf(line: Uint8Array): [event: string, facts: object] {
   try {
     const said = lineCodec.unpack(line) as { readonly message?: unknown; readonly fields?: Record<string, unknown> };
-    const { queue, job, id, why } = said.fields ?? {};
+    const { queue, job, id, why, stack } = said.fields ?? {};
     if (queue === undefined) return ['actor-said', { line: JSON.stringify(said).slice(0, maxLineLength) }];
     const short = (value: unknown): unknown => (typeof value === 'string' ? value.slice(0, maxLineLength) : undefined);
-    const facts = { queue: short(queue), job: short(job), id: short(id), why: short(why) };
+    const facts = { queue: short(queue), job: short(job), id: short(id), why: short(why), stack: short(stack) };
     return [said.message === 'failed' ? 'queued-job-failed' : 'queue-said', facts];
   } catch {
     return ['actor-said', { line: 'an invalid line' }];

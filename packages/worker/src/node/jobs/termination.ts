@@ -1,5 +1,6 @@
 import type { Constants, Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
 import { ClusterError, formatRef } from '@muster/rexi';
+import { soleMark } from '@muster/store';
 import { hasSnapshots } from '../../contract/actor-rules.ts';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
@@ -7,6 +8,7 @@ import type { Admission, AdmissionContext } from './admission.ts';
 import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
+import { LateWorkWatch } from './late-work-watch.ts';
 import { killExecutor, Stopping } from './stopping.ts';
 
 // How a job ends:
@@ -45,6 +47,9 @@ export class Termination {
   isLenient = false;
   readonly #jobs: TerminationContext;
   readonly #stopping: Stopping;
+  readonly #lateWork: LateWorkWatch;
+  /** The counters of results by key that wait for the link. A kill lets them leave, since only their receiver drops the object. */
+  readonly #unsentKeys: WeakMap<Session, Set<number>> = new WeakMap();
   /** Messages that have left the job table, and keep their turn in the actor. */
   readonly #detached: Set<Job> = new Set();
   /** Jobs that were killed while they were sent ahead, and how they must stop if they have begun. */
@@ -54,6 +59,7 @@ export class Termination {
 
   constructor(jobs: TerminationContext) {
     this.#jobs = jobs;
+    this.#lateWork = new LateWorkWatch(jobs);
     this.#stopping = new Stopping(jobs, (job) => this.#lenientMs(job));
   }
 
@@ -66,10 +72,19 @@ export class Termination {
     const isHeld = job.repliesWhenClean || (goesOn && (job.partKind === 'queued' || job.task.ofQueue === true));
     if (isHeld && job.state !== 'dying' && job.executor !== undefined)
       this.#replyWhenClean(job, job.executor, message, keys);
-    else if (job.state !== 'dying' && this.sendOrEnd(job, message)) port.adopt(job.session, keys);
+    else if (job.state !== 'dying' && this.sendOrEnd(job, message, this.#keepUntilSent(job, keys)))
+      port.adopt(job.session, keys);
     if (!isHeld && table.count(job.session) === 1) port.hurry(job.session);
     if (!goesOn) this.finish(job);
     else if (job.state !== 'dying') this.#awaitLateWork(job);
+  }
+
+  /** For a result by key, returns what to call when it has left. */
+  #keepUntilSent({ session, counter }: Job, keys: readonly string[]): (() => void) | undefined {
+    if (!keys.includes(soleMark)) return undefined;
+    const unsent = this.#unsentKeys.get(session) ?? new Set();
+    this.#unsentKeys.set(session, unsent.add(counter));
+    return () => void unsent.delete(counter);
   }
 
   /** The job stays in the table, with its slot and its limits. So a drain waits for it, and it ends with its session. */
@@ -82,6 +97,7 @@ export class Termination {
     job.wait?.cancel();
     job.deadline?.cancel();
     job.deadline = clock.after(maxLateMs, () => this.end(job, tooLate));
+    this.#lateWork.start();
   }
 
   /** The job has succeeded all the same, so only the log tells of this. */
@@ -217,7 +233,7 @@ export class Termination {
         if (confirm !== 0) dying.push(gone(job));
         this.end(job, reason, grace, confirm !== 0);
       } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
-      if (by === undefined) port.forget(session, counter);
+      if (by === undefined && this.#unsentKeys.get(session)?.has(counter) !== true) port.forget(session, counter);
     }
     const ended = Promise.all(dying);
     if (confirm === 0 || this.#jobs.executors.whenClean === undefined) return ended;

@@ -1,0 +1,9 @@
+import { expect, it, vi } from 'vitest';
+import { report } from './report.ts';
+
+it('A warning about a queue does not advise giving up a local node', () => {
+  const warn = vi.fn();
+  const why = 'n1 does not answer. Bring the logs back, or, to give up their actors, run: muster actors give-up n1';
+  report({ level: 'warn', msg: 'away', queue: 'mail', why }, { ...console, warn });
+  expect(warn).toHaveBeenCalledWith({ queue: 'mail', why: 'n1 does not answer.' }, 'away');
+});
