@@ -1,134 +1,175 @@
-// What runs on the nodes. Each has the file small.duckdb, and one file for each of its shards.
-import { randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { appendFile, link, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
-import { job } from 'muster/jobs';
-import { max, min, partials, sum } from 'muster/reduce';
-import { connected, execute, openDuckDb, quoted, tableOf } from './duckdb.js';
+// The SQL for one shard, derived from TPC-H with the parameters for which it publishes answers.
+// An order and its items are on the same shard, so they can be joined there.
+import { sql } from 'muster/sql';
+import { db } from './database.js';
 
-const fileOf = ({ dataDir }, name) => join(dataDir, `${name}.duckdb`);
+export { receive } from './load.js';
+export const { exportShard, importShard, checkShard, dropShard } = db.moves;
 
-/**
- * Attaches a file once in each process, and returns its name in SQL. Several processes of a node open the same file, which DuckDB
- * allows only for reading. A file that was replaced is attached anew, and one that is gone is an error.
- */
-async function attached(ctx, duckDb, name) {
-  const file = fileOf(ctx, name);
-  const { ino } = await stat(file);
-  const run = (sql) => connected(duckDb, (connection) => connection.run(sql));
-  const attach = async () => {
-    const id = randomUUID();
-    // Other queries may still read the file before this one, and DuckDB refuses a path twice. So it gets a second name for a moment.
-    const path = `${file}.${id}`;
-    await link(file, path);
-    try {
-      const kept = { alias: `"${id}"`, ino: (await stat(path)).ino };
-      await run(`ATTACH ${quoted(path)} AS ${kept.alias} (READ_ONLY)`);
-      return kept;
-    } finally {
-      await rm(path);
-    }
-  };
-  const options = { valid: (kept) => kept.ino === ino, close: (kept) => run(`DETACH ${kept.alias}`) };
-  return (await ctx.local(file, attach, options)).alias;
-}
+const paid = sql`l_extendedprice * (1 - l_discount)`;
 
-/** Refuses a result whose `columns` differ from those by which the service sorts and combines it. */
-async function checkColumns(connection, { sql, values, columns }, result) {
-  const types = result.columnTypes();
-  if (
-    columns === undefined ||
-    columns ===
-      result
-        .columnNames()
-        .map((name, at) => `${name} ${types[at]}`)
-        .join()
-  )
-    return;
-  // The driver spells a few types in another way.
-  const described = await (await execute(connection, `DESCRIBE ${sql}`, values)).getRows();
-  const found = described.map(([name, type]) => `${name} ${type}`).join();
-  if (found !== columns)
-    throw new Error(`This shard has other columns (${found}) than the first (${columns}); give all the same tables.`);
-}
-
-/** Runs SQL on the small tables, and on the job's shard if it has one. */
-async function select(query, ctx) {
-  // Shards run side by side, so further threads would compete. Allow more if a machine has more processors than shards.
-  const duckDb = await ctx.local('duckdb', () => openDuckDb({ threads: '1' }));
-  const names = ctx.shard === undefined ? ['small'] : ['small', ctx.shard.id];
-  const aliases = await Promise.all(names.map((name) => attached(ctx, duckDb, name)));
-  return connected(duckDb, async (connection) => {
-    await connection.run(`SET search_path = ${quoted(aliases.map((alias) => `${alias}.main`).join())}`);
-    ctx.signal.throwIfAborted();
-    const interrupt = () => connection.interrupt();
-    ctx.signal.addEventListener('abort', interrupt);
-    try {
-      const result = await execute(connection, query.sql, query.values);
-      await checkColumns(connection, query, result);
-      return await tableOf(result);
-    } finally {
-      ctx.signal.removeEventListener('abort', interrupt);
-    }
-  });
-}
-
-/** Yields up to `most` rows of a query, numbered in `#`. If a node dies, the other replica goes on after the last number, or `anew`. */
-export const rows = job({
-  idempotent: true,
-  resumable: true,
-  async *run({ anew, most = Infinity, ...query }, ctx) {
-    const last = anew ? 0 : (ctx.startAfter?.['#'] ?? 0);
-    // Muster goes on for as long as rows come. It cannot know that these are the same again, so they count their rounds.
-    const round = anew ? { '#round': (ctx.startAfter?.['#round'] ?? 0) + 1 } : undefined;
-    if (round?.['#round'] > 5)
-      throw new Error('The query has failed midway five times; look at the logs of the nodes.');
-    let number = 0;
-    for (const row of (await select(query, ctx)).rows) {
-      if (++number > most) return;
-      if (number > last) yield { ...row, '#': number, ...round };
-    }
+/** Prices by status. An average cannot be combined, but its sum and its count can. */
+export const q1 = db.groups({
+  query: () => sql`
+    SELECT l_returnflag, l_linestatus, sum(l_quantity) AS sum_qty, sum(l_extendedprice) AS sum_base_price,
+      sum(${paid}) AS sum_disc_price, sum(${paid} * (1 + l_tax)) AS sum_charge, sum(l_discount) AS discounts, count(*) AS count_order
+    FROM lineitem WHERE l_shipdate <= DATE '1998-09-02' GROUP BY ALL`,
+  by: ['l_returnflag', 'l_linestatus'],
+  of: {
+    sum_qty: 'sum',
+    sum_base_price: 'sum',
+    sum_disc_price: 'sum',
+    sum_charge: 'sum',
+    discounts: 'sum',
+    count_order: 'sum',
   },
 });
 
-/** Yields the rows of a query as groups. The columns in `by` are the key, and those in `of` are measured. */
-export const grouped = job({
-  idempotent: true,
-  async *run({ by, of, ...query }, ctx) {
-    const { typeOf, rows } = await select(query, ctx);
-    const measures = {};
-    for (const [name, kind] of Object.entries(of)) {
-      // As bytes, texts have the order of SQL.
-      const value =
-        typeOf(name) === 'VARCHAR' ? (row) => (row[name] === null ? null : Buffer.from(row[name])) : (row) => row[name];
-      measures[name] = { sum, min, max }[kind](value, typeOf(name) === 'DECIMAL' ? { compare: 'number' } : {});
-      // A sum of no values is 0 in Muster. This measure is null then, as the sum is in SQL.
-      if (kind === 'sum') measures[`#${name}`] = max((row) => (row[name] === null ? null : true));
-    }
-    yield* partials(ctx, rows, { by: (row) => by.map((name) => row[name]), of: measures });
-  },
+/** The most valuable orders that wait to be shipped. The best ten of all are among the best ten of each shard. */
+export const q3 = db.select({
+  query: () => sql`
+    SELECT l_orderkey, sum(${paid}) AS revenue, o_orderdate, o_shippriority
+    FROM lineitem JOIN orders ON o_orderkey = l_orderkey JOIN customer ON c_custkey = o_custkey
+    WHERE c_mktsegment = 'BUILDING' AND o_orderdate < DATE '1995-03-15' AND l_shipdate > DATE '1995-03-15'
+    GROUP BY ALL ORDER BY revenue DESC, o_orderdate, l_orderkey LIMIT 10`,
+  order: ({ order }) => order,
 });
 
-/** Receives a file in pieces. It gets its name with the last one, so no query sees half a file. */
-export async function receive({ name, pieces, first = false, last = false }, ctx) {
-  const file = fileOf(ctx, name);
-  if (first) await rm(`${file}.part`, { force: true });
-  await appendFile(`${file}.part`, Buffer.concat(pieces), { flush: last });
-  if (last) await rename(`${file}.part`, file);
-}
+/** Orders of a quarter that had a late item. */
+export const q4 = db.groups({
+  query: () => sql`
+    SELECT o_orderpriority, count(*) AS order_count
+    FROM orders SEMI JOIN lineitem ON l_orderkey = o_orderkey AND l_commitdate < l_receiptdate
+    WHERE o_orderdate BETWEEN DATE '1993-07-01' AND DATE '1993-09-30' GROUP BY ALL`,
+  by: ['o_orderpriority'],
+  of: { order_count: 'sum' },
+});
 
-// With these three jobs, Muster moves shards.
+/** Revenue within each nation of a region. */
+export const q5 = db.groups({
+  query: () => sql`
+    SELECT n_name, sum(${paid}) AS revenue
+    FROM lineitem JOIN orders ON o_orderkey = l_orderkey JOIN customer ON c_custkey = o_custkey
+      JOIN supplier ON s_suppkey = l_suppkey AND s_nationkey = c_nationkey
+      JOIN nation ON n_nationkey = s_nationkey JOIN region ON r_regionkey = n_regionkey
+    WHERE r_name = 'ASIA' AND o_orderdate BETWEEN DATE '1994-01-01' AND DATE '1994-12-31' GROUP BY ALL`,
+  by: ['n_name'],
+  of: { revenue: 'sum' },
+});
 
-export async function* exportShard(_, ctx) {
-  yield* createReadStream(fileOf(ctx, ctx.shard.id), { highWaterMark: 2 ** 19 });
-}
+/** What some discounts have cost. */
+export const q6 = db.groups({
+  query: () => sql`
+    SELECT sum(l_extendedprice * l_discount) AS revenue FROM lineitem
+    WHERE l_shipdate BETWEEN DATE '1994-01-01' AND DATE '1994-12-31' AND l_discount BETWEEN 0.05 AND 0.07 AND l_quantity < 24`,
+  of: { revenue: 'sum' },
+});
 
-export function importShard({ rows: pieces, last }, ctx) {
-  return receive({ name: ctx.shard.id, pieces, last }, ctx);
-}
+/** Profit from green parts, by nation and year. */
+export const q9 = db.groups({
+  query: () => sql`
+    SELECT n_name AS nation, year(o_orderdate) AS o_year, sum(${paid} - ps_supplycost * l_quantity) AS sum_profit
+    FROM lineitem JOIN orders ON o_orderkey = l_orderkey JOIN part ON p_partkey = l_partkey
+      JOIN partsupp ON ps_partkey = l_partkey AND ps_suppkey = l_suppkey
+      JOIN supplier ON s_suppkey = l_suppkey JOIN nation ON n_nationkey = s_nationkey
+    WHERE p_name LIKE '%green%' GROUP BY ALL`,
+  by: ['nation', 'o_year'],
+  of: { sum_profit: 'sum' },
+});
 
-export async function dropShard(_, ctx) {
-  const file = fileOf(ctx, ctx.shard.id);
-  for (const each of [file, `${file}.part`]) await rm(each, { force: true });
-}
+/** The customers who have returned the most. They have orders on all shards, so no shard can leave one out. Details come second. */
+export const q10 = db.groups({
+  query: () => sql`
+    SELECT o_custkey, sum(${paid}) AS revenue FROM lineitem JOIN orders ON o_orderkey = l_orderkey
+    WHERE l_returnflag = 'R' AND o_orderdate BETWEEN DATE '1993-10-01' AND DATE '1993-12-31' GROUP BY ALL`,
+  by: ['o_custkey'],
+  of: { revenue: 'sum' },
+});
+
+export const customers = db.select({
+  query: (ids) => sql`
+    SELECT c_custkey, c_name, c_acctbal, n_name, c_address, c_phone, c_comment
+    FROM customer JOIN nation ON n_nationkey = c_nationkey WHERE c_custkey IN (${sql.join(ids)}) ORDER BY c_custkey`,
+});
+
+/** Late items by way of shipping. */
+export const q12 = db.groups({
+  query: () => sql`
+    SELECT l_shipmode, count_if(o_orderpriority IN ('1-URGENT', '2-HIGH')) AS high_line_count, count(*) - high_line_count AS low_line_count
+    FROM lineitem JOIN orders ON o_orderkey = l_orderkey
+    WHERE l_shipmode IN ('MAIL', 'SHIP') AND l_shipdate < l_commitdate AND l_commitdate < l_receiptdate
+      AND l_receiptdate BETWEEN DATE '1994-01-01' AND DATE '1994-12-31' GROUP BY l_shipmode`,
+  by: ['l_shipmode'],
+  of: { high_line_count: 'sum', low_line_count: 'sum' },
+});
+
+/** How many customers have how many orders: groups of groups. Those without any order appear on no shard. */
+export const q13 = db.groups({
+  query: () => sql`
+    SELECT o_custkey, count(*)::INTEGER AS orders FROM orders WHERE o_comment NOT LIKE '%special%requests%' GROUP BY ALL`,
+  by: ['o_custkey'],
+  of: { orders: 'sum' },
+});
+
+export const customerCount = db.select({
+  query: () => sql`
+    SELECT count(*)::INTEGER AS customers FROM customer`,
+});
+
+/** The share of promotions in a month's revenue. */
+export const q14 = db.groups({
+  query: () => sql`
+    SELECT sum(${paid}) FILTER (p_type LIKE 'PROMO%') AS promoted, sum(${paid}) AS revenue
+    FROM lineitem JOIN part ON p_partkey = l_partkey WHERE l_shipdate BETWEEN DATE '1995-09-01' AND DATE '1995-09-30'`,
+  of: { promoted: 'sum', revenue: 'sum' },
+});
+
+/** The suppliers with the most revenue in a quarter. Several may share the first place. */
+export const q15 = db.groups({
+  query: () => sql`
+    SELECT s_suppkey, s_name, s_address, s_phone, sum(${paid}) AS total_revenue
+    FROM lineitem JOIN supplier ON s_suppkey = l_suppkey
+    WHERE l_shipdate BETWEEN DATE '1996-01-01' AND DATE '1996-03-31' GROUP BY ALL`,
+  by: ['s_suppkey', 's_name', 's_address', 's_phone'],
+  of: { total_revenue: 'sum' },
+});
+
+/** Revenue from unusually small quantities. What is usual depends on all shards, so a first request finds that out. */
+export const usualQuantities = db.groups({
+  query: () => sql`
+    SELECT l_partkey, sum(l_quantity) AS quantity, count(*) AS items FROM lineitem JOIN part ON p_partkey = l_partkey
+    WHERE p_brand = 'Brand#23' AND p_container = 'MED BOX' GROUP BY ALL`,
+  by: ['l_partkey'],
+  of: { quantity: 'sum', items: 'sum' },
+});
+
+export const q17 = db.groups({
+  query: (parts) => sql`
+    WITH usual AS (SELECT unnest(${JSON.stringify(parts)}::JSON::STRUCT(l_partkey BIGINT, quantity DECIMAL, items BIGINT)[], recursive := true))
+    SELECT sum(l_extendedprice) AS revenue FROM lineitem JOIN usual USING (l_partkey) WHERE 5 * l_quantity * items < quantity`,
+  of: { revenue: 'sum' },
+});
+
+/** The largest orders. */
+export const q18 = db.select({
+  query: () => sql`
+    WITH large AS (SELECT l_orderkey, sum(l_quantity) AS sum FROM lineitem GROUP BY ALL HAVING sum > 300)
+    SELECT c_name, c_custkey, o_orderkey, o_orderdate, o_totalprice, sum
+    FROM large JOIN orders ON o_orderkey = l_orderkey JOIN customer ON c_custkey = o_custkey
+    ORDER BY o_totalprice DESC, o_orderdate, o_orderkey LIMIT 100`,
+  order: ({ order }) => order,
+});
+
+/** Revenue from three kinds of parts that were flown and handed over. */
+export const q19 = db.groups({
+  query: () => sql`
+    SELECT sum(${paid}) AS revenue FROM lineitem JOIN part ON p_partkey = l_partkey
+    WHERE l_shipmode IN ('AIR', 'AIR REG') AND l_shipinstruct = 'DELIVER IN PERSON' AND (
+      p_brand = 'Brand#12' AND p_size BETWEEN 1 AND 5 AND l_quantity BETWEEN 1 AND 11
+        AND p_container IN ('SM CASE', 'SM BOX', 'SM PACK', 'SM PKG') OR
+      p_brand = 'Brand#23' AND p_size BETWEEN 1 AND 10 AND l_quantity BETWEEN 10 AND 20
+        AND p_container IN ('MED BAG', 'MED BOX', 'MED PKG', 'MED PACK') OR
+      p_brand = 'Brand#34' AND p_size BETWEEN 1 AND 15 AND l_quantity BETWEEN 20 AND 30
+        AND p_container IN ('LG CASE', 'LG BOX', 'LG PACK', 'LG PKG'))`,
+  of: { revenue: 'sum' },
+});

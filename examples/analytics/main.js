@@ -1,5 +1,4 @@
 import { Cluster, rebalance, ring } from 'muster';
-import { databaseOf } from './database.js';
 import { load } from './load.js';
 import * as exported from './queries.js';
 import { differenceOf, generate, officialAnswers } from './tpch.js';
@@ -22,11 +21,10 @@ const cluster = await Cluster.local({
   shards: map,
 });
 await load(cluster, folder, nodes);
-const db = databaseOf(cluster);
 
 async function run(name) {
   const began = performance.now();
-  const rows = await queries.get(name)(db);
+  const rows = await queries.get(name)(cluster.jobs);
   const time = `${Math.round(performance.now() - began)} ms`;
   if (chosen.length > 0) console.table(rows);
   if (official[name] === undefined) return console.log(`${name}: ${time}`);
@@ -43,7 +41,12 @@ async function runAll(some) {
 async function grow() {
   const plan = rebalance(await cluster.followShards(), nodes);
   for (const { shard, from, to } of plan.moves) console.log(`Shard ${shard} moves from ${from} to ${to}.`);
-  const moving = cluster.moveShards(plan, { export: 'exportShard', import: 'importShard', drop: 'dropShard' });
+  const moving = cluster.moveShards(plan, {
+    export: 'exportShard',
+    import: 'importShard',
+    check: 'checkShard',
+    drop: 'dropShard',
+  });
   const [{ copied }] = await Promise.all([moving, runAll(['q1', 'q3', 'q10'])]);
   console.log(`${copied} replicas have moved.`);
   await runAll(['q1']);

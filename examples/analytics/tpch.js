@@ -1,9 +1,16 @@
-// The data of TPC-H and its official answers. DuckDB has both built in.
+// The data of TPC-H and its official answers. An older DuckDB has both built in; newer ones would download them.
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { connected, openDuckDb, quoted } from './duckdb.js';
+import { quoted } from './database.js';
+
+/** It is loaded late, since a process cannot have two versions of DuckDB. */
+async function connected(use) {
+  const { DuckDBInstance } = await import('duckdb-with-tpch');
+  const connection = await (await DuckDBInstance.create(':memory:')).connect();
+  return use(connection).finally(() => connection.close());
+}
 
 const smallTables = ['customer', 'nation', 'part', 'partsupp', 'region', 'supplier'];
 
@@ -24,7 +31,7 @@ export async function generate(scale, { shards }) {
 
   await mkdir(folder, { recursive: true });
   const unfinished = await mkdtemp(join(folder, 'unfinished-'));
-  await connected(await openDuckDb(), async (connection) => {
+  await connected(async (connection) => {
     await connection.run(`CALL dbgen(sf = ${Number(scale)})`);
     for (const name of missing) {
       const file = join(unfinished, `${name}.duckdb`);
@@ -40,7 +47,7 @@ export async function generate(scale, { shards }) {
 /** The official answers by the names of their queries, `q1` to `q22`: rows of texts. There are some for the scales 0.01, 0.1 and 1. */
 export async function officialAnswers(scale) {
   const sql = `SELECT query_nr, answer FROM tpch_answers() WHERE scale_factor = ${Number(scale)}`;
-  const result = await connected(await openDuckDb(), (connection) => connection.runAndReadAll(sql));
+  const result = await connected((connection) => connection.runAndReadAll(sql));
   const parsed = (answer) => {
     const [names, ...lines] = answer
       .replace(/\n$/, '')
@@ -53,7 +60,6 @@ export async function officialAnswers(scale) {
 
 /** Only quotients are numbers with a fraction, and may differ in their last digits. Decimals must be exact. */
 function isSame(value, text) {
-  if (value instanceof Date) return value.toISOString().slice(0, 10) === text;
   if (typeof value === 'number' && !Number.isInteger(value)) return Math.abs(value / Number(text) - 1) < 1e-12;
   const trimmed = (decimal) => (/^-?\d+\.\d+$/.test(decimal) ? decimal.replace(/\.?0*$/, '') : decimal);
   return trimmed(String(value ?? '')) === trimmed(text);

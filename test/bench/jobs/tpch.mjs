@@ -1,4 +1,5 @@
 // @ts-check
 import { fromExample } from '../harness/analytics.mjs';
 
-export const { grouped, receive, rows } = await fromExample('jobs.js');
+export const { receive, customers, customerCount, q1, q3, q5, q6, q10, q12, q13, q14, q18, q19 } =
+  await fromExample('jobs.js');

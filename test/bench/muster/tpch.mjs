@@ -8,13 +8,17 @@ export { serve } from './node.mjs';
 /** @param {{ addresses: string[], secret: string }} options @returns {Promise<import('../harness/child.mjs').Role>} */
 export async function client({ addresses, secret }) {
   const cluster = await connectTo({ addresses, secret });
-  const [{ databaseOf }, { load }] = await Promise.all([fromExample('database.js'), fromExample('load.js')]);
+  const { load } = await fromExample('load.js');
   /** @type {Awaited<ReturnType<typeof measurer>>} */
   let measure;
   return {
     verbs: {
       async load(
-        /** @type {{ scale: number, map: import('muster').ShardMap, folder: string }} */ { scale, map, folder },
+        /** @type {{ official: Record<string, unknown>, map: import('muster').ShardMap, folder: string }} */ {
+          official,
+          map,
+          folder,
+        },
       ) {
         cluster.reshard({ ...map, version: map.version + 1 });
         await load(
@@ -22,7 +26,7 @@ export async function client({ addresses, secret }) {
           folder,
           addresses.map((_, at) => nameOf(at)),
         );
-        measure = await measurer(databaseOf(cluster), scale);
+        measure = await measurer(cluster.jobs, official);
       },
       measure: (order) => measure(order),
     },

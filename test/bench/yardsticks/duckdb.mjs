@@ -3,17 +3,18 @@ import { join } from 'node:path';
 import { fromExample, measurer } from '../harness/analytics.mjs';
 
 /** @typedef {string | { field: string, direction: string }} Order */
-/** @typedef {{ values?: unknown[], by?: string[], of?: Record<string, string>, orderBy?: Order[], limit?: number }} Options */
+/** @typedef {{ query: (args: unknown) => { texts: string[], values: any[] }, by?: string[], of?: object }} Job */
 
 /**
  * All shards in one DuckDB of this process, each with a connection that stays open. They are asked at the same time, and a Map adds up
  * their groups. It does only what the ten queries need, on the driver's own values: a decimal is a bigint until it is returned.
- * @param {{ scale: number, map: { shards: { id: string }[] }, folder: string }} options
+ * @param {{ official: Record<string, unknown>, map: { shards: { id: string }[] }, folder: string }} options
  * @returns {Promise<import('../harness/child.mjs').Role>}
  */
-export async function client({ scale, map, folder }) {
-  const { execute, openDuckDb, quoted } = await fromExample('duckdb.js');
-  const duckDb = await openDuckDb();
+export async function client({ official, map, folder }) {
+  const { DuckDBInstance } = await import('@duckdb/node-api');
+  const { quoted } = await fromExample('database.js');
+  const duckDb = await DuckDBInstance.create(':memory:', { autoinstall_known_extensions: 'false' });
   const attach = async (/** @type {string} */ name) => {
     const connection = await duckDb.connect();
     await connection.run(`ATTACH ${quoted(join(folder, `${name}.duckdb`))} AS "${name}" (READ_ONLY)`);
@@ -22,24 +23,28 @@ export async function client({ scale, map, folder }) {
   };
   const small = await attach('small');
   const shards = await Promise.all(map.shards.map(({ id }) => attach(id)));
-  /** @param {unknown[]} connections @param {string} sql @param {unknown[]} [values] @returns {Promise<any[][]>} */
-  const ask = (connections, sql, values) =>
-    Promise.all(connections.map(async (connection) => rowsOf(await execute(connection, sql, values))));
-  const db = {
-    /** @param {string} sql @param {Options} options */
-    grouped: async (sql, { values, by = [], of = {}, orderBy = by, limit }) =>
-      finished(summed(await ask(shards, sql, values), by, Object.keys(of)), orderBy, limit),
-    /** @param {string} sql @param {Options} options */
-    async *streamed(sql, { values, by = [], of = {} }) {
-      yield summed(await ask(shards, sql, values), by, Object.keys(of));
-    },
-    /** @param {string} sql @param {Options} options */
-    merged: async (sql, { values, orderBy = [], limit }) =>
-      finished((await ask(shards, sql, values)).flat(), orderBy, limit),
-    /** @param {string} sql @param {Options} options */
-    small: async (sql, { values } = {}) => finished((await ask([small], sql, values)).flat(), []),
+  const verbsOf = (/** @type {Job} */ { query, by = [], of = {} }) => {
+    /** @param {typeof shards} connections @param {unknown} [args] */
+    const ask = (connections, args) => {
+      const { texts, values } = query(args);
+      const text = texts.reduce((all, next, at) => `${all}$${at}${next}`);
+      const bound = values.length > 0 ? values : undefined;
+      return Promise.all(connections.map(async (connection) => rowsOf(await connection.run(text, bound))));
+    };
+    const groups = async () => summed(await ask(shards), by, Object.keys(of));
+    return {
+      /** @param {unknown} _ @param {{ orderBy?: Order[], limit?: number }} options */
+      reduce: async (_, { orderBy = by, limit }) =>
+        finished(await groups(), orderBy, limit).map((value) => ({ key: by.map((name) => value[name]), value })),
+      groups: () => ({ batches: () => [groups().then((rows) => rows.map((value) => ({ value })))] }),
+      /** @param {unknown} _ @param {{ by: Order[], limit: number }} options */
+      merge: (_, options) => ({ toArray: async () => finished((await ask(shards)).flat(), options.by, options.limit) }),
+      /** @param {unknown} args */
+      stream: (args) => ({ toArray: async () => finished((await ask([small], args)).flat(), []) }),
+    };
   };
-  return { verbs: { measure: await measurer(db, scale) } };
+  const jobs = Object.entries(await fromExample('plain/jobs.js')).map(([name, job]) => [name, job && verbsOf(job)]);
+  return { verbs: { measure: await measurer(Object.fromEntries(jobs), official) } };
 }
 
 /** The driver's `getRowObjects` is slower. @param {any} result */
@@ -99,7 +104,10 @@ function finished(rows, orderBy, limit) {
   return kept;
 }
 
-/** Makes the data, in a process that then gives its memory back. @param {{ scale: number, map: object }} options */
-export async function generate({ scale, map }) {
-  return { ready: await (await fromExample('tpch.js')).generate(scale, map) };
+/** Makes the data, in a process that then gives its memory back. @param {{ scale: number, map: object, queries: string[] }} options */
+export async function generate({ scale, map, queries }) {
+  const tpch = await fromExample('tpch.js');
+  const answers = await tpch.officialAnswers(scale);
+  const official = Object.fromEntries(queries.map((query) => [query, answers[query]]));
+  return { ready: { folder: await tpch.generate(scale, map), official } };
 }

@@ -23,9 +23,9 @@ export async function run({ rounds, quick }) {
   const module = new URL('../../yardsticks/duckdb.mjs', import.meta.url).href;
   installExample();
   progress(`${name}: data of scale ${scale}`);
-  const generator = await startChild(module, 'generate', { scale, map });
+  const generator = await startChild(module, 'generate', { scale, map, queries });
   await generator.close();
-  const data = { scale, map, folder: generator.ready };
+  const data = { map, ...generator.ready };
   const muster = await startMuster({ bench: 'tpch', servers });
   await muster.client.ask('load', data);
   const alone = await startSide({ name: 'one process, combined by hand', module, servers: 0, client: data });
