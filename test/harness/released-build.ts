@@ -99,11 +99,11 @@ function linkDependencies(folder: string, names: readonly string[]): void {
   for (const name of names) symlinkSync(`../../packages/${name}`, join(to, '@muster', name));
 }
 
-/** The first step of a package needs no other package. Later ones do: the guardian's program would silently lack one that is not built yet. */
+/** The first step of a package needs those before it. Later steps need all: the guardian's program would silently lack one that is not built yet. */
 async function bundle(folders: readonly string[]): Promise<void> {
   for (const folder of folders) declare(folder);
   const steps = folders.map(stepsOf);
-  await Promise.all(steps.flatMap((all) => all.slice(0, 1)).map((step) => step()));
+  for (const step of steps.flatMap((all) => all.slice(0, 1))) await step();
   for (const step of steps.flatMap((all) => all.slice(1))) await step();
 }
 

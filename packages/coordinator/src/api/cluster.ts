@@ -382,7 +382,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Like `reduce` for a job that yields `partials`, with any number of groups: the nodes combine, filter and sort them.
+   * Like `reduce` for a job that yields `partials`, with any number of groups: if they are many, the nodes combine, filter and sort them.
    * @example
    * for await (const { key, value } of cluster.groups('byCustomer')) console.log(key, value);
    */

@@ -8,6 +8,8 @@ import { inBlocks, inColumns } from './handing-over.ts';
 
 /** So many groups are always held, and more for as long as they stay below the weight. Then they are sent, and counting starts again. */
 const [minGroups, maxWeight] = [10_000, 128 * 2 ** 20];
+/** If keys have hardly repeated in a full table, small ones follow. They fit the processor's cache, and so are much faster. */
+const [smallGroups, smallTables] = [24_000, 128];
 /** Number of rows between two checks of the time and the weight, unless the rows are slow. */
 const rowsPerCheck = 1_024;
 /** Maximum time in ms without a pause, so that aborts and credit are read. */
@@ -48,12 +50,7 @@ export async function* partials<Row, const Key extends GroupKey, Results>(
     );
   const table = new GroupTable(grouping, ctx.groupLevel);
   const pace = new Pace(ctx);
-  let weighAt = minGroups;
-  const isFull = (): boolean => {
-    if (table.size < minGroups || pace.rows < weighAt) return false;
-    weighAt = pace.rows + rowsPerCheck;
-    return table.weight >= maxWeight;
-  };
+  const isFull = fullness(table);
   if (Symbol.asyncIterator in rows) {
     for await (const row of rows) {
       table.add(row);
@@ -72,6 +69,20 @@ export async function* partials<Row, const Key extends GroupKey, Results>(
     }
   }
   yield* handedOver(table);
+}
+
+/** Returns what says after each row whether the table must be sent. */
+function fullness(table: { readonly size: number; readonly weight: number }): () => boolean {
+  let [rows, smallLeft] = [0, 0];
+  return () => {
+    rows += 1;
+    if (rows % rowsPerCheck !== 0 || table.size < minGroups) return false;
+    if ((smallLeft === 0 || table.size < smallGroups) && table.weight < maxWeight) return false;
+    const hasSaved = rows > 1.1 * table.size;
+    smallLeft = hasSaved ? 0 : (smallLeft || smallTables) - 1;
+    rows = 0;
+    return true;
+  };
 }
 
 /** Empties the table. The answer to the first group says how the others are wanted. */
@@ -93,7 +104,7 @@ function* handedOver<Row, Key extends GroupKey, Results>(
 
 /** Gives the event loop its turns while rows are read, and tells the caller that they come. */
 class Pace {
-  rows = 0;
+  #rows = 0;
   readonly #ctx: Context;
   /** The rows between two looks at the clock. It grows for as long as they are quick. */
   #stride = 1;
@@ -107,12 +118,12 @@ class Pace {
 
   /** Counts a row, and returns whether to pause before the next. */
   isDue(looks: boolean): boolean {
-    this.rows += 1;
-    if (!looks && this.rows < this.#lookAt) return false;
+    this.#rows += 1;
+    if (!looks && this.#rows < this.#lookAt) return false;
     const ms = systemClock.now() - this.#pausedAt;
     this.#stride = ms > pingMs ? 1 : Math.min(2 * this.#stride, rowsPerCheck);
-    this.#lookAt = this.rows + this.#stride;
-    return ms >= (this.rows < rowsPerCheck ? pingMs : maxTurnMs);
+    this.#lookAt = this.#rows + this.#stride;
+    return ms >= (this.#rows < rowsPerCheck ? pingMs : maxTurnMs);
   }
 
   async pause(): Promise<void> {

@@ -104,15 +104,21 @@ export class Groups {
 
   /** The selected groups, in their order. @throws ClusterError `bad_options` if the selection does not fit them. */
   get value(): Finished[] {
-    return this.select(true);
+    const [columns, selection, sample] = [this.#columns, this.#selection, this.sample as GroupPart];
+    if (columns !== undefined) return selected(candidatesIn(columns, selection), () => sample, selection);
+    const like = ({ key }: Finished): GroupPart => this.#groups.get(idOf(key)) as GroupPart;
+    return selected(finished(this.#groups.values()), like, selection);
   }
 
-  /** The same. Without `sorts`, they have no particular order. */
-  select(sorts: boolean): Finished[] {
-    const [columns, selection, sample] = [this.#columns, this.#selection, this.sample as GroupPart];
-    if (columns !== undefined) return selected(candidatesIn(columns, selection), () => sample, selection, sorts);
-    const like = ({ key }: Finished): GroupPart => this.#groups.get(idOf(key)) as GroupPart;
-    return selected(finished(this.#groups.values()), like, selection, sorts);
+  /** The same for a selection without order and limit, `size` at a time, so that their objects die young. */
+  *portions(size: number, byKey: boolean): Generator<Finished[], void> {
+    const [columns, sample] = [this.#columns, this.sample as GroupPart];
+    if (columns === undefined) return yield this.value;
+    const indexes = byKey ? columns.indexesByKey() : columns.indexes();
+    for (let from = 0; from < indexes.length; from += size) {
+      const some = indexes.slice(from, from + size).map((at) => columns.finishedAt(at));
+      yield this.#selection.where?.length ? selected(some, () => sample, this.#selection) : some;
+    }
   }
 
   #combined(a: GroupPart, b: GroupPart): GroupPart {

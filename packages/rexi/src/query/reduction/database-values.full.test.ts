@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ValueCodec } from '../../value/value-codec.ts';
-import type { GroupPart } from './groups.ts';
+import type { GroupPart } from './group-columns.ts';
 import { Groups } from './combined.ts';
 import { GroupTable } from './groups.ts';
 import { textOf } from './keys.ts';

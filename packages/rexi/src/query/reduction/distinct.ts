@@ -1,5 +1,3 @@
-import { createHash } from 'node:crypto';
-
 /**
  * Bits of a hash that select a register. With 4,096 registers, the typical error is 1.6 %, and hardly ever above 5 %.
  */
@@ -17,7 +15,8 @@ const maxListed = 512;
 export type Seen = ReadonlyMap<number, number> | Uint8Array;
 
 export function seen(before: Seen | undefined, value: string): Seen {
-  const hash = createHash('sha256').update(value).digest();
+  // oxlint-disable-next-line no-restricted-globals -- each executor loads this file, and most need no crypto
+  const hash = process.getBuiltinModule('node:crypto').createHash('sha256').update(value).digest();
   return raise(before ?? new Map(), hash.readUInt16BE(0) % registers, Math.clz32(hash.readUInt32BE(2)) + 1);
 }
 

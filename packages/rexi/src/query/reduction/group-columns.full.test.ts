@@ -11,7 +11,7 @@ import type { Measure } from './measures.ts';
 import { average, count, distinct, max, min, quantiles, resultOf, stats, sum, variance } from './measures.ts';
 import type { Finished, Selection } from './selection.ts';
 import { orderOf } from './selection.ts';
-import { addSlice, Slicer } from './shuffle.ts';
+import { addSlice, hashOf, Slicer } from './shuffle.ts';
 
 type Row = readonly [key: GroupKey, value: Numeric | null];
 type Measures = Record<string, Measure<Row, unknown>>;
@@ -94,9 +94,21 @@ it('Columns give what the plain way gives, over a long life of one codec with ch
       of,
     ).sort(orderOf([{ field, direction, compare: 'number' }]));
     assert.deepStrictEqual(groups.value, expected.slice(0, limit));
+    // A reducer continues behind another one by this order.
+    const unordered = new Groups('job', {});
+    for (const row of groups.rows) unordered.add(row);
+    assert.deepStrictEqual([...unordered.portions(3, true)].flat(), expected.sort(orderOf([])));
   });
   fc.assert(property, { numRuns: 700 });
 }, 120_000);
+
+it('Keys with the same hash stay different groups', () => {
+  const keys = Array.from({ length: 600 }, (_, n) => [BigInt(n) << 52n]);
+  expect(new Set(keys.map(hashOf)).size).toBe(1);
+  const table = new GroupTable({ by, of: { rows: count() } });
+  for (const key of [...keys, ...keys]) table.add([key, null]);
+  expect(table.take().map(({ key, of }) => [key, of.rows.state])).toEqual(keys.map((key) => [key, 2]));
+});
 
 describe('As in SQL,', () => {
   /** A group for each list, whose values come from a part each. */

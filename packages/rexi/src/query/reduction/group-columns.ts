@@ -2,10 +2,12 @@ import { fitting } from '@muster/base';
 import type { Column, Unit } from './column.ts';
 import { columnOf } from './column.ts';
 import { plainCopy } from './keep.ts';
-import type { GroupKey, KeyId } from './keys.ts';
+import { KeyIndex } from './key-index.ts';
+import type { GroupKey } from './keys.ts';
 import { idOf, idOfCell } from './keys.ts';
 import type { MeasureKind, Partial } from './measures.ts';
 import { partialOf } from './measures.ts';
+import { compareStrictly } from './order.ts';
 import { rowWeight, weightOf } from './top.ts';
 
 /** The partial result of a group, as jobs yield it for `reduce`. Plain data. */
@@ -19,7 +21,8 @@ export interface Block {
   readonly names: readonly string[];
   readonly kinds: readonly MeasureKind[];
   readonly units: readonly (Unit | undefined)[];
-  readonly keys: ArrayLike<unknown>;
+  /** A text is the JSON of a list of texts, which is quicker to write and read than the list. */
+  readonly keys: ArrayLike<unknown> | string;
   readonly columns: readonly ArrayLike<unknown>[];
 }
 
@@ -38,7 +41,7 @@ export class GroupColumns {
   readonly columns: readonly Column[];
   /** For each group its key, or the only element of that if it is no object. */
   readonly keys: unknown[] = [];
-  readonly #indexes: Map<KeyId, number> = new Map();
+  readonly #index: KeyIndex = new KeyIndex();
   /** An object with a field for each measure. A copy of it is made much faster than an object from entries. */
   readonly #blank: object;
 
@@ -59,20 +62,26 @@ export class GroupColumns {
 
   /** The index of a group. If that is new, the caller must fill its cells. @throws ClusterError `bad_options` for an invalid key */
   indexOf(key: GroupKey): number {
-    const id = idOf(key);
+    const at = this.#index.numberOf(idOf(key));
     const isBare = key.length === 1 && typeof key[0] !== 'object';
-    return this.#indexes.get(id) ?? this.#append(id, isBare ? key[0] : key.map((part) => plainCopy(part)));
+    if (at === this.size) this.keys.push(isBare ? key[0] : key.map((part) => plainCopy(part)));
+    return at;
   }
 
   /** The block must have the same measures. */
-  addBlock({ keys, columns, units }: Block): void {
+  addBlock({ keys: sent, columns, units }: Block): void {
+    const keys = typeof sent === 'string' ? (JSON.parse(sent) as string[]) : sent;
     for (let from = 0; from < keys.length; from += 1) {
       const key = keys[from];
-      const id = idOfCell(key);
-      const at = this.#indexes.get(id) ?? this.#append(id, key);
+      const at = this.#index.numberOf(idOfCell(key));
+      if (at === this.size) this.keys.push(key);
       for (let field = 0; field < columns.length; field += 1)
         this.columns[field]?.add(at, columns[field]?.[from], units[field]);
     }
+  }
+
+  hashAt(at: number): number {
+    return (this.#index.hashes[at] as number) >>> 0;
   }
 
   keyAt(at: number): GroupKey {
@@ -86,11 +95,11 @@ export class GroupColumns {
     return { key: this.keyAt(at), of };
   }
 
-  resultsAt(at: number): Record<string, unknown> {
+  finishedAt(at: number): { key: GroupKey; value: Record<string, unknown> } {
     const value: Record<string, unknown> = { ...this.#blank };
     for (let field = 0; field < this.names.length; field += 1)
       value[this.names[field] as string] = this.columns[field]?.resultAt(at);
-    return value;
+    return { key: this.keyAt(at), value };
   }
 
   weightAt(at: number): number {
@@ -103,12 +112,22 @@ export class GroupColumns {
     return this.keys.map((_, at) => at);
   }
 
+  indexesByKey(): number[] {
+    const { keys } = this;
+    const type = typeof keys[0];
+    if (type !== 'object' && keys.every((key) => typeof key === type))
+      return this.indexes().sort((a, b) => ((keys[a] as string) < (keys[b] as string) ? -1 : 1));
+    return this.indexes().sort((a, b) => compareStrictly(this.keyAt(a), this.keyAt(b)));
+  }
+
   /** These groups, in blocks that each fit into a row. */
   *blocks(indexes: readonly number[]): Generator<Block, void> {
     for (let from = 0; from < indexes.length;) {
       const count = fitting(indexes, rowWeight / 2, (at) => this.weightAt(at), from);
       const some = indexes.slice(from, (from += count));
-      yield this.#blockOf((cells) => typed(some.map((at) => cells[at])));
+      const block = this.#blockOf((cells) => typed(some.map((at) => cells[at])));
+      const { keys } = block;
+      yield Array.isArray(keys) && keys.every(isShortText) ? { ...block, keys: JSON.stringify(keys) } : block;
     }
   }
 
@@ -122,11 +141,11 @@ export class GroupColumns {
     const units = columns.map(({ unit }) => unit);
     return { names, kinds, units, keys: take(keys), columns: columns.map(({ cells }) => take(cells)) };
   }
+}
 
-  #append(id: KeyId, cell: unknown): number {
-    this.#indexes.set(id, this.size);
-    return this.keys.push(cell) - 1;
-  }
+/** Even if JSON escapes all of it, it takes less than twice its weight. */
+function isShortText(cell: unknown): boolean {
+  return typeof cell === 'string' && cell.length < 64;
 }
 
 function typed(cells: unknown[]): ArrayLike<unknown> {

@@ -23,13 +23,14 @@ export type KeyId = string | number | bigint;
  */
 export function idOf(key: GroupKey): KeyId {
   const only = Array.isArray(key) && key.length === 1 ? (key[0] as unknown) : undefined;
-  if (typeof only === 'string') return only.startsWith('[') ? textOf(key) : only;
+  if (typeof only === 'string') return only[0] === '[' ? textOf(key) : only;
   return typeof only === 'bigint' || (typeof only === 'number' && !Number.isNaN(only)) ? only : textOf(key);
 }
 
 /** The same for a valid key as a column holds it: without its list, if that has one element that is no object. */
 export function idOfCell(cell: unknown): KeyId {
   if (typeof cell === 'number' || typeof cell === 'bigint') return cell;
+  if (typeof cell === 'string' && cell[0] !== '[') return cell;
   return idOf((Array.isArray(cell) ? cell : [cell]) as GroupKey);
 }
 

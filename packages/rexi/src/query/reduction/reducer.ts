@@ -44,7 +44,7 @@ export class Reducer {
     if (isOrdered) return yield* this.#pagesOf(this.batches(), from);
     for (let bucket = from.bucket; bucket <= last; bucket += 1) {
       const place = bucket === from.bucket ? from : { bucket, count: 0, sum: 0 };
-      yield* this.#pagesOf([await this.#groupsOf(bucket, true)], place);
+      yield* this.#pagesOf((await this.#groupsOf(bucket)).portions(sentGroups, true), place);
     }
   }
 
@@ -54,14 +54,14 @@ export class Reducer {
     const { codec } = this.#port;
     const runs: Generator<Finished[], void>[] = [];
     for (let bucket = from.bucket; bucket <= last; bucket += 1) {
-      const groups = await this.#groupsOf(bucket, isOrdered);
-      if (isOrdered) runs.push(unpacked([...pagesOf(groups, keptGroups, codec)], codec));
-      else if (groups.length > 0) yield groups;
+      const groups = await this.#groupsOf(bucket);
+      if (isOrdered) runs.push(unpacked([...pagesOf(groups.value, keptGroups, codec)], codec));
+      else for (const some of groups.portions(sentGroups, false)) if (some.length > 0) yield some;
     }
     yield* mergedRuns(runs, orderOf(this.#fields ?? []));
   }
 
-  async #groupsOf(bucket: number, sorts: boolean): Promise<Finished[]> {
+  async #groupsOf(bucket: number): Promise<Groups> {
     const { bundles, from, selection } = this.#order;
     const { job, codec } = this.#port;
     const due = bundles.filter(({ first, last }) => Math.max(first, from.bucket) === bucket && bucket <= last);
@@ -75,7 +75,7 @@ export class Reducer {
       if (paused !== undefined) await paused;
     }
     this.#slices.delete(bucket);
-    return groups.select(sorts);
+    return groups;
   }
 
   async #fetch(bundle: Bundle, from: number): Promise<void> {

@@ -56,14 +56,13 @@ export function isRelation(relation: unknown): boolean {
 }
 
 /**
- * Filters, sorts and cuts groups. `like` returns a partial group with the same measures. Without `sorts`, there must be no limit.
+ * Filters, sorts and cuts groups. `like` returns a partial group with the same measures.
  * @throws ClusterError `bad_options` for a measure or an index that a group lacks, or a value that cannot be compared with theirs
  */
 export function selected(
   all: Iterable<Finished>,
   like: (group: Finished) => GroupPart,
   { where = [], orderBy = [], limit = Infinity }: Selection,
-  sorts: boolean,
 ): Finished[] {
   let compare: GroupOrder | undefined;
   let groups: Finished[] = [];
@@ -80,14 +79,13 @@ export function selected(
     groups = groups.sort(compare).slice(0, limit);
     last = groups.at(-1);
   }
-  return sorts ? groups.sort(compare).slice(0, limit) : groups;
+  return groups.sort(compare).slice(0, limit);
 }
 
 /** Finishes the groups, except those that one column of numbers shows to be beyond the limit. */
 export function* candidatesIn(groups: GroupColumns, selection: Selection): Generator<Finished, void> {
   const isBeyond = beyondLimit(groups, selection);
-  for (let at = 0; at < groups.size; at += 1)
-    if (isBeyond?.(at) !== true) yield { key: groups.keyAt(at), value: groups.resultsAt(at) };
+  for (let at = 0; at < groups.size; at += 1) if (isBeyond?.(at) !== true) yield groups.finishedAt(at);
 }
 
 function beyondLimit(

@@ -10,8 +10,9 @@ import type { ValueCodec } from '../../value/value-codec.ts';
 import type { Groups } from './combined.ts';
 import { isPart } from './combined.ts';
 import type { Block, GroupColumns, GroupPart } from './group-columns.ts';
-import type { GroupKey, KeyId } from './keys.ts';
-import { idOf, idOfCell } from './keys.ts';
+import { hashOfId } from './key-index.ts';
+import type { GroupKey } from './keys.ts';
+import { idOf } from './keys.ts';
 import type { Partial } from './measures.ts';
 import { kindOfMeasure } from './measures.ts';
 import type { Finished, GroupField, Selection } from './selection.ts';
@@ -66,25 +67,8 @@ export interface PageRow {
 /** `lost`: why a bundle could not be fetched. */
 export type ReducerRow = PageRow | { readonly lost: string } | Refusal;
 
-const bits = new Float64Array(1);
-const halves = new Uint32Array(bits.buffer);
-
-/** 32 bits. It is a part of the protocol: nodes that disagreed would return a group twice. */
 export function hashOf(key: GroupKey): number {
-  return hashOfId(idOf(key));
-}
-
-function hashOfId(id: KeyId): number {
-  let hash = 0x81_1c_9d_c5;
-  if (typeof id === 'string') {
-    for (let at = 0; at < id.length; at += 1) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01_00_01_93);
-  } else {
-    bits[0] = typeof id === 'number' ? id + 0 : Number(BigInt.asUintN(52, id)); // -0 + 0 is 0.
-    hash = Math.imul(halves[0] as number, 0x9e_37_79_b1) ^ (halves[1] as number);
-  }
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85_eb_ca_6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2_b2_ae_35);
-  return (hash ^ (hash >>> 16)) >>> 0;
+  return hashOfId(idOf(key)) >>> 0;
 }
 
 /** What groups of one sheet have in common. `kinds` is empty for finished groups. */
@@ -196,7 +180,7 @@ export class Slicer {
   /** Adds these groups as blocks. It yields after each bucket, so that its caller can pause. */
   *addColumns(groups: GroupColumns, indexes: readonly number[]): Generator<void, void> {
     const members = this.#slices.map((): number[] => []);
-    for (const at of indexes) members[hashOfId(idOfCell(groups.keys[at])) % buckets]?.push(at);
+    for (const at of indexes) members[groups.hashAt(at) % buckets]?.push(at);
     for (const [bucket, some] of members.entries()) {
       for (const block of groups.blocks(some)) this.#keep(bucket, this.#codec.pack(block, 'a group'));
       yield;

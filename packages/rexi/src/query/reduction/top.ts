@@ -84,7 +84,8 @@ export function portionsOf<Item>(items: readonly Item[], room: number): Item[][]
 
 /** More than the bytes that a value needs. `above`: its containers, since a cycle is only refused when it is sent. */
 export function weightOf(value: unknown, above?: Set<object>): number {
-  if (typeof value === 'string') return itemWeight + Buffer.byteLength(value);
+  // The weight of an item covers what the characters of a short text need beyond one byte.
+  if (typeof value === 'string') return itemWeight + (value.length < 32 ? value.length : Buffer.byteLength(value));
   if (typeof value !== 'object' || value === null || above?.has(value) === true) return itemWeight;
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return itemWeight + value.byteLength;
   const path = (above ?? new Set<object>()).add(value);
