@@ -11,25 +11,30 @@ import { until } from '../harness/wait.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'muster-shop-'));
 afterAll(() => rmSync(project, { recursive: true, force: true }));
-cpSync(join(root, 'test/fixtures/shop'), project, { recursive: true });
 installMuster(project);
+const shop = join(root, 'test/fixtures/shop');
 const lib = join(project, 'node_modules/muster/lib');
-const ledger = join(project, 'ledger');
+const commands: ReturnType<typeof spawnNode>[] = [];
+afterAll(() => commands.forEach((command) => command.signal('SIGTERM')));
 const check = '! sort ledger | uniq -d | sed "s/^/charged twice: /" | grep .';
-const endless = { STOCK_MS: '600000' };
-const slow = { timeout: 120_000 };
+const load = 'curl -fsS http://127.0.0.1:$PORT';
+const slow = { timeout: 300_000 };
 
 /** Runs `muster chaos` on the shop, with one node unless the flags say otherwise. */
 async function sweep(only: string, more: NodeJS.ProcessEnv = {}, ...flags: string[]) {
+  const cwd = mkdtempSync(join(project, 'shop-'));
+  cpSync(shop, cwd, { recursive: true });
+  const ledger = join(cwd, 'ledger');
   writeFileSync(ledger, '');
   const env = { ...process.env, PORT: String(await freePort()), LEDGER: ledger, ...more };
-  const usual = ['--jobs', 'jobs.mjs', '--load', 'node load.mjs', '--check', check, '--count', '1', '--only', only];
+  const usual = ['--jobs', 'jobs.mjs', '--load', load, '--check', check, '--count', '1', '--only', only];
   const words = [join(lib, 'muster/bin/muster.js'), 'chaos', ...usual, ...flags, '--', 'node', 'server.mjs'];
-  const command = spawnNode(words, { cwd: project, env });
-  onTestFinished(() => void command.signal('SIGTERM'));
+  const command = spawnNode(words, { cwd, env });
+  commands.push(command);
   const { code } = await command.ended;
-  await until('the sweep has left no process', () => processesWith(`LEDGER=${ledger}`).length === 0);
-  return { code, output: command.output, errors: command.errors };
+  await until('the sweep has left no process', () => processesWith(`LEDGER=${ledger}`).length === 0, 60_000);
+  const reports = ['html', 'xml'].map((kind) => readFileSync(join(cwd, `.muster/chaos.${kind}`), 'utf8'));
+  return { code, reports, output: command.output, errors: command.errors };
 }
 
 /** Changes the installed coordinator until the test ends. */
@@ -45,36 +50,42 @@ function plant(changes: Readonly<Record<string, string>>): void {
 
 describe('muster chaos', slow, () => {
   it('passes a correct service in the trials that catch faulty ones', async () => {
-    const trials = 'client-leaves,before-last-ack/kill-node@charge,sigterm,before-cast/kill';
-    const { code, output, errors } = await sweep(trials);
+    const trials = 'leaks,client-leaves,before-last-ack/kill-node@charge,sigterm,before-cast/kill';
+    // The first request and the first check fail. The shop also has a cache, and drafts that a kill leaves.
+    const { code, output, errors } = await sweep(trials, { COLD: '1' }, '--check', `! mkdir checked && ${check}`);
     expect([errors, code]).toEqual(['', 0]);
-    expect(output).toContain('4 trials passed, 0 skipped.');
+    expect(output).toContain('after-start/client-leaves@charge');
+    expect(output).toMatch(/leaks +passed.*@charge +passed.*sigterm +passed.*kill +passed/s);
   });
 
   it('names a job whose signal was not passed on, with its process, in its output and in both reports', async () => {
-    const { code, errors } = await sweep('client-leaves', { FLAW: 'forgets-signal', ...endless });
-    const reports = ['html', 'xml'].map((kind) => readFileSync(join(project, `.muster/chaos.${kind}`), 'utf8'));
+    const { code, errors, reports } = await sweep('client-leaves@stock', { FLAW: 'forgets-signal' });
     for (const text of [errors, ...reports])
       expect(text).toMatch(/The job stock on n1 \(process \d+, .*executor.*\) went on after its client had left/);
-    expect(reports[1]).toContain('tests="1" failures="1"');
+    expect(reports[1]).toContain('tests="2" failures="1"');
     expect(errors).toContain(
-      `npx muster chaos --jobs jobs.mjs --load 'node load.mjs' --check '${check}' --count 1 --only after-start/client-leaves -- node server.mjs`,
+      `npx muster chaos --jobs jobs.mjs --load '${load}' --check '${check}' --count 1 --only after-start/client-leaves@stock -- node server.mjs`,
     );
     expect(code).toBe(1);
   });
 
-  it.each([
-    ['charges-twice', 'before-last-ack/kill-node@charge', /The job was charge on n1.*\n +charged twice: \w+-/s, {}],
-    ['leaves-file', 'after-init/kill-both', /temporary file .*order-/, {}],
-    ['leaves-helper', 'after-start/sigterm', /process \d+.*sleep 123/, {}],
-    [
-      'crashes',
-      'mid-stream/cut-off',
-      /The service \(process \d+, node server.mjs\) has ended with exit code 1/,
-      endless,
-    ],
-  ])('catches the flaw %s at %s', async (FLAW, trial, finding, env) => {
-    const { code, errors } = await sweep(trial, { FLAW, ...env });
+  // These mostly wait, since a sweep is patient before it fails.
+  it.concurrent('catches a second charge, and blames no later trial for it', async () => {
+    const { errors, reports } = await sweep('before-last-ack/kill-node@charge,sigterm', { FLAW: 'charges-twice' });
+    expect(errors).toMatch(/The job was charge on n1.*\n +charged twice: \w+-.*Reset your data/s);
+    expect(reports[1]).toMatch(/name="sweep"[^>]*><failure/);
+  });
+
+  it.concurrent.each([
+    ['leaves-file', 'mid-stream/kill-both', /temporary file .*list-.*ctx.tmpDir/s],
+    ['leaks', 'leaks', /object \S+, which the service has not dropped\n.*order-.* of the service/],
+    ['leaves-helper', 'after-start/sigterm', /process \d+.*sleep 123/],
+    ['ends-badly', 'after-start/sigterm', /has ended with exit code 7/s],
+    ['crashes', 'mid-stream/cut-off', /The service \(process \d+, node server.mjs\) has ended with exit code 1/],
+    ['gives-up', 'mid-stream/cut-off', /The load still fails.*The shop has given up/s],
+    ['none', 'after-start/kill@stok', /does not reach this step. Its jobs are: .*stock/],
+  ])('catches the flaw %s at %s', async (FLAW, trial, finding) => {
+    const { code, errors } = await sweep(trial, { FLAW });
     expect(errors).toContain(`\n${trial}: `);
     expect(errors).toMatch(finding);
     expect(code).toBe(1);
@@ -106,9 +117,25 @@ describe('chaosSweep', slow, () => {
       service: [process.execPath, join(project, 'log-search/service.js')],
       env: { PORT },
       load: async ({ signal }) => (await fetch(`http://127.0.0.1:${PORT}/search?q=error`, { signal })).text(),
-      only: ['between-casts/kill', 'add-node'],
+      only: ['between-casts/kill', 'add-node', 'local-nodes'],
     });
-    expect([passed, skipped.map(({ name }) => name)]).toEqual([['between-casts/kill'], ['after-start/add-node']]);
+    expect([passed, skipped.map(({ name }) => name)]).toEqual([
+      ['no-fault', 'between-casts/kill', 'local-nodes'],
+      ['after-start/add-node'],
+    ]);
+  });
+
+  it('refuses a second, different local cluster', async () => {
+    cpSync(shop, project, { recursive: true });
+    const service = join(project, 'two.mjs');
+    writeFileSync(
+      service,
+      `import { Cluster } from 'muster';
+      for (const nodes of [1, 2]) await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes });`,
+    );
+    await expect(chaosSweep({ service: [process.execPath, service], load: 'false' })).rejects.toThrow(
+      'tests one cluster',
+    );
   });
 
   it('lists the steps and faults when it is given an unknown one', async () => {

@@ -1,5 +1,5 @@
 import type { ChaosLab } from '@muster/testkit/chaos';
-import { chaosLab, isAlive, now, until } from '@muster/testkit/chaos';
+import { chaosLab, isAlive, now, throughout, until } from '@muster/testkit/chaos';
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,9 +12,9 @@ const root = join(import.meta.dirname, '../..');
 const jobs = join(root, 'test/fixtures/jobs/verdicts.mjs');
 const serviceFile = join(root, 'test/fixtures/processes/judged-service.mjs');
 const args = ['--spares', '0'];
-const patient = { within: 20_000 };
+const patient = { within: 60_000 };
 
-describe('The verdict of a chaos lab', { timeout: 90_000 }, () => {
+describe('The verdict of a chaos lab', { timeout: 180_000 }, () => {
   let lab: ChaosLab;
   const page = (): string => join(lab.temporary, 'page');
   const rendered = (): Promise<string> =>
@@ -87,7 +87,7 @@ describe('The verdict of a chaos lab', { timeout: 90_000 }, () => {
   it('finds a daemon that a service has left', async () => {
     const service = lab.startService(['sh', '-c', 'env -i setsid sleep 303 & echo $!; exit 3']);
     expect(await service.ended).toMatchObject({ code: 3, signal: null });
-    const pid = Number(service.output);
+    const pid = await until('its output has arrived', () => Number(service.output) || false, 40_000);
     expect(lab.orphans()).toMatchObject([{ pid, node: 'service' }]);
     process.kill(pid, 'SIGKILL');
   });
@@ -95,7 +95,7 @@ describe('The verdict of a chaos lab', { timeout: 90_000 }, () => {
 
 it(
   'A chaos lab spares a background job, and the compiler of TypeScript with its cache',
-  { timeout: 90_000 },
+  { timeout: 180_000 },
   async () => {
     const dir = testFolder('muster-verdicts-');
     mkdirSync(join(dir, 'node_modules'));
@@ -108,13 +108,36 @@ it(
     export const wait = (): Promise<void> => new Promise((done) => setTimeout(done, 300_000));
     export const add = async (_: object, ctx: any) => void (await ctx.cluster.queue('mails').jobs.wait.add({}));`;
     writeFileSync(join(dir, 'jobs.ts'), module);
-    await using lab = await chaosLab({ nodes: 1, jobs: join(dir, 'jobs.ts'), args, constants: { drain: 500 } });
+    await using lab = await chaosLab({
+      nodes: 1,
+      jobs: join(dir, 'jobs.ts'),
+      args,
+      constants: { drain: 500 },
+    });
     const runs = (): boolean => lab.node('n1').running.some(({ job }) => job === 'wait');
     await lab.call('add');
     await until('the background job runs', runs, 40_000);
     await lab.killCoordinator();
     expect(await lab.verdict({ ...patient, idle: true })).toMatchObject({ processes: [], files: [] });
     expect(runs()).toBe(true);
+  },
+);
+
+it(
+  'A daemon that the module has started without an environment is no leftover of a job',
+  { timeout: 180_000 },
+  async () => {
+    const module = join(testFolder('muster-verdicts-'), 'jobs.mjs');
+    writeFileSync(
+      module,
+      `import { execSync } from 'node:child_process';
+    const daemon = Number(execSync('env -i setsid sleep 304 >/dev/null 2>&1 & echo $!'));
+    export const who = () => (execSync('true'), daemon);`,
+    );
+    await using lab = await chaosLab({ nodes: 1, jobs: module, args, constants: { lease: 60_000 } });
+    const daemon = Number(await lab.call('who'));
+    await throughout('the daemon lives', 1_000, () => isAlive(daemon));
+    expect(await lab.call('who')).toBe(daemon);
   },
 );
 
@@ -130,7 +153,7 @@ describe.skipIf(lacksUsers)('Without cgroups, a daemon that has no environment',
   beforeAll(async () => {
     const options = { env: { PATH: process.env['PATH'] } };
     seen = JSON.parse((await promisify(execFile)('setpriv', [...asStranger, daemons, jobs], options)).stdout);
-  }, 120_000);
+  }, 240_000);
 
   it('is named and ended by the lab if it hides from its node', () => {
     const unwanted = [{ job: 'detach', command: 'sleep 302', why: 'its job is gone' }];

@@ -166,7 +166,9 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
     const { connectUnderChaos } = await import('./under-chaos.ts');
     return connectUnderChaos<Jobs>(sweep, { jobs: resolve(module), nodes: count, args }, options);
   }
-  const nodes = new LocalNodes(await temporaryDirectory(), options);
+  // A sweep also kills a service with real local nodes, which must not get its real data.
+  const dataDir = options.dataDir && process.env['MUSTER_CHAOS_DATA'];
+  const nodes = new LocalNodes(await temporaryDirectory(), dataDir ? { ...options, dataDir } : options);
   try {
     await nodes.start(count);
     // The nodes load their own code meanwhile.

@@ -1,9 +1,9 @@
 /* oxlint-disable no-restricted-globals -- this shell passes the environment on */
-import { holdProcess } from '@muster/base';
+import { badOptions, holdProcess } from '@muster/base';
 import { defined } from '@muster/base/cli';
 import { replaceFile } from '@muster/base/files';
 import { connect, type Cluster, type ConnectOptions } from '@muster/coordinator';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'constants'> &
@@ -19,7 +19,14 @@ export async function connectUnderChaos<Jobs>(
   { shards, timeout, constants, logs, snapshots }: Settings,
 ): Promise<Cluster<Jobs>> {
   const file = join(dir, 'local.json');
-  if (existsSync(file)) return connect<Jobs>({ ...defined({ shards, timeout, constants }), minNodes: wanted.nodes });
+  if (existsSync(file)) {
+    const { jobs, nodes } = JSON.parse(readFileSync(file, 'utf8')) as typeof wanted;
+    if (jobs !== wanted.jobs || nodes !== wanted.nodes)
+      throw badOptions(
+        `muster chaos tests one cluster, and has started ${nodes} nodes for ${jobs}; got ${wanted.nodes} for ${wanted.jobs}.`,
+      );
+    return connect<Jobs>({ ...defined({ shards, timeout, constants }), minNodes: wanted.nodes });
+  }
   const args = [...wanted.args];
   for (const [name, store] of Object.entries(defined({ logs, snapshots }))) {
     await replaceFile(join(dir, `${name}.json`), JSON.stringify(store));

@@ -87,6 +87,8 @@ export class ChaosLab {
   readonly secret: string = randomBytes(32).toString('hex');
   /** The directory for temporary files of all processes. It should be empty at the end. */
   readonly temporary: string = join(this.dir, 'temporary');
+  /** @internal Temporary files that no verdict counts. */
+  readonly keptFiles: Set<string> = new Set();
   readonly timeline: Timeline = new Timeline();
   /** The latest process of each node. */
   readonly nodes: Map<string, NodeProcess> = new Map();
@@ -466,7 +468,12 @@ export class ChaosLab {
     checkOptions(options, { within: anything, idle: aSwitch }, { of: 'verdict' });
     const { within, idle = false } = options;
     const scene = this.#scene(idle);
-    return waitForVerdict(scene, () => findingsIn(scene, this.temporary, this.#unseen), within, this.#lastBlow);
+    return waitForVerdict(
+      scene,
+      () => findingsIn(scene, this.temporary, this.#unseen, this.keptFiles),
+      within,
+      this.#lastBlow,
+    );
   }
 
   /** Everything that exists besides running nodes: processes, sockets and files. One sentence each. */

@@ -29,8 +29,13 @@ const fileLagMs = 20;
 /** Time for a killed process to close its connections, in ms. */
 const dyingMs = 1_000;
 
-/** Looks for processes, for the objects of dead coordinators, and for files in the folder `temporary`. */
-export async function findingsIn(scene: Scene, temporary: string, blind: readonly string[]): Promise<Findings> {
+/** Looks for processes, for the objects of dead coordinators, and for files in the folder `temporary` that are not `kept`. */
+export async function findingsIn(
+  scene: Scene,
+  temporary: string,
+  blind: readonly string[],
+  kept: ReadonlySet<string>,
+): Promise<Findings> {
   const nodes = scene.nodes.filter((node) => endOf(node) === undefined);
   const unseen = [...blind];
   const objects = await Promise.all(
@@ -49,7 +54,9 @@ export async function findingsIn(scene: Scene, temporary: string, blind: readonl
     ...wanted.flatMap(({ at, job }) => (String(job).endsWith(`.${workHandler}`) ? [] : at)),
     ...scene.services.flatMap((service) => (endOf(service) === undefined ? service.begun : [])),
   );
-  const files = temporaryFiles(temporary).filter((path) => (changedAt(path) ?? Infinity) < needed - fileLagMs);
+  const files = temporaryFiles(temporary).filter(
+    (path) => !kept.has(path) && (changedAt(path) ?? Infinity) < needed - fileLagMs,
+  );
   return { processes: orphansIn(scene), objects: objects.flat(), files, unseen };
 }
 

@@ -16,7 +16,8 @@ svg text, svg line { pointer-events: auto } details { font-size: .85rem } .kill-
 `;
 
 /** What the reports show of a run. The trials of a sweep have no seed. */
-export type Reported = Pick<RunReport, 'scenario' | 'says' | 'verdict' | 'violations' | 'took' | 'story'> &
+export type Reported = Pick<RunReport, 'scenario' | 'says' | 'verdict' | 'violations' | 'took'> &
+  Partial<Pick<RunReport, 'story'>> &
   Partial<RunReport>;
 
 /** A self-contained page with the events of each run. */
@@ -39,5 +40,5 @@ function sectionOf({ scenario, says, seed, verdict, cleanUp, bound, violations, 
   const clean = cleanUp === undefined ? '' : `, clean after ${Math.round(cleanUp)} ms of ${bound} ms`;
   const broken = violations.map((violation) => `<li class="failed">${text(violation)}</li>`).join('');
   return `<section><h2>${text(scenario)}${seed === undefined ? '' : `, seed ${seed}`}: <span class="${verdict === 'passed' ? 'passed' : 'failed'}">${verdict}</span>${clean}</h2>
-<p>${text(says)}</p>${broken && `<ul>${broken}</ul>`}${drawStory(story)}${tellStory(story)}</section>`;
+<p>${text(says)}</p>${broken && `<ul>${broken}</ul>`}${story ? drawStory(story) + tellStory(story) : ''}</section>`;
 }

@@ -1,8 +1,18 @@
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';
 import { chaosLab, type ChaosLab } from '../lab/chaos-lab.ts';
+import { temporaryFiles } from '../lab/leftovers.ts';
 import type { Line, NodeProcess } from '../lab/node-process.ts';
 import type { ServiceProcess } from '../lab/service-process.ts';
 import { now } from '../process/child.ts';
@@ -13,7 +23,13 @@ import { endOf, Task, type Action } from './task.ts';
 import { Traffic } from './traffic.ts';
 
 /** Short, since many trials wait for them, but long enough for a busy machine. */
-const constants = { lease: 2_500, heartbeat: 500, closedGrace: 300 };
+const settings = ['lease=2500', 'heartbeat=500', 'closedGrace=300'].flatMap((each) => ['--set', each]);
+
+/** A service preloads this, and then collects its garbage whenever the file is touched. */
+const collector = `require('node:fs').watchFile(__filename, { persistent: false, interval: 200 }, () => {
+  require('node:v8').setFlagsFromString('--expose-gc');
+  require('node:vm').runInNewContext('gc')();
+});`;
 
 /** For a service that has connected to open its port, or for one with a port to connect, in ms. */
 const secondSign = 5_000;
@@ -34,10 +50,16 @@ export class Deployment {
   service!: ServiceProcess;
   /** The nodes that the service is told to use. */
   listed: readonly string[] = [];
+  /** Whether the service has had no load since its start. */
+  isFresh = false;
   readonly timeout: number;
   readonly #options: SweepOptions;
   readonly #dir = mkdtempSync(join(tmpdir(), 'muster-sweep-'));
   readonly #list = join(this.#dir, 'nodes');
+  readonly #collector = join(this.#dir, 'collector.cjs');
+  /** The service has a temporary folder of its own, since nothing can clean up there after SIGKILL. */
+  readonly #temporary = join(this.#dir, 'temporary');
+  readonly #compileCache = { NODE_COMPILE_CACHE: join(this.#dir, 'compiled') };
   readonly #tasks: Task[] = [];
   #local: LocalNodes | undefined;
   #isOpen = false;
@@ -47,19 +69,27 @@ export class Deployment {
   constructor(options: SweepOptions) {
     this.#options = options;
     this.timeout = options.timeout ?? 30_000;
+    mkdirSync(this.#temporary);
+    writeFileSync(this.#collector, collector);
   }
 
   get isLocal(): boolean {
     return this.#local !== undefined;
   }
 
-  /** Starts the nodes and the service, unless they run. */
-  async open(): Promise<void> {
+  /** Starts the nodes and the service, unless they run. `hasOwnNodes`: `Cluster.local` starts real local nodes instead. */
+  async open(hasOwnNodes = false): Promise<void> {
     if (this.#isOpen) return;
     const { jobs, nodes = 2, env = {} } = this.#local ?? this.#options;
     const own = [...(this.#local?.args ?? []), ...(this.#options.args ?? [])];
-    const args = ['--spares', '0', ...own, '--peers', `file:${this.#list}`];
-    this.lab = await chaosLab({ jobs: jobs ?? '', nodes: jobs ? nodes : 0, args, env, constants, coordinator: false });
+    const args = ['--spares', '0', ...settings, ...own, '--peers', `file:${this.#list}`];
+    this.lab = await chaosLab({
+      jobs: jobs ?? '',
+      nodes: jobs && !hasOwnNodes ? nodes : 0,
+      args,
+      env,
+      coordinator: false,
+    });
     this.#isOpen = true;
     this.traffic = new Traffic();
     for (const [id, proxy] of this.lab.proxies) this.traffic.watch(id, proxy);
@@ -69,7 +99,10 @@ export class Deployment {
     } catch (error) {
       const wanted = this.#wantedNodes();
       if (wanted === undefined) throw error;
-      this.#local = wanted;
+      const { NODE_OPTIONS, NODE_COMPILE_CACHE } = this.lab.env;
+      this.#local = { ...wanted, env: { ...wanted.env, NODE_OPTIONS, NODE_COMPILE_CACHE } };
+      // An interrupted sweep must not leave the secrets of an environment on disk.
+      writeFileSync(join(this.#dir, 'local.json'), JSON.stringify({ jobs: wanted.jobs, nodes: wanted.nodes }));
       await this.stop();
       await this.open();
     }
@@ -85,9 +118,16 @@ export class Deployment {
   async startService(): Promise<void> {
     if (this.#mustLive) return this.untilConnected();
     const nodes = this.listed.length > 0 ? `file:${this.#list}` : '';
-    const env = { MUSTER_NODES: nodes, MUSTER_SECRET_FILE: this.lab.secretFile, MUSTER_CHAOS: this.#dir };
+    const env = {
+      MUSTER_NODES: nodes,
+      MUSTER_SECRET_FILE: this.lab.secretFile,
+      ...(this.isLocal && nodes === '' ? { MUSTER_CHAOS_DATA: join(this.#dir, 'data') } : { MUSTER_CHAOS: this.#dir }),
+      TMPDIR: this.#temporary,
+      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(this.#collector)}`,
+      ...this.#compileCache,
+    };
     this.service = this.lab.startService([...this.#options.service], { env });
-    this.#mustLive = true;
+    this.#mustLive = this.isFresh = true;
     this.#habits ??= await this.#learnHabits();
     await this.untilConnected();
     if (this.#habits.listens) await this.until('the service listens', () => this.#listens());
@@ -99,7 +139,8 @@ export class Deployment {
   }
 
   async untilConnected(): Promise<void> {
-    if (this.#habits?.connects) await this.until('the service is connected to all nodes', () => this.#isConnected());
+    if (this.#habits?.connects && this.listed.length > 0)
+      await this.until('the service is connected to all nodes', () => this.#isConnected());
   }
 
   /** The sessions of the service that a node has opened and not ended. */
@@ -110,10 +151,36 @@ export class Deployment {
     return node.ending === undefined ? own.filter((line) => endOfSession(node, line) === undefined) : [];
   }
 
+  /** The objects of the service and all temporary files, in one line each. */
+  async stock(): Promise<string[]> {
+    const { nodes, temporary } = this.lab;
+    const objects = await Promise.all(Array.from(nodes.values(), async (node) => (await node.objects()) ?? []));
+    return [
+      ...objects
+        .flat()
+        .flatMap(({ key, coordinator }) =>
+          this.traffic.incarnations.has(coordinator) ? `object ${key}, which the service has not dropped` : [],
+        ),
+      ...temporaryFiles(this.#temporary).map((path) => `temporary file ${path} of the service`),
+      ...temporaryFiles(temporary).map((path) => `temporary file ${path} of a job`),
+    ];
+  }
+
+  /** An object that only waits for its reference to be collected is no leak. */
+  collectGarbage(): void {
+    utimesSync(this.#collector, new Date(), new Date());
+  }
+
   /** Starts the load or the check. If they connect themselves, they do so past the proxies, where no fault meets them. */
   begin(action: Action): Task {
     const nodes = this.listed.map((id) => this.lab.node(id).address).join();
-    const env = { ...process.env, ...this.#options.env, MUSTER_NODES: nodes, MUSTER_SECRET_FILE: this.lab.secretFile };
+    const env = {
+      ...this.#compileCache,
+      ...process.env,
+      ...this.#options.env,
+      MUSTER_NODES: nodes,
+      MUSTER_SECRET_FILE: this.lab.secretFile,
+    };
     const task = new Task(action, env);
     this.#tasks.push(task);
     return task;
@@ -131,7 +198,8 @@ export class Deployment {
       this.#options.signal?.throwIfAborted();
       if (this.#wantedNodes() !== undefined) throw new ChaosError('The service has called Cluster.local too late.');
       if (!this.#mustLive || this.service.ending === undefined) return holds();
-      const advice = this.listed.length > 0 ? '' : '\nUnless it uses Cluster.local, name its jobs module (--jobs).';
+      const advice =
+        this.listed.length > 0 || this.isLocal ? '' : '\nUnless it uses Cluster.local, name its jobs module (--jobs).';
       const who = `The service (process ${this.service.pid}, ${this.#options.service.join(' ')})`;
       throw new ChaosError(`${who} ${endOf(this.service)}${advice}`);
     };

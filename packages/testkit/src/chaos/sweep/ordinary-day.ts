@@ -1,6 +1,7 @@
 /** What happens to a deployment on an ordinary day. None of it depends on a step or a load. */
 import { orUndefined } from '@muster/base';
 import { defaults } from '@muster/rexi';
+import { ChaosError } from '../chaos-error.ts';
 import { isAlive, processOf } from '../process/machine.ts';
 import type { Deployment } from './deployment.ts';
 
@@ -16,6 +17,9 @@ export async function terminate(deployment: Deployment): Promise<void> {
   for (const pid of pids) orUndefined(() => process.kill(pid, 'SIGTERM'));
   const hasEnded = (): boolean => service.ending !== undefined && !pids.some(isAlive);
   await deployment.until(`the service (${who}) ends after SIGTERM`, hasEnded);
+  const { code, signal } = await service.ended;
+  if (code !== 0 && code !== 143 && signal !== 'SIGTERM')
+    throw new ChaosError(`After SIGTERM, the service (${who}) has ended with ${signal ?? `exit code ${code}`}.`);
 }
 
 export async function reload({ lab, listed }: Deployment): Promise<void> {

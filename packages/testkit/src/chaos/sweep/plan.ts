@@ -24,10 +24,18 @@ export const faults = {
   'add-node': 'another node joins',
 } as const;
 
+/** The trials that have no step. */
+export const plainTrials = {
+  'no-fault': 'The load runs without a fault.',
+  leaks: 'The load runs again and again without a fault.',
+  'local-nodes': 'The service is killed while it has the real nodes of Cluster.local.',
+} as const;
+
+export type PlainTrial = keyof typeof plainTrials;
 export type Step = keyof typeof steps;
 export type Fault = keyof typeof faults;
 
-/** One fault at one step. Without `job`, it meets the first job that gets there. */
+/** One fault at one step. Without `job`, it meets the first job that gets there, or the longest if it has to be running. */
 export interface Trial {
   readonly step: Step;
   readonly fault: Fault;
@@ -44,7 +52,7 @@ export function patternOf(name: string): Partial<Trial> {
   const parts = (words === '' && job ? [] : words.split('/')).map((word) => {
     if (Object.hasOwn(steps, word)) return ['step', word];
     if (Object.hasOwn(faults, word)) return ['fault', word];
-    const known = `Steps: ${Object.keys(steps).join(', ')}. Faults: ${Object.keys(faults).join(', ')}.`;
+    const known = `Steps: ${Object.keys(steps).join(', ')}. Faults: ${Object.keys(faults).join(', ')}. Other trials: ${Object.keys(plainTrials).join(', ')}.`;
     throw badOptions(`${shown(word)} is neither a step nor a fault. ${known}`);
   });
   return { ...Object.fromEntries(parts), job } as Partial<Trial>;
@@ -57,15 +65,15 @@ export function matches(
   return step === trial.step && fault === trial.fault && job === trial.job;
 }
 
-/** The trials of a whole sweep. `later`: the jobs of the load after its first one. */
-export function wholePlan(later: readonly string[] = []): Trial[] {
+/** The trials of a whole sweep. `jobs`: those of the load, the longest first. */
+export function wholePlan(jobs: readonly string[]): Trial[] {
   const started = (fault: Fault, job?: string): Trial => ({ step: 'after-start', fault, job });
   return [
-    ...[undefined, ...later].flatMap((job): Trial[] => [
+    ...jobs.flatMap((job): Trial[] => [
       started('client-leaves', job),
       { step: 'before-last-ack', fault: 'kill-node', job },
     ]),
-    ...later.map((job) => started('kill', job)),
+    ...jobs.slice(1).map((job) => started('kill', job)),
     ...(['reload', 'rolling-restart', 'sigterm'] as const).map((fault) => started(fault)),
     // In this order `kill` meets a service that has just started, whose guardian has had the least time.
     ...(Object.keys(steps) as Step[]).flatMap((step) =>
@@ -77,8 +85,10 @@ export function wholePlan(later: readonly string[] = []): Trial[] {
 }
 
 /** The trials that a pattern names. Any fault may be asked for at any step. */
-export function planOf({ job, ...wanted }: Partial<Trial>): Trial[] {
+export function planOf({ job, ...wanted }: Partial<Trial>, jobs: readonly string[]): Trial[] {
   const { step, fault } = wanted;
   if (step && fault) return [{ step, fault, job }];
-  return wholePlan().flatMap((trial) => (matches(trial, wanted) ? [{ ...trial, job }] : []));
+  return wholePlan(job === undefined ? jobs : [job]).flatMap((trial) =>
+    matches(trial, wanted) ? [{ ...trial, job: job ?? trial.job }] : [],
+  );
 }

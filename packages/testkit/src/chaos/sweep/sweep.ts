@@ -16,7 +16,19 @@ import { reportPage, type Reported } from '../report/page.ts';
 import { storySince } from '../runs/story.ts';
 import { Deployment } from './deployment.ts';
 import { checkSweep, repetitionOf, type SweepOptions } from './options.ts';
-import { faults, matches, nameOf, patternOf, planOf, steps, wholePlan, type Trial } from './plan.ts';
+import {
+  faults,
+  matches,
+  nameOf,
+  patternOf,
+  plainTrials,
+  planOf,
+  steps,
+  wholePlan,
+  type PlainTrial,
+  type Trial,
+} from './plan.ts';
+import { lastWordsOf } from './task.ts';
 import { TrialRun } from './trial-run.ts';
 
 /** The trials of a sweep that has passed, by name. */
@@ -25,8 +37,8 @@ export interface SweepResult {
   readonly skipped: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** The name of the trial without a fault. */
-const calm = 'no-fault';
+/** A suspicion must come up so many times in a row. */
+const attempts = 3;
 
 /**
  * Starts nodes and your service, and runs your load again and again, with a fault at each step of the protocol. After each fault, no process,
@@ -38,33 +50,52 @@ const calm = 'no-fault';
 export async function chaosSweep(options: SweepOptions): Promise<SweepResult> {
   checkSweep(options);
   const { only = [], skip = [], report, junit } = options;
-  const chosen = only.filter((name) => name !== calm).flatMap((name) => planOf(patternOf(name)));
-  const unwanted = skip.map(patternOf);
+  const patternsOf = (names: readonly string[]): Partial<Trial>[] =>
+    names.filter((name) => !Object.hasOwn(plainTrials, name)).map(patternOf);
+  const [chosen, unwanted] = [patternsOf(only), patternsOf(skip)];
   if (!existsSync('/proc/self/stat')) throw new ChaosError('A sweep reads /proc. Run it on Linux, or in a container.');
   await using deployment = new Deployment(options);
   const sweep = new Sweep(deployment, options);
   try {
-    if (only.length === 0 || only.includes(calm)) await sweep.run(undefined, '');
+    await sweep.run('no-fault', '');
+    const { jobs } = sweep;
+    const ifWanted = (name: PlainTrial): PlainTrial[] =>
+      (only.length === 0 || only.includes(name)) && !skip.includes(name) ? [name] : [];
+    const all = only.length > 0 ? chosen.flatMap((pattern) => planOf(pattern, jobs)) : wholePlan(jobs);
+    const plan = [
+      ...ifWanted('leaks'),
+      ...all.filter((trial) => !unwanted.some((pattern) => matches(trial, pattern))),
+      ...(deployment.isLocal ? ifWanted('local-nodes') : []),
+    ];
     // What fails without a fault would fail with each one.
-    const all = sweep.failures.length > 0 ? [] : only.length > 0 ? chosen : wholePlan(sweep.jobs.slice(1));
-    const plan = all.filter((trial) => !unwanted.some((pattern) => matches(trial, pattern)));
-    for (const [at, trial] of plan.entries()) await sweep.run(trial, `${at + 1}/${plan.length}`);
-    return sweep.conclude();
-  } finally {
-    if (report !== undefined) write(report, reportPage(sweep.reports, sweep.skipped));
-    if (junit !== undefined) write(junit, junitReport(sweep.reports, sweep.skipped));
+    if (sweep.failures.length === 0)
+      for (const [at, trial] of plan.entries()) await sweep.run(trial, `${at + 1}/${plan.length}`);
+    if (sweep.reports.length === 1 && sweep.failures.length === 0 && only.join() !== 'no-fault')
+      throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
+  } catch (error) {
+    sweep.reports.push({
+      scenario: 'sweep',
+      says: 'The sweep could not go on.',
+      verdict: 'failed',
+      violations: [messageOf(error)],
+      took: 0,
+    });
   }
+  if (report !== undefined) write(report, reportPage(sweep.reports, sweep.skipped));
+  if (junit !== undefined) write(junit, junitReport(sweep.reports, sweep.skipped));
+  options.signal?.throwIfAborted();
+  return sweep.conclude();
 }
 
 class Sweep {
   readonly reports: Reported[] = [];
   readonly skipped: { name: string; why: string }[] = [];
-  /** The jobs of the load, in the order of their first casts. */
+  /** The jobs of the load, the longest first. */
   jobs: readonly string[] = [];
   readonly #deployment: Deployment;
   readonly #options: SweepOptions;
-  readonly #unreached: Trial[] = [];
   readonly #unseen: Set<string> = new Set();
+  #mustReset = false;
 
   constructor(deployment: Deployment, options: SweepOptions) {
     this.#deployment = deployment;
@@ -75,25 +106,19 @@ class Sweep {
     return this.reports.filter(({ verdict }) => verdict === 'failed');
   }
 
-  /** Runs a trial, or else the load alone. `place` is for the progress. */
-  async run(trial: Trial | undefined, place: string): Promise<void> {
-    const name = trial ? nameOf(trial) : calm;
-    await this.#deployment.open();
-    const report = trial && this.#obstacleOf(trial) ? undefined : await this.#attempt(name, trial);
-    const why = (trial && this.#obstacleOf(trial)) ?? '';
-    if (report === undefined) this.skipped.push({ name, why });
-    else this.reports.push(report);
-    const outcome = report ? `${report.verdict} (${duration(report.took)})` : `skipped: ${why}`;
+  /** `place` is for the progress. */
+  async run(trial: Trial | PlainTrial, place: string): Promise<void> {
+    const name = typeof trial === 'string' ? trial : nameOf(trial);
+    await this.#prepare(trial === 'local-nodes');
+    const obstacle = typeof trial === 'string' ? undefined : this.#obstacleOf(trial);
+    const outcome = obstacle === undefined ? await this.#decide(name, trial) : this.#skip(name, obstacle);
     this.#options.onProgress?.(`${place.padStart(5)}  ${name.padEnd(36)} ${outcome}`);
-    // What one trial has left must not fail the next.
-    if (report?.verdict === 'failed') await this.#deployment.stop();
   }
 
   /** @throws ChaosError unless the sweep has passed */
   conclude(): SweepResult {
     const { failures, reports, skipped } = this;
     for (const line of this.#unseen) this.#options.onProgress?.(line);
-    if (reports.length === 0) throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
     if (failures.length === 0) return { passed: reports.map(({ scenario }) => scenario), skipped };
     const each = failures.map(({ scenario, says, violations }) =>
       [`${scenario}: ${says}`, ...violations].join('\n').replaceAll('\n', '\n  '),
@@ -101,34 +126,84 @@ class Sweep {
     throw new ChaosError([`${failures.length} of ${many(reports.length, 'trial')} failed.`, ...each].join('\n\n'));
   }
 
-  /** Undefined: the load does not reach the step. */
-  async #attempt(name: string, trial: Trial | undefined): Promise<Reported | undefined> {
-    const { lab, traffic, service } = this.#deployment;
+  /** What one trial has left must not fail the next. */
+  async #prepare(hasOwnNodes: boolean): Promise<void> {
+    if (this.#mustReset || hasOwnNodes) await this.#deployment.stop();
+    await this.#deployment.open(hasOwnNodes);
+    if (!this.#mustReset || hasOwnNodes) return;
+    this.#mustReset = false;
+    await new TrialRun(this.#deployment, this.#options).calm().catch((error: unknown) => {
+      throw new ChaosError(
+        `Since the last trial, it fails without a fault. Reset your data. ${messageOf(error)}`,
+        error,
+      );
+    });
+  }
+
+  #skip(name: string, why: string): string {
+    this.skipped.push({ name, why });
+    return `skipped: ${why}`;
+  }
+
+  /** Records the result of a trial, and returns it in a few words. */
+  async #decide(name: string, trial: Trial | PlainTrial): Promise<string> {
+    const { lab, service } = this.#deployment;
     const began = now();
+    const isPlain = typeof trial === 'string';
+    const isMissed = ({ met }: TrialRun): boolean =>
+      !isPlain && met === undefined && this.#options.only?.includes(name) === true;
+    let run = await this.#attempt(trial, 1);
+    for (
+      let nth = 2;
+      nth <= attempts && run.findings.length === 0 && (run.suspicions.length > 0 || isMissed(run));
+      nth += 1
+    )
+      run = await this.#attempt(trial, nth);
+    const findings = [...run.findings, ...run.suspicions];
+    if (findings.length === 0 && isMissed(run))
+      findings.push(`The load does not reach this step. Its jobs are: ${this.jobs.join(', ')}.`);
+    if (findings.length === 0 && run.skipped !== undefined) return this.#skip(name, run.skipped);
+    if (trial === 'no-fault') this.jobs = run.jobs;
+    this.#mustReset = findings.length > 0;
+    const [verdict, took] = [this.#mustReset ? 'failed' : 'passed', now() - began] as const;
+    const met = run.met ? ` The job was ${run.met.job} on ${run.met.node}.` : '';
+    const printed = lastWordsOf(this.#deployment.service)
+      .filter((text) => !findings.some((finding) => finding.includes(text)))
+      .map((text) => `The service has printed: ${text}`);
+    this.reports.push({
+      scenario: name,
+      says: isPlain ? plainTrials[trial] : `${steps[trial.step]}, ${faults[trial.fault]}.${met}`,
+      verdict,
+      violations:
+        verdict === 'passed'
+          ? []
+          : [...findings, ...this.#errorsSince(began), ...printed, repetitionOf(name, this.#options)],
+      took,
+      story: storySince(lab, service, began, run.blow),
+    });
+    return `${verdict} (${duration(took)})${run.wasLate ? '; the job had already ended' : ''}`;
+  }
+
+  async #attempt(trial: Trial | PlainTrial, nth: number): Promise<TrialRun> {
     const run = new TrialRun(this.#deployment, this.#options);
-    const { findings } = run;
-    await (trial ? run.run(trial) : run.calm()).catch((error: unknown) => findings.push(messageOf(error)));
+    await this.#perform(run, trial, nth === attempts).catch((error: unknown) => run.findings.push(messageOf(error)));
     this.#options.signal?.throwIfAborted();
     for (const line of run.unseen) this.#unseen.add(line);
-    if (trial === undefined) this.jobs = run.jobs;
-    const hasStarted = lab.agents.some(({ history }) =>
-      history.some(({ event }) => ['start', 'actor-up'].includes(event)),
-    );
-    if (trial ? traffic.jobs.size === 0 : run.jobs.length === 0 || !hasStarted)
-      findings.push(
-        'No job has started. The load must make the service run one, through connect() without nodes, or Cluster.local.',
-      );
-    if (trial && run.met === undefined && findings.length === 0) return void this.#unreached.push(trial);
-    const met = run.met ? ` The job was ${run.met.job} on ${run.met.node}.` : '';
-    return {
-      scenario: name,
-      says: trial ? `${steps[trial.step]}, ${faults[trial.fault]}.${met}` : 'The load runs without a fault.',
-      verdict: findings.length === 0 ? 'passed' : 'failed',
-      violations:
-        findings.length === 0 ? [] : [...findings, ...this.#errorsSince(began), repetitionOf(name, this.#options)],
-      took: now() - began,
-      story: storySince(lab, service, began, run.blow),
-    };
+    return run;
+  }
+
+  async #perform(run: TrialRun, trial: Trial | PlainTrial, isLast: boolean): Promise<void> {
+    if (trial === 'no-fault') return run.calm();
+    if (trial === 'leaks') return run.watchGrowth(undefined, isLast);
+    if (trial === 'local-nodes') return run.killWithLocalNodes();
+    const growsAnyway =
+      this.#options.skip?.includes('leaks') || this.failures.some(({ scenario }) => scenario === 'leaks');
+    const mayLeak = !growsAnyway && ['client-leaves', 'kill-node'].includes(trial.fault);
+    const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
+    for (const job of needsLongJob ? this.jobs : [trial.job]) {
+      await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }));
+      if (run.met !== undefined) return;
+    }
   }
 
   /** The last errors of jobs, which often explain a failed load. */
@@ -138,10 +213,8 @@ class Sweep {
     return [...new Set(failed.map(({ job, why }) => `The job ${String(job)} has failed: ${String(why)}`))].slice(-3);
   }
 
-  #obstacleOf({ step, fault, job }: Trial): string | undefined {
+  #obstacleOf({ fault }: Trial): string | undefined {
     const { isLocal, listed } = this.#deployment;
-    if (this.#unreached.some((other) => other.step === step && other.job === job))
-      return 'the load does not reach this step';
     if (isLocal && (fault === 'add-node' || fault === 'remove-node'))
       return 'Cluster.local has a fixed number of nodes';
     return fault === 'remove-node' && listed.length === 1 ? 'there is only one node' : undefined;

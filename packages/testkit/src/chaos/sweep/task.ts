@@ -36,7 +36,12 @@ async function runCommand(command: string, env: NodeJS.ProcessEnv, signal: Abort
 }
 
 /** How a process has ended, and what it printed last. */
-export function endOf({ ending, output, errors }: Child): string {
-  const said = [output, errors].map((text) => text.slice(-2_000).trim()).filter(Boolean);
-  return [`has ended with ${ending?.signal ?? `exit code ${ending?.code}`}.`, ...said].join('\n');
+export function endOf(child: Child): string {
+  return [`has ended with ${child.ending?.signal ?? `exit code ${child.ending?.code}`}.`, ...lastWordsOf(child)].join(
+    '\n',
+  );
+}
+
+export function lastWordsOf({ output, errors }: Child): string[] {
+  return [output, errors].map((text) => text.slice(-2_000).trim()).filter(Boolean);
 }

@@ -26,10 +26,14 @@ export class Traffic {
   readonly incarnations: Set<string> = new Set();
   /** The jobs since `haltAt`, by reference. */
   readonly jobs: Map<string, CastJob> = new Map();
+  /** The references of all jobs that have run to their end. */
+  readonly answered: Set<string> = new Set();
   /** The job at whose step the traffic was halted. */
   halted: CastJob | undefined;
   readonly #proxies: Proxy[] = [];
   readonly #streams: Set<string> = new Set();
+  /** A job whose first answer halts the traffic. An earlier halt could outlast the lease while its executor starts. */
+  #starting: CastJob | undefined;
   #latest: CastJob | undefined;
   #awaited: { readonly step: Step; readonly job: string | undefined } | undefined;
 
@@ -54,17 +58,23 @@ export class Traffic {
     this.#awaited = step && { step, job };
   }
 
+  halt(): void {
+    this.#starting = undefined;
+    this.hold((wire) => isOfService(wire) && wire.role === 'coordinator');
+  }
+
   hold(concerns: (wire: Wire) => boolean): void {
     for (const proxy of this.#proxies) proxy.fault({ kind: 'hold' }, concerns);
   }
 
   release(): void {
-    this.#awaited = undefined;
+    this.#awaited = this.#starting = undefined;
     for (const proxy of this.#proxies) proxy.heal();
   }
 
   #read(message: Message, node: string, refOf: (counter: number) => string): void {
     const job = 'counter' in message ? this.jobs.get(refOf(message.counter)) : undefined;
+    if (job && job === this.#starting && ['rows', 'reply', 'last', 'exit'].includes(message.type)) this.halt();
     switch (message.type) {
       case 'session-accepted':
         return message.jobs.forEach(({ name, stream }) => stream && this.#streams.add(name));
@@ -78,6 +88,7 @@ export class Traffic {
         return this.#reach('mid-stream', job);
       case 'reply':
       case 'last':
+        if (job) this.answered.add(job.ref);
         this.#reach('before-last-ack', job);
         return end(job, 'finished');
       case 'exit':
@@ -104,10 +115,10 @@ export class Traffic {
     if (cast === undefined || this.#awaited?.step !== step || (this.#awaited.job ?? cast.job) !== cast.job) return;
     this.#awaited = undefined;
     this.halted = cast;
-    const halt = (): void => this.hold((wire) => isOfService(wire) && wire.role === 'coordinator');
+    if (step === 'after-start') this.#starting = cast;
+    else if (beforeArrival.has(step)) this.halt();
     // The proxy forwards this chunk before the next tick.
-    if (beforeArrival.has(step)) halt();
-    else process.nextTick(halt);
+    else process.nextTick(() => this.halt());
   }
 }
 

@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import type { Worker } from 'node:worker_threads';
+import { orUndefined } from '@muster/base';
 import { isObject } from '@muster/rexi';
 import { markerName } from '../../reaper/markers.ts';
 import type { ProcessView } from '../../reaper/processes.ts';
@@ -34,6 +35,8 @@ export class Programs {
   readonly #numbers: WeakMap<Holder, number> = new WeakMap();
   /** Threads of the jobs module and of loaded values. Node does not report what they start. */
   readonly #threads: Map<Worker, Holder> = new Map();
+  /** Daemons of the jobs module and of loaded values, by PID. They may have neither a parent nor an environment that tells so. */
+  readonly #daemons: Map<number, Holder> = new Map();
   #lastNumber = 0;
 
   constructor(options: ProgramsOptions) {
@@ -84,8 +87,13 @@ export class Programs {
     for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
       const run = childProcess[name] as (...args: unknown[]) => unknown;
       const followed = (...args: unknown[]): unknown => {
-        const number = marked()?.number;
-        return withStarter(number, () => run(...args.map((arg) => withStarterIn(arg, number))));
+        const { holder, number } = marked() ?? {};
+        const adopt = this.#expectDaemons(holder);
+        try {
+          return withStarter(number, () => run(...args.map((arg) => withStarterIn(arg, number))));
+        } finally {
+          adopt?.();
+        }
       };
       Object.assign(childProcess, { [name]: followed });
     }
@@ -132,7 +140,8 @@ export class Programs {
   #holders(): Map<number, Holder | undefined> {
     const view = processes.view();
     const known = new Map<number, Holder>();
-    const children = new Map(this.#children);
+    for (const pid of this.#daemons.keys()) if (view.hasEnded(pid)) this.#daemons.delete(pid);
+    const children = new Map([...this.#daemons, ...this.#children]);
     // A thread of an ended job is a leftover itself.
     const ofThreads = this.#threadHolder;
     if (ofThreads !== undefined) for (const pid of view.childrenOfThreads()) children.set(pid, ofThreads);
@@ -144,6 +153,16 @@ export class Programs {
       return holder === undefined && view.hasEnded(pid) ? [] : [[pid, holder] as const];
     });
     return new Map(found);
+  }
+
+  /** Call this before a program starts, and the result when it has ended. If its holder may stay, so may what has appeared in between. */
+  #expectDaemons(holder: Holder | undefined): (() => void) | undefined {
+    if (holder === undefined || !mayStay(holder)) return undefined;
+    const before = orUndefined(() => this.#holders());
+    return () => {
+      for (const [pid, its] of orUndefined(() => this.#holders()) ?? [])
+        if ((its ?? holder) === holder && before?.has(pid) === false) this.#daemons.set(pid, holder);
+    };
   }
 
   /** An odd number tells a chaos lab that the program may stay. */
@@ -164,13 +183,17 @@ export class Programs {
           ...envPairs.filter((pair) => !pair.startsWith(`${starterName}=`)),
           `${starterName}=${mark.number}`,
         ];
+      const adopt = this.#expectDaemons(mark?.holder);
       const result = spawn(options);
       const { pid } = child;
       if (pid === undefined) return result;
       if (options.detached === true) this.#followDetached(child, pid);
       if (mark === undefined) return result;
       this.#children.set(pid, mark.holder);
-      child.once('exit', () => this.#children.delete(pid));
+      child.once('exit', () => {
+        this.#children.delete(pid);
+        adopt?.();
+      });
       return result;
     };
   }
