@@ -71,8 +71,14 @@ describe('muster chaos', slow, () => {
 
   // These mostly wait, since a sweep is patient before it fails.
   it.concurrent('catches a second charge, and blames no later trial for it', async () => {
-    const { errors, reports } = await sweep('before-last-ack/kill-node@charge,sigterm', { FLAW: 'charges-twice' });
-    expect(errors).toMatch(/The job was charge on n1.*\n +charged twice: \w+-.*Reset your data/s);
+    // With one node, the retries could run out before it is back.
+    const { errors, reports } = await sweep(
+      'before-last-ack/kill-node@charge,sigterm',
+      { FLAW: 'charges-twice' },
+      '--count',
+      '2',
+    );
+    expect(errors).toMatch(/The job was charge on n\d.*\n +charged twice: \w+-.*Reset your data/s);
     expect(reports[1]).toMatch(/name="sweep"[^>]*><failure/);
   });
 
