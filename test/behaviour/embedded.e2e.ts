@@ -1,11 +1,12 @@
-import { Cluster, type LocalOptions } from 'muster';
+import { Cluster, operate, type LocalOptions } from 'muster';
 import { dashboard } from '@muster/dashboard';
 import fastify from 'fastify';
 import dns from 'node:dns';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { Agent, createServer, get, type IncomingMessage } from 'node:http';
+import { Agent, createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import http2 from 'node:http2';
+import https from 'node:https';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -191,6 +192,25 @@ describe('A shutdown', () => {
     await throughout('the cluster stays open', 500, () => cluster.nodes()[0]?.state === 'up');
     writeFileSync(gate, '');
     expect([(await response).status, await shutdown]).toEqual([200, true]);
+  });
+
+  it('lets a slow HTTPS download finish, and closes a dashboard that was given an observer', async () => {
+    const { cluster } = await embed(plainJobs);
+    const observer = operate({ nodes: cluster.nodes().map(({ address }) => address), secret: 'x'.repeat(32) });
+    onTestFinished(() => observer.close());
+    const page = dashboard({ observer, cluster });
+    // A shared key needs no certificate.
+    const [psk, tls] = [Buffer.alloc(32, 1), { ciphers: 'PSK+HIGH', maxVersion: 'TLSv1.2' } as const];
+    const server = https.createServer({ ...tls, pskCallback: () => psk }, (_, res) => res.end(Buffer.alloc(2e7)));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const client = { ...tls, pskCallback: () => ({ psk, identity: 'test' }), checkServerIdentity: () => undefined };
+    const request = https.get(`https://127.0.0.1:${(server.address() as AddressInfo).port}`, client);
+    const [[, sending], [response]] = await Promise.all([once(server, 'request'), once(request, 'response')]);
+
+    const shutdown = cluster.shutdown({ server, timeout });
+    expect.soft((await page.fetch(new Request('http://127.0.0.1/ops/'))).status).toBe(503);
+    await throughout('the download stays open', 2_500, () => !(sending as ServerResponse).req.socket.destroyed);
+    expect([(await text(response as IncomingMessage)).length, await shutdown]).toEqual([2e7, true]);
   });
 
   it('stops a request that outlasts its timeout, and can follow one with a wrong option', async () => {

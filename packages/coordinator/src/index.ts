@@ -85,7 +85,7 @@ export { Errands, warnWithoutMap } from './children/errand.ts';
 export type { ErrandEnd } from './children/errand.ts';
 
 // For the dashboard.
-export { observerOf } from './operator/observer-of.ts';
+export { observerOf, shutdownOf } from './operator/observer-of.ts';
 
 // For `Cluster.local`.
 export { connectWhen } from './api/open.ts';

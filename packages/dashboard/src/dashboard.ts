@@ -12,7 +12,7 @@ import {
   type Rule,
   type Rules,
 } from '@muster/base';
-import { observerOf } from '@muster/coordinator';
+import { observerOf, shutdownOf } from '@muster/coordinator';
 import { PageAnswers } from './http/answers.ts';
 import type { Ask, Reply, Visitor } from './http/exchange.ts';
 import { text } from './http/exchange.ts';
@@ -109,8 +109,9 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
     watcher.stop();
     await own?.observer.close();
   };
-  // An open page is a response without an end, for which a shutdown would wait.
-  const unlisten = own && onAbort(own.leaving, () => void close());
+  // An open page is a response without an end, for which a shutdown would wait. With a given observer, it outlives a plain `close()`.
+  const ending = own?.leaving ?? (cluster && shutdownOf(cluster));
+  const unlisten = ending && onAbort(ending, () => void close());
 
   const answer = async (ask: Ask, request: IncomingMessage | Request): Promise<Reply> => {
     if (hosts !== undefined && !isOwnHost(ask.header('host'), hosts, publicUrl))

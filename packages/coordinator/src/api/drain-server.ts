@@ -43,7 +43,7 @@ export async function drainServer(server: Server, clock: Clock, signal: AbortSig
   if (closeIdle) http.closeIdleConnections = closeIdle;
 }
 
-/** Lets a session of HTTP/2 end after its open streams, as Node 24 does by itself. Its socket has it under a key that varies. */
+/** Lets a session of HTTP/2 end after its open streams, as Node 24 does by itself. Its socket has it under a key that varies, except with TLS. */
 function closeSession(socket: Socket): void {
   for (const key of Reflect.ownKeys(socket)) {
     const held = Reflect.get(socket, key) as Partial<Http2Session> | null | undefined;
@@ -53,7 +53,13 @@ function closeSession(socket: Socket): void {
 
 /** NaN while a response is being sent, since Node takes its connection for idle already. */
 function sentBytes(sockets: readonly Socket[]): number {
-  return sockets.reduce((sum, socket) => (socket.writableLength > 0 ? Number.NaN : sum + socket.bytesWritten), 0);
+  return sockets.reduce((sum, socket) => (isSending(socket) ? Number.NaN : sum + socket.bytesWritten), 0);
+}
+
+/** TLS writes directly to the handle of the socket below it. */
+function isSending(socket: Socket): boolean {
+  const handle = Reflect.get(socket, '_handle') as { readonly writeQueueSize?: number } | null;
+  return socket.writableLength > 0 || (handle?.writeQueueSize ?? 0) > 0;
 }
 
 /** Ends what would keep the process alive, WebSockets and sessions of HTTP/2 included. */

@@ -39,6 +39,7 @@ export function shutdown(
   const { clock } = seams;
   const deadline = clock.now() + ms;
   coordinator.leaving.abort();
+  coordinator.shuttingDown.abort();
   seams.willFinish?.();
 
   // In this order, because an HTTP request may still call a job, and either may wait for a queued one.

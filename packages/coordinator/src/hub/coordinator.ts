@@ -77,6 +77,8 @@ export class Coordinator {
   readonly seams: Seams;
   /** Aborted when the handle begins to shut down or close. */
   readonly leaving: AbortController = new AbortController();
+  /** Aborted when a shutdown begins. */
+  readonly shuttingDown: AbortController = new AbortController();
   readonly #holds: Set<() => void> = new Set();
   readonly #owner: CoordinatorOwner;
   readonly #secret: Uint8Array;

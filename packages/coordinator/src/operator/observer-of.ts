@@ -16,3 +16,8 @@ export function observerOf(
   const addresses = nodes.flatMap((node) => [node].flat().slice(0, 1));
   return { observer: operate({ nodes: addresses, secret, constants }), leaving: coordinator.leaving.signal };
 }
+
+/** A signal that is aborted by `shutdown()` of a cluster handle, but not by its `close()`. */
+export function shutdownOf(cluster: object): AbortSignal | undefined {
+  return coordinatorOf.get(cluster)?.shuttingDown.signal;
+}

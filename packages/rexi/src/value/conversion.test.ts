@@ -56,6 +56,18 @@ it.each<[unknown, string]>([
   );
 });
 
+it('names a getter that throws, and leaves no rejection of another one unhandled', () => {
+  class Order extends Row {
+    get customer(): Promise<never> {
+      return Promise.reject(new Error('no connection'));
+    }
+    get total(): number {
+      throw new Error('the items were not loaded');
+    }
+  }
+  expect(() => sent([new Order()])).toThrow('the getter "total" of Order threw');
+});
+
 it('refuses an instance that contains itself', () => {
   const parent = new Row();
   expect(() => sent(Object.assign(parent, { children: [row({ parent })] }))).toThrow('contains itself');

@@ -1,3 +1,4 @@
+import { ClusterError } from '@muster/base';
 import { types } from 'node:util';
 
 let mode: boolean | undefined;
@@ -57,8 +58,21 @@ export function flawOf(value: object, prototype: object): string | undefined {
 /** The fields of an instance, and the values of its getters, which its type promises too. */
 export function dataOf(value: object, prototype: object): Record<string, unknown> {
   const fields = Object.entries(value).filter(([name, item]) => !isInternal(name) || !holdsCode(item));
-  for (const name of classOf(prototype).getters) fields.push([name, Reflect.get(value, name)]);
+  for (const name of classOf(prototype).getters) fields.push([name, readGetter(value, name)]);
   return Object.fromEntries(fields);
+}
+
+/** The getters of entities may need a relation that was not loaded, or begin to load it. */
+function readGetter(value: object, name: string): unknown {
+  try {
+    const result: unknown = Reflect.get(value, name);
+    // A promise is refused later. Nobody else has it, so its rejection would end the process.
+    if (types.isPromise(result)) result.catch(() => {});
+    return result;
+  } catch (cause) {
+    const text = `the getter "${name}" of ${value.constructor.name} threw an error; send plain data, or an object with toJSON()`;
+    throw new ClusterError('not_serializable', text, { cause });
+  }
 }
 
 function isHiddenGetter(value: object, name: string | symbol): boolean {
