@@ -30,15 +30,17 @@ describe('Pages in a unique order', () => {
   it('continue behind one position, also on shards that had no row and got new ones', async () => {
     const { token, bookmark } = await page({ count: 100 }, { skip: 1 });
     expect(bookmark?.parts).toHaveLength(1);
-    for (const startAfter of [token, JSON.parse(JSON.stringify(bookmark)) as typeof bookmark])
-      expect((await page({ count: 200 }, { startAfter })).ids).toEqual([96, 95]);
+    expect((await page({ count: 100 }, { startAfter: token })).ids).toEqual([96, 95]);
+    await expect(page({ count: 200 }, { startAfter: token })).rejects.toThrow(/other arguments/);
+    const startAfter = JSON.parse(JSON.stringify(bookmark)) as typeof bookmark;
+    expect((await page({ count: 200 }, { startAfter })).ids).toEqual([96, 95]);
   });
 
-  it('take a token with a position for each shard, and stay at the end', async () => {
+  it('take a token with a position for each shard, and give none at the end', async () => {
     const first = await page({ count: 4 }, { unique: false });
     const second = await page({ count: 4 }, { startAfter: first.token });
     const third = await page({ count: 4 }, { startAfter: second.token });
-    expect([second.ids, third.ids, third.token]).toEqual([[1, 0], [], second.token]);
+    expect([second.ids, third.ids, third.token]).toEqual([[1, 0], [], undefined]);
   });
 
   it('refuse a tie at the end of a page, and their token without the declaration', async () => {
@@ -50,9 +52,10 @@ describe('Pages in a unique order', () => {
 
 describe.each([true, false])('A page with unique: %s', (unique) => {
   it('refuses the token of another order, and a job that starts over', async () => {
-    const next = { unique, startAfter: (await page({ count: 9 }, { unique })).token };
-    await expect(page({ count: 9 }, { ...next, direction: 'asc' })).rejects.toMatchObject({ detail: 'token' });
-    await expect(page({ count: 9, flaw: 'starts over' }, next)).rejects.toThrow(/only rows behind ctx.startAfter/);
+    const args = { count: 9, flaw: 'starts over' };
+    const next = { unique, startAfter: (await page(args, { unique })).token };
+    await expect(page(args, { ...next, direction: 'asc' })).rejects.toMatchObject({ detail: 'token' });
+    await expect(page(args, next)).rejects.toThrow(/only rows behind ctx.startAfter/);
   });
 });
 

@@ -84,6 +84,7 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
     () => {
       let lab: Lab, cluster: Cluster, server: TestServer | undefined;
       let nextId = firstId;
+      const only = (one: string): string[] => (kind === one ? [one] : []);
 
       const write = (shard: number | string, text: string, values: unknown[] = []) =>
         cluster.call('write', { text, values }, { shard });
@@ -133,8 +134,8 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
         const found = (await grouped(text)).map(({ key: [k], value }) => ({
           k,
           total: value['total'],
-          least: value['least'] ?? null,
-          most: value['most'] ?? null,
+          least: value['least'],
+          most: value['most'],
         }));
         expect(new Set(found)).toEqual(new Set(await plain(text)));
         const first = 'SELECT * FROM items ORDER BY id DESC LIMIT 5';
@@ -183,6 +184,42 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
         for (let round = 0; round < rounds(2); round++) await expectSameGroups(3 + round);
       });
 
+      it('sort and filter groups by decimal keys and nulls as the database does', async () => {
+        const text = 'SELECT price AS k, 1 AS total, min(price) AS least, 1 AS most FROM items GROUP BY 1';
+        const keys = (await plain(`${text} ORDER BY 1`)).map(({ k }) => ({
+          key: [k],
+          ...(k === null && { value: { least: null } }),
+        }));
+        expect(await grouped(text)).toMatchObject(keys);
+        const options = { over, where: [[0, '>', '98.00']], orderBy: [0] };
+        const found = await cluster.groups('grouped', { text }, options as never).toArray();
+        expect(found.map(({ key }) => Number(key[0]))).toEqual([225, 1_000]);
+      });
+
+      it('sort the first rows apart, and miss no tie behind them', async () => {
+        const text = `${numbers(300)} SELECT i FROM n`;
+        expect(await merged(text, ['i'], { over: [0] }).toArray()).toEqual(await plain(text));
+        await expect(merged(`${text} UNION ALL SELECT 256`, ['i'], { over: [0] }).toArray()).rejects.toThrow(
+          /not unique/,
+        );
+      });
+
+      it.each(only('postgres'))('keep their connections', async () => {
+        const backends = new Set();
+        for (let round = 0; round < 12; round++)
+          backends.add((await plain('SELECT pg_backend_pid() AS id'))[0]?.['id']);
+        expect(backends.size).toBeLessThan(12);
+      });
+
+      it.each(only('sqlite'))('give decimals one type, and refuse what would silently go wrong', async () => {
+        expect.soft(await plain('SELECT DISTINCT price FROM items WHERE price = 225')).toEqual([{ price: 225 }]);
+        await expect.soft(write(0, 'SELECT ?', [new Date(0)])).rejects.toThrow(/no type for the Date/);
+        await expect.soft(write(0, 'PRAGMA foreign_keys=OFF')).rejects.toThrow(/setup/);
+        await expect
+          .soft(cluster.call('dropListed', undefined, { shard: 'whole' }))
+          .rejects.toThrow(/others may share/);
+      });
+
       it('make one group of 1 and 1.0', async () => {
         const measures = '1 AS total, 1 AS least, 1 AS most';
         expect(await grouped(`SELECT 1 AS k, ${measures} UNION ALL SELECT 1.0, ${measures}`)).toHaveLength(1);
@@ -217,6 +254,7 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
       it('keep all simultaneous writes, nothing of a failed one, and let no reader write', async () => {
         await Promise.all(['a', 'b', 'c'].map((word) => write(0, 'INSERT INTO notes (word) VALUES (?)', [word])));
         await expect(write(0, 'DELETE FROM notes; DELETE FROM absent')).rejects.toThrow(/absent/);
+        expect(existsSync(join(lab.dir, 'data-a', `0.${kind}.new`))).toBe(false);
         await expect(plain('DELETE FROM notes', 0)).rejects.toThrow(/read-?only|syntax/);
         expect(await plain('SELECT count(*) AS n FROM notes', 0)).toEqual([{ n: 3n }]);
       });
@@ -245,6 +283,17 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
         await expectSameGroups(0);
       });
 
+      it('keep the writes that come during a move', async () => {
+        const from = await cluster.followShards();
+        const map = { version: from.version + 1, shards: shards.with(2, { id: 2, nodes: ['b'] }) };
+        const add = () => write(2, "INSERT INTO people VALUES ('a')").catch(String);
+        const writes = [add()];
+        const onProgress = ({ rows }: { rows?: number | undefined }) => void (rows === 0 && writes.push(add()));
+        await cluster.moveShards({ from, map, moves: [] }, { ...movers, onProgress });
+        expect(await Promise.all(writes)).toMatchObject([{ changes: 1 }, { changes: 1 }]);
+        expect(await plain('SELECT count(*) AS n FROM people', 2)).toEqual([{ n: 2n }]);
+      });
+
       it('move between two pages, with their indexes and sequences', async () => {
         if (server) await sql(server, 'ALTER DATABASE postgres_a_0 SET search_path = other, public');
         await write(0, "DELETE FROM notes WHERE id = 3; INSERT INTO notes VALUES (0, 'taken')");
@@ -258,7 +307,9 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
           agreed: 2,
           value: { changes: 1, rows: [{ id: 4n }] },
         });
-        await expect(write(0, "INSERT INTO notes (word) VALUES ('taken')")).rejects.toThrow(/unique|duplicate/i);
+        await expect(
+          cluster.quorum('write', { text: "INSERT INTO notes (word) VALUES ('taken')" }, { shard: 0 }),
+        ).rejects.toThrow(/unique|duplicate/i);
         expect(existsSync(join(lab.dir, 'data-a', `0.${kind}`))).toBe(false);
         if (server === undefined) return;
         expect(await sql(server, "SELECT FROM pg_database WHERE datname = 'postgres_a_0'")).toEqual([]);

@@ -24,6 +24,7 @@ export const capabilities: Readonly<
     | 'batches'
     | 'attempt-facts'
     | 'map-places'
+    | 'writers'
     | 'queue-children'
     | 'large-values'
     | 'service-objects'
@@ -48,6 +49,7 @@ export const capabilities: Readonly<
   'attempt-facts': 'Says, or records, which kills are timeouts and which casts are retries: `overdue`, `recast`.',
   'map-places':
     'Limits how many calls of a map run (`ofMap` in `cast`), and knows how many can (`places` in `session-accepted`).',
+  writers: 'Knows which jobs change their shard: `writers` in `session-accepted` and `jobs-changed`.',
   'queue-children':
     'Kills the programs of a job that descends from a queued one, before it reports its end: `ofQueue` in `cast`.',
   'large-values': 'Reads arguments and results that are as large as objects, in messages of up to 256 MiB (section 3).',

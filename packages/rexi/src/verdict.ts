@@ -1,6 +1,6 @@
 import type { ErrorCode } from '@muster/base';
 import { valueExpected } from './job-name.ts';
-import { shardMoved } from './parts/stored-shards.ts';
+import { shardMoved, shardMoving } from './parts/stored-shards.ts';
 
 /** How an attempt has ended, as far as it is known. */
 export interface AttemptEnd {
@@ -40,7 +40,8 @@ export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd)
   if (thrownCode === valueExpected || (code === 'maintenance' && detail === 'elsewhere')) return 'own';
   if (isQueued === true && typeof later === 'number' && later >= 0 && later < Infinity) return 'stopped';
   // An actor or executor that cannot start has crashed. The others are not the fault of this job.
-  if (code === 'unavailable') return ['lane', 'lane-kill', shardMoved].includes(detail ?? '') ? 'stopped' : 'failed';
+  if (code === 'unavailable')
+    return ['lane', 'lane-kill', shardMoved, shardMoving].includes(detail ?? '') ? 'stopped' : 'failed';
   // A queue waits for a node that has the job.
   if (code === 'unknown_job') return isQueued === true ? 'stopped' : 'failed';
   // It has run, and its value has found no room.

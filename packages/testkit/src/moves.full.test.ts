@@ -458,6 +458,13 @@ describe('The only replica of a shard', () => {
     },
   );
 
+  it('is not left out if it was added to a plain list after a move', async () => {
+    const longer = { version: 1, shards: [...single.shards, { id: 1, nodes: ['a'] }] };
+    const stage = await Stage.open(0, longer);
+    await stage.run(stage.moveTo(await stage.service(single), ['b']));
+    expect(await stage.run((await stage.service(longer)).cluster.followShards())).toEqual(longer);
+  });
+
   it.each([1, 2])('is not left out if only the own map of version %i has it', async (version) => {
     const newer = { version, shards: [...single.shards, { id: 1, nodes: ['a'] }] };
     const stage = await Stage.open(0, newer);
@@ -469,4 +476,16 @@ describe('The only replica of a shard', () => {
     await stage.run(service.cluster.moveShards({ from: map, map, moves: [] }, jobs));
     expect(await stage.run(read(service))).toEqual([0, 1].flatMap(rowsOf));
   });
+});
+
+it('A write reaches all replicas of its shard, or is refused', async () => {
+  const nodes = ['a', 'b', 'c'];
+  const map = { version: 1, shards: [{ id: 0, nodes }] };
+  const stage = await Stage.open(0, map, { hasWriter: true });
+  const { cluster } = await stage.service(map);
+  await expect(stage.run(cluster.call('add', 'x', { shard: 0 }))).rejects.toThrow(/every replica/);
+  await expect(stage.run(cluster.all('add', 'x'))).rejects.toThrow(/every replica/);
+  await expect(stage.run(cluster.quorum('add', 'x', { shard: 0, copies: 2 }))).rejects.toThrow(/every replica/);
+  expect(await stage.run(cluster.quorum('add', 'new', { shard: 0 }))).toMatchObject({ agreed: 3 });
+  for (const node of nodes) expect(stage.disks.get(node)?.get(0)).toEqual([...rowsOf(0), 'new']);
 });

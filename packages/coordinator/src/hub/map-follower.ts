@@ -42,11 +42,12 @@ export function keepsMaps({ state, session }: ClusterNode): boolean {
   return (state === 'up' || state === 'draining') && session.supports('stored-shards');
 }
 
-/** Every plain list has version 1, so among equal versions a further shard decides. A ring has all keys whatever its shards. */
+/** Every plain list has version 1, so a further shard decides, unless a later map has pieces in its place. A ring has all keys whatever its shards. */
 function isNewer(own: ShardMap, stored: ShardMap): boolean {
-  if (own.version !== stored.version || stored.hash !== undefined) return own.version > stored.version;
+  if (own.version > stored.version || stored.hash !== undefined) return own.version > stored.version;
   const known = new Set(stored.shards.map(({ id }) => id));
-  return own.shards.some(({ id }) => !known.has(id));
+  const further = own.shards.filter(({ id }) => !known.delete(id));
+  return further.length > (own.version === stored.version ? 0 : known.size);
 }
 
 /** Keeps a service on the newest map that nodes have stored. Only speed depends on it: nodes refuse what an old map gets wrong. */

@@ -1,6 +1,6 @@
 import type { JobManner } from '@muster/rexi';
 
-type Declared = 'stream' | 'idempotent' | 'resumable' | 'ranged';
+type Declared = 'stream' | 'idempotent' | 'resumable' | 'ranged' | 'writes';
 
 /** The number of nodes that have a job, and of those that declare each property. */
 type Counts = { nodes: number } & Record<Declared, number>;
@@ -39,10 +39,23 @@ export class JobFacts {
     return counts !== undefined && counts[what] === counts.nodes;
   }
 
-  #count(job: JobManner, by: 1 | -1): void {
-    const counts = this.#jobs.get(job.name) ?? { nodes: 0, stream: 0, idempotent: 0, resumable: 0, ranged: 0 };
+  /** Whether any node says that the job changes its shard. */
+  writes(job: string): boolean {
+    return (this.#jobs.get(job)?.writes ?? 0) > 0;
+  }
+
+  #count(job: JobManner & { readonly writes?: boolean }, by: 1 | -1): void {
+    const counts = this.#jobs.get(job.name) ?? {
+      nodes: 0,
+      stream: 0,
+      idempotent: 0,
+      resumable: 0,
+      ranged: 0,
+      writes: 0,
+    };
     counts.nodes += by;
-    for (const what of ['stream', 'idempotent', 'resumable', 'ranged'] as const) if (job[what]) counts[what] += by;
+    for (const what of ['stream', 'idempotent', 'resumable', 'ranged', 'writes'] as const)
+      if (job[what]) counts[what] += by;
     if (counts.nodes === 0) this.#jobs.delete(job.name);
     else this.#jobs.set(job.name, counts);
   }

@@ -103,7 +103,8 @@ class Call implements OpenRequest, CastHandler {
     const { job, parts, timeout, signal } = this.spec;
     const incarnation = this.#incarnation;
     void incarnation.admit(this);
-    const isReady = incarnation.areUp(parts) && incarnation.members.jobs.isStream(job) === false;
+    const { jobs } = incarnation.members;
+    const isReady = incarnation.areUp(parts) && jobs.isStream(job) === false && !jobs.writes(job);
     // If `admit` has refused the call, that has handed it over.
     if (!isReady || this.#state.is === 'handed-over') return void this.#handOver();
     this.#state = ready;

@@ -30,10 +30,12 @@ export async function quorum<Value>(
   if (parts.length > 0 && read > parts.length) throw tooFewReplicas(job, read, parts);
   const digest = digestOf(job, options.digest);
   const request = requestOutcomes<Value>(coordinator, job, args, options, { parts, settles: partial });
+  const { jobs } = coordinator.current().members;
   let state: QuorumState<Value> = quorumOf(parts.length, read);
   let decided: ReturnType<typeof addOutcome>[1];
-  // With `partial`, waits for every reply.
-  const isOver = (): boolean => decided === 'agreed' || (decided === 'impossible' && !partial);
+  const writes = (): boolean => jobs.writes(job);
+  // With `partial`, waits for every reply. So does a write, which would otherwise be cancelled at the slowest replica.
+  const isOver = (): boolean => !writes() && (decided === 'agreed' || (decided === 'impossible' && !partial));
   const outcomes: PartOutcome<Value>[] = [];
   /** The values that the caller gets, in the result or in the error. */
   let given: readonly unknown[] = [];
@@ -44,6 +46,8 @@ export async function quorum<Value>(
       if (isOver()) break;
     }
     request.end();
+    if (writes() && !partial && options.read === undefined && state.missing.length > 0)
+      throw new ScatterError(job, state.missing, trace);
     const result = resultOf(state);
     const { onDiffering } = options;
     if (result !== undefined && result.differing.length > 0)

@@ -1,5 +1,5 @@
 import type { Rules } from '@muster/base';
-import { aText, badOptions, checkOptions, ClusterError } from '@muster/base';
+import { aText, badOptions, checkOptions, ClusterError, warn } from '@muster/base';
 import { evenOut } from './even-out.ts';
 import type { Ring, RingNode } from './ring.ts';
 import { checkedMapOf, checkSpread, overlaps, someNodes } from './ring.ts';
@@ -45,7 +45,7 @@ export function rebalance<Given extends ShardMap>(
   const { spread = from.spread, lost = [] } = options;
   const bare = nodes.find((node) => typeof node === 'string' && !lost.includes(node));
   if (spread !== options.spread && typeof bare === 'string' && from.shards.some((shard) => shard.nodes.length > 1))
-    throw badOptions(
+    warn(
       `The map spreads its replicas by the label "${spread}", but node ${bare} is only a name; pass nodes with their labels, as cluster.nodes() lists them.`,
     );
   const staying = nodes

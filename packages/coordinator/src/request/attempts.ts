@@ -1,7 +1,7 @@
 import type { ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, fitting } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
-import { backoff, castTrace, chance, shardMoved, traceOf, verdictOf } from '@muster/rexi';
+import { backoff, castTrace, chance, shardMoved, shardMoving, traceOf, verdictOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';
@@ -66,6 +66,9 @@ export interface SentCast {
   readonly at: number;
 }
 
+/** How long a write without a timeout waits for a move, in ms. The mover may have crashed. */
+const maxMoveWait = 60_000;
+
 const settled = Promise.resolve();
 
 /** Carries out the attempt plans of a request: casts attempts, starts the chosen ones, kills the others. */
@@ -84,6 +87,8 @@ export class Attempts {
   /** Whether a node may have got the arguments. */
   #hasCast = false;
   #over = false;
+  /** When writes stop waiting for a move. */
+  #waitsUntil: number | undefined;
 
   constructor(options: AttemptsOptions) {
     this.options = options;
@@ -308,6 +313,11 @@ export class Attempts {
 
   #castAt(name: string, casts: readonly PendingCast[]): void {
     if (this.#over) return;
+    if (this.#incarnation.members.jobs.writes(this.#spec.job) && casts.some(({ part }) => this.#missesReplica(part)))
+      return this.options.request.fail(
+        'bad_options',
+        `"${this.#spec.job}" writes, and would not reach every replica of its shard; call it with quorum and a key or shard, without copies.`,
+      );
     const node = this.#incarnation.node(name);
     if (node === undefined || !this.#takes(node)) {
       for (const { part, ordinal } of casts) {
@@ -343,6 +353,21 @@ export class Attempts {
       some.forEach(({ handler }, i) => this.#sent(handler, name, counters[i] ?? 0));
       this.#spec.onCast?.(node, counters);
     }
+  }
+
+  /** Only the parts of a quorum have a map and do not follow it. */
+  #missesReplica({ spec: { map, maps, shard } }: Part): boolean {
+    const replicas = (maps?.map ?? map)?.shards.find(({ id }) => id === shard)?.nodes.length ?? 0;
+    return replicas > (maps === undefined ? this.#spec.parts.length : 1);
+  }
+
+  /** A quorum cannot wait, since another replica may have its write already. A child cannot, since the move may wait for its parent. */
+  #waitsForMove({ spec: { maps } }: Part, { detail }: ClusterError): boolean {
+    if (detail !== shardMoving || maps === undefined || this.#spec.isChild || this.#spec.retry?.unavailable === 0)
+      return false;
+    void maps.look();
+    const [now, { deadline }] = [this.#incarnation.clock.now(), this.options];
+    return now < (this.#waitsUntil ??= deadline === Infinity ? now + maxMoveWait : deadline);
   }
 
   #sent(attempt: PartAttempt, node: string, counter: number): void {
@@ -437,12 +462,13 @@ export class Attempts {
 
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
-    if (this.options.events.mayWait(attempt, error)) return this.postpone(part, attempt);
+    if (this.options.events.mayWait(attempt, error) || this.#waitsForMove(part, error))
+      return this.postpone(part, attempt);
     part.failed = attempt;
     const { count = 0, first = attempt.counter } = part.failures ?? {};
     if (verdictOf(error) === 'failed') part.failures = { count: count + 1, first };
     part.remove(attempt);
-    if (error.detail === shardMoved) void part.spec.maps?.look();
+    if (error.detail === shardMoved || error.detail === shardMoving) void part.spec.maps?.look();
     else attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
     this.#record?.ended(attempt, error.code);
     this.options.events.lost(part, attempt);

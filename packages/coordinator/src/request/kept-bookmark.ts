@@ -1,10 +1,11 @@
 // The forms in which callers keep a bookmark: data that survives JSON, and a page token.
 import { ClusterError, isObject, shown, survivesJson } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
+import { createCipheriv, createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { MergeBy } from '../contract/options.ts';
 import type { Bookmark, Position } from '../contract/results.ts';
+import { ChildArgs } from './request-spec.ts';
 import { fingerprintOf, namesOf } from './row-order.ts';
 
 /** What bookmarks need of their coordinator. */
@@ -12,6 +13,31 @@ export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know. */
   pageKey(): Buffer;
+  /** The digest of the arguments to which the tokens of a unique merge are tied. */
+  readonly argsDigest?: string;
+}
+
+/** The keeper for a request with these arguments. */
+export function keeperFor<T>(keeper: BookmarkKeeper, args: unknown, merge: MergeBy<T> | undefined): BookmarkKeeper {
+  if (merge?.unique !== true || args instanceof ChildArgs) return keeper;
+  return { readingCodec: keeper.readingCodec, pageKey: () => keeper.pageKey(), argsDigest: digestOf(args) };
+}
+
+/** Unlike packed bytes, it does not depend on the order of fields. */
+function digestOf(args: unknown): string {
+  const plain = (_: string, value: unknown): unknown => {
+    if (typeof value === 'bigint') return String(value);
+    if (value instanceof Set || value instanceof Map) return [...value];
+    return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+  };
+  try {
+    return createHash('sha256')
+      .update(JSON.stringify([args], plain))
+      .digest('base64url')
+      .slice(0, 8);
+  } catch {
+    return ''; // They contain themselves.
+  }
 }
 
 interface Opened extends Pick<Bookmark, 'parts'> {
@@ -101,6 +127,7 @@ export function tokenOf<T>(
   const list = parts.map(({ shard, range, after }) => [shard, range, kept(after)]);
   // One shard can be read in either direction from its position.
   if (merge !== undefined && (unique !== undefined || list.length > 1)) list[0]?.push(fingerprintOf(merge));
+  if (unique !== undefined) list[0]?.push(keeper.argsDigest);
   const plain = deflateRawSync(keeper.readingCodec.pack(list, 'the bookmark'));
   const key = keeper.pageKey();
   const tag = tagOf(key, version, job, plain);
@@ -131,7 +158,14 @@ function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
     Position['range'],
     unknown,
     string?,
+    string?,
   ][];
+  const digest = list[0]?.[4];
+  if (digest && keeper.argsDigest && digest !== keeper.argsDigest) {
+    const text =
+      'startAfter is from a request with other arguments; pass the same for every page, or start again without it.';
+    throw new ClusterError('bad_options', text, { job, detail: 'token' });
+  }
   const parts = list.map(([shard, range, after]) => ({ shard, ...(range && { range }), after }));
   return { parts, order: list[0]?.[3], isUnique: version === versions.unique };
 }

@@ -119,6 +119,7 @@ export class Parts<T> implements AttemptsEvents {
       this.#turns = new Turns({
         parts: this.all,
         isMerged: spec.merge !== undefined,
+        mayStarve: spec.merge?.isUnique === true,
         needed: rowsNeeded(spec),
         mayInterrupt: resumable && spec.exclusive !== true && spec.escorts === undefined,
         stop: (attempt) => {

@@ -60,6 +60,8 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   readonly stats: GatherStats;
   /** The attempt that was running when it took over a call. */
   readonly inherited: CastHandler | undefined;
+  /** Whether all parts have answered, and none had a row to deliver. */
+  isEmpty = false;
   #state: RequestState = waiting;
   #incarnation: Incarnation;
   /** What the incarnation knows it as. */
@@ -178,6 +180,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
           await this.#incarnation.readTime.next();
         } else if (!this.#isDone() && !parts.hasDrained) await this.#news();
       }
+      if (this.#state.is !== 'over') this.isEmpty = this.stats.delivered + this.missing.length === 0 && parts.areOver();
       if (this.#state.is !== 'over') this.#finish(parts.unanswered() ?? this.#circle());
       if (this.#state.error !== undefined) throw this.#state.error;
       return undefined;

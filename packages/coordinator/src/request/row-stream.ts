@@ -64,17 +64,16 @@ export class RowStream<Row> extends RowReader<Row> {
   /**
    * The bookmark as a text for a URL, which `startAfter` takes too. It is encrypted with the cluster's secret, so it shows no rows, and is
    * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. That of a `unique` merge
-   * keeps the fields of `by`, and `fields` besides. It is not tied to arguments or a user, and does not expire. Undefined: there is no bookmark.
+   * keeps the fields of `by`, and `fields` besides, and needs the same arguments. No token is tied to a user or expires.
+   * Undefined: there is no bookmark, or a `unique` merge had no rows left.
    * @example
    * const next = `/events?page=${rows.pageToken(['time', 'id'])}`;
    */
   pageToken(fields?: readonly string[]): string | undefined {
+    const { isEmpty, spec } = this.#source.request;
+    if (isEmpty && spec.merge?.isUnique === true) return undefined;
     const { bookmark } = this;
-    return (
-      bookmark &&
-      this.#keeper &&
-      tokenOf(bookmark, fields, this.#source.job, this.#keeper, this.#source.request.spec.merge?.merge)
-    );
+    return bookmark && this.#keeper && tokenOf(bookmark, fields, this.#source.job, this.#keeper, spec.merge?.merge);
   }
 }
 

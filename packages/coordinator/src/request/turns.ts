@@ -4,6 +4,8 @@ import type { Part, PartAttempt } from './part.ts';
 export interface TurnsOptions {
   readonly parts: readonly Part[];
   readonly isMerged: boolean;
+  /** Whether a part that has started may still wait for what others hold, such as a connection to a database. */
+  readonly mayStarve: boolean;
   /** The most rows that the request can need of one part. */
   readonly needed: number;
   /** Whether a part may be stopped, and continued after its last row. */
@@ -29,9 +31,10 @@ export class Turns {
 
   /** Rows of the attempt have arrived. */
   arrived(attempt: PartAttempt): void {
-    const { isMerged, needed, parts, stop } = this.#options;
+    const { isMerged, needed, parts, mayStarve, stop } = this.#options;
     if (!isMerged || attempt.state !== 'started') return;
-    if (attempt.received >= needed ? parts.some(isWaiting) : this.#isCrowded && attempt.isAhead) stop(attempt);
+    if (attempt.received >= needed ? parts.some(mayStarve ? lacksRows : isWaiting) : this.#isCrowded && attempt.isAhead)
+      stop(attempt);
   }
 
   /** Whether the attempt was refused for lack of an executor, and one will be free. Makes room if that is necessary. */
@@ -54,4 +57,8 @@ export class Turns {
 
 function isWaiting({ over, attempt }: Part): boolean {
   return !over && attempt === undefined;
+}
+
+function lacksRows({ over, attempt }: Part): boolean {
+  return !over && !attempt?.received;
 }

@@ -233,7 +233,7 @@ export class ClusterNode {
     this.#guarded.replace(this.address);
     this.#options.renamed?.(this);
     this.id = this.incarnation = undefined;
-    this.#setJobs([]);
+    this.#setJobs({ jobs: [] });
     this.labels = {};
   }
 
@@ -299,7 +299,7 @@ export class ClusterNode {
         this.#hasSaidGoodbye = true;
         return this.#setState('draining');
       case 'jobs-changed':
-        return this.#setJobs(message.jobs);
+        return this.#setJobs(message);
       default:
         return this.#options.other(this, message);
     }
@@ -312,7 +312,7 @@ export class ClusterNode {
     this.bornAt = message.age === undefined ? undefined : this.upAt - message.age;
     this.#dialler.succeeded();
     this.trouble = undefined;
-    this.#setJobs(message.jobs);
+    this.#setJobs(message);
     this.places = new Map(message.places?.map(({ job, most }) => [job, most]));
     this.#hasSaidGoodbye = false;
     this.labels = Object.fromEntries(message.labels.map(({ name, value }) => [name, value]));
@@ -390,9 +390,9 @@ export class ClusterNode {
     this.session.failCasts(error);
   }
 
-  #setJobs(jobs: readonly JobManner[]): void {
+  #setJobs({ jobs, writers }: { jobs: readonly JobManner[]; writers?: readonly string[] | undefined }): void {
     const before = this.jobs;
-    this.jobs = new Map(jobs.map((job) => [job.name, job]));
+    this.jobs = new Map(jobs.map((job) => [job.name, writers?.includes(job.name) ? { ...job, writes: true } : job]));
     this.#options.jobsChanged?.(this, before);
   }
 

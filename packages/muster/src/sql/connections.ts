@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import { badOptions, retry, systemClock, whenAborted } from '@muster/base';
+import { badOptions, pause, retry, systemClock, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Access, Connection, Driver, Replica } from './driver.ts';
 
@@ -18,10 +18,12 @@ export function replicaOf({ shard, node, dataDir }: JobContext): Replica {
   throw badOptions('A job of muster/sql needs a shard; give the cluster a shard map, and call with shard or key.');
 }
 
-/** The connections of one process. Jobs never wait for each other here: two merges could each hold what the other needs. */
+/** The connections of one process. Jobs wait only briefly for each other here: two merges could each hold what the other needs. */
 export class Connections {
   readonly #driver: Driver;
   readonly #idle = new Map<Connection, { readonly key: string; readonly timer: NodeJS.Timeout }>();
+  /** How many jobs have or want a connection, by key. */
+  readonly #users = new Map<string, number>();
 
   constructor(driver: Driver) {
     this.#driver = driver;
@@ -32,12 +34,16 @@ export class Connections {
     const key = JSON.stringify([replica, access]);
     // What starts in this scope belongs to the process, and is no leftover of the job.
     const scope = await ctx.local('muster/sql', () => new AsyncResource('muster/sql'));
+    await this.#awaitKept(key, this.#count(key, 1) - 1, signal);
     const connection = await retry(() => this.#take(key) ?? scope.runInAsyncScope(() => driver.open(replica, access)), {
       clock: systemClock,
       signal,
       backoff: { first: 10, max: 250 },
       deadline: systemClock.now() + busyTimeout,
       isTemporary: (error) => driver.isBusy(error) && (this.#closeIdle(), true),
+    }).catch((error: unknown) => {
+      this.#count(key, -1);
+      throw error;
     });
     // Each full page cancels its jobs. They keep their connections if they end before the first interrupt.
     // It is repeated, since one that comes between two statements may be forgotten.
@@ -46,6 +52,7 @@ export class Connections {
     let isCommitted = false;
     const release = async (): Promise<void> => {
       forget();
+      this.#count(key, -1);
       clearInterval(interrupts);
       try {
         if (!isCommitted && connection.isUsable()) await connection.end('ROLLBACK');
@@ -70,6 +77,22 @@ export class Connections {
     return { driver, connection, commit, [Symbol.asyncDispose]: release };
   }
 
+  #count(key: string, by: 1 | -1): number {
+    const users = (this.#users.get(key) ?? 0) + by;
+    this.#users.set(key, users);
+    return users;
+  }
+
+  /** A burst would fill the server if each job opened a connection. So each waits 100 ms for every job ahead of it, and at most 2 s. */
+  async #awaitKept(key: string, ahead: number, signal: AbortSignal): Promise<void> {
+    for (let looks = Math.min(10 * ahead, 200); looks > 0 && !signal.aborted && !this.#hasIdle(key); looks--)
+      await pause(10, { clock: systemClock });
+  }
+
+  #hasIdle(key: string): boolean {
+    return [...this.#idle.values()].some((idle) => idle.key === key);
+  }
+
   /** Takes the one that was used last, so that the others expire after a burst. */
   #take(key: string): Connection | undefined {
     for (const [connection, idle] of [...this.#idle].toReversed()) {
@@ -81,7 +104,9 @@ export class Connections {
   }
 
   #keep(key: string, connection: Connection): void {
-    const timer = setTimeout(() => this.#remove(connection).close(), this.#driver.idleTime).unref();
+    // Another process may be waiting for the place of a spare one.
+    const idleTime = this.#hasIdle(key) ? 1_000 : this.#driver.idleTime;
+    const timer = setTimeout(() => this.#remove(connection).close(), idleTime).unref();
     this.#idle.set(connection, { key, timer });
   }
 

@@ -88,7 +88,7 @@ export class Database {
     });
   }
 
-  /** Does what `select` does, in a job of your own. With an order, it continues after `ctx.startAfter`. For SQLite, make that job `exclusive`. */
+  /** Does what `select` does, in a job of your own. With an order, it continues after `ctx.startAfter`. For SQLite and DuckDB, make that job `exclusive`. */
   async *rows<Found = AnyRow>(ctx: JobContext, query: Sql, order?: SqlOrder): AsyncGenerator<Found, void> {
     checked(query);
     await using transaction = await this.#connections.begin(ctx, 'read');
@@ -98,7 +98,7 @@ export class Database {
     for await (const batch of batches) for (const row of batch) yield row as Found;
   }
 
-  /** Does what `groups` does, in a job of your own. For SQLite, make that job `exclusive`. */
+  /** Does what `groups` does, in a job of your own. For SQLite and DuckDB, make that job `exclusive`. */
   async *partials<const Of extends Measures>(ctx: JobContext, query: Sql, grouping: SqlGrouping<Of>): Groups<Of> {
     checked(query);
     await using transaction = await this.#connections.begin(ctx, 'read');

@@ -1,5 +1,5 @@
 // Many processes can read a file of DuckDB, but none while one writes. So a writer changes a copy, which then replaces the file.
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type * as Api from '@duckdb/node-api';
@@ -42,8 +42,8 @@ export function duckdb(options: DuckDbOptions = {}): Database {
   const readers = new Map<string, Instance & { readonly isUnchanged: () => boolean }>();
   return new Database({
     ...files,
-    // File locks belong to a process, so each writer needs its own.
-    isolation: { read: 'shared', write: 'exclusive' },
+    // File locks belong to a process, so each writer needs its own. A statement holds one of the four threads of its process, so each reader does too.
+    isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'last', desc: 'last' },
     binary: '"binary"',
     tables: sql`SELECT schema_name AS schema, table_name AS name FROM duckdb_tables() WHERE database_name = current_database()`,
@@ -99,7 +99,11 @@ async function openCopy(path: string, settings: Settings, setup?: string): Promi
       },
       close() {
         draft.close();
-        lock.closeSync();
+        try {
+          rmSync(`${path}.new`, { force: true });
+        } finally {
+          lock.closeSync();
+        }
       },
     };
   } catch (error) {

@@ -3,7 +3,7 @@ import type { Grouping, GroupKey, Measure } from '@muster/rexi/reduction';
 import { max, min, sum } from '@muster/rexi/reduction';
 import { checkCollation, columnOf } from './columns.ts';
 import type { Transaction } from './connections.ts';
-import type { Row } from './driver.ts';
+import type { Column, Row } from './driver.ts';
 import type { Sql } from './statement.ts';
 
 // oxlint-disable-next-line typescript/no-explicit-any -- only the database knows the types of a query's columns
@@ -22,6 +22,8 @@ export interface SqlGrouping<Of extends Measures> {
   /** How to combine the column of each name; counts need `sum`. A measure of `muster/reduce` gets the query's rows instead. */
   readonly of: Of;
 }
+
+const collationOf = ({ kind }: Column): 'number' | 'codepoint' => (kind === 'decimal' ? 'number' : 'codepoint');
 
 /** Chooses measures that compare each column as the database does. */
 export async function groupingOf<Of extends Measures>(
@@ -43,7 +45,7 @@ export async function groupingOf<Of extends Measures>(
     const value = (row: Row): string => row[name] as string;
     if (how === 'sum') return sum(value, { empty: null });
     await checkCollation(transaction, query, column, 'extreme');
-    return { min, max }[how](value, { compare: column.kind === 'decimal' ? 'number' : 'codepoint' });
+    return { ...{ min, max }[how](value, { compare: collationOf(column) }), empty: null };
   }
 
   const measures: [string, unknown][] = [];
@@ -54,5 +56,6 @@ export async function groupingOf<Of extends Measures>(
         canonical && row[name] !== null ? canonical(row[name] as never) : row[name],
       ) as GroupKey,
     of: Object.fromEntries(measures) as never,
+    dialect: { keys: keys.map(collationOf), nulls: transaction.driver.nulls },
   };
 }

@@ -46,6 +46,9 @@ export function orderOf<Field extends string>(
   return { by, unique: true };
 }
 
+/** Most readers want one page, and a database finds the first rows much faster than it sorts all. */
+const firstRows = 256;
+
 export async function* sorted(
   transaction: Transaction,
   query: Sql,
@@ -53,6 +56,19 @@ export async function* sorted(
   after?: Row,
 ): AsyncGenerator<Row[]> {
   const keys = await keysOf(transaction, query, order);
+  const last = yield* rowsAfter(transaction, query, keys, after, firstRows);
+  if (last !== undefined) yield* rowsAfter(transaction, query, keys, last, Infinity);
+}
+
+/** If the limit has cut the rows, it returns the last that it has yielded. */
+async function* rowsAfter(
+  transaction: Transaction,
+  query: Sql,
+  keys: readonly Key[],
+  after: Row | undefined,
+  limit: number,
+): AsyncGenerator<Row[], Row | undefined> {
+  let [left, last] = [limit, after];
   const terms = keys.map(
     ({ name, direction, nulls }) => sql`${identifier(name)} ${sql.raw(`${direction} NULLS ${nulls}`)}`,
   );
@@ -60,15 +76,21 @@ export async function* sorted(
   // A row waits for the next one. If they were equal, a page that ended between them would lose the second.
   let held: Row[] = [];
   for (const range of after === undefined ? [sql`1 = 1`] : rangesAfter(keys, after)) {
-    const statement = sql`SELECT * FROM ${subquery(query)} WHERE ${range} ORDER BY ${sql.join(terms)}`;
+    const cut = sql.raw(left === Infinity ? '' : `LIMIT ${left}`);
+    const statement = sql`SELECT * FROM ${subquery(query)} WHERE ${range} ORDER BY ${sql.join(terms)} ${cut}`;
     for await (const batch of transaction.connection.read(statement)) {
       for (const row of batch) check(row);
       const rows = [...held, ...batch];
       held = rows.splice(-1);
+      left -= batch.length;
+      // The reader may change its rows.
+      last = { ...(rows.at(-1) ?? last) };
       yield rows;
     }
+    if (left === 0) return last;
   }
   yield held;
+  return undefined;
 }
 
 async function keysOf(transaction: Transaction, query: Sql, { by }: SqlOrder): Promise<Key[]> {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join, sep } from 'node:path';
 import { badOptions, ClusterError } from '@muster/base';
 import { job, type Job, type JobContext } from '@muster/worker/jobs';
 import { type Connections, replicaOf } from './connections.ts';
@@ -62,6 +62,17 @@ export function movesOf(driver: Driver, connections: Connections): Moves {
     const ids = typeof shard === 'number' ? [...Array(256).keys(), shard + 1] : [`_${shard}_`];
     if (ids.some((id) => id !== shard && nameOrNone(driver, { ...replica, shard: id }) === name))
       throw badOptions(`Shards cannot move, since they share the database ${name}; put the shard into its name.`);
+    // A lookup table has the same answer for all ids that it does not know.
+    const [one, other] = ['_a', '_b'].map((end) => nameOrNone(driver, { ...replica, shard: shard + end }));
+    if (
+      typeof shard === 'string' &&
+      one === other &&
+      !basename(name).includes(shard) &&
+      !name.split(sep).includes(shard)
+    )
+      throw badOptions(
+        `Shard ${shard} cannot move, since others may share the database ${name}; put the shard into its name.`,
+      );
     const elsewhere = nameOrNone(driver, { shard, node: `${node}_`, dataDir: `${dataDir}_` }) ?? name;
     await driver.drop(replica, elsewhere === name);
     await rm(stagingOf(replica), { recursive: true, force: true });

@@ -98,6 +98,10 @@ function connectionOf(handle: Handle, access: Access, isUsable: () => boolean): 
     close: () => handle.close(),
     async run(statement) {
       const [before, text] = [changed(), statement.texts.join('?')];
+      if (/\bpragma\s+(\w+\.)?foreign_keys\s*[=(]/i.test(text))
+        throw badOptions(
+          'SQLite ignores PRAGMA foreign_keys in a transaction; make this job with another sqlite({ setup }) that runs it.',
+        );
       const isScript =
         access === 'write' && statement.values.length === 0 && /;\s*\S/.test(text) && !/\breturning\b/i.test(text);
       if (isScript) handle.exec(text);
@@ -120,7 +124,7 @@ function connectionOf(handle: Handle, access: Access, isUsable: () => boolean): 
           name,
           kind: 'text',
           hidesCollation,
-          canonical: /REAL|FLOA|DOUB/i.test(type ?? '') ? undefined : asInteger,
+          canonical: /REAL|FLOA|DOUB|DECIMAL|NUMERIC/i.test(type ?? '') ? undefined : asInteger,
         }));
     },
   };
@@ -134,16 +138,27 @@ function* rowsOf(handle: Handle, { texts, values }: Sql): Generator<Row> {
     throw badOptions('The SQL has more than one statement; give db.write a list of them.');
   prepared.safeIntegers?.(true);
   prepared.setReadBigInts?.(true);
-  const names = prepared.reader === false ? [] : prepared.columns().map(({ name }) => name);
+  const columns = prepared.reader === false ? [] : prepared.columns();
+  const names = columns.map(({ name }) => name);
+  // SQLite stores whole decimals as integers, and the others as reals.
+  const decimals = columns.filter(({ type }) => /DECIMAL|NUMERIC/i.test(type ?? ''));
   checkNames(names);
   if (names.length === 0) prepared.run(...values.map(bound));
-  else for (const row of prepared.iterate(...values.map(bound))) yield { ...row };
+  else
+    for (const row of prepared.iterate(...values.map(bound))) {
+      for (const { name } of decimals)
+        if (typeof row[name] === 'bigint' && Number.isSafeInteger(Number(row[name]))) row[name] = Number(row[name]);
+      yield { ...row };
+    }
 }
 
 const asInteger = (value: unknown): unknown => (Number.isInteger(value) ? BigInt(value as number) : value);
 
 /** The drivers bind each number as a real, which a text column would store as '1.0'. */
 function bound(value: unknown): unknown {
-  if (value instanceof Date) return value.toISOString();
+  if (value instanceof Date)
+    throw badOptions(
+      `SQLite has no type for the Date ${value.toISOString()}; pass a text or number in the form that the column has.`,
+    );
   return typeof value === 'boolean' || Number.isSafeInteger(value) ? BigInt(value as number) : value;
 }

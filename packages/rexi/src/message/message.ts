@@ -40,6 +40,8 @@ export interface SessionAccepted {
   readonly age?: number | undefined;
   /** The functions of which fewer than 16 can run at once, for lack of executors or slots. Absent: none. */
   readonly places?: readonly { readonly job: string; readonly most: number }[] | undefined;
+  /** The jobs that change their shard. Absent: none. */
+  readonly writers?: readonly string[] | undefined;
 }
 
 /**
@@ -363,6 +365,8 @@ export interface SessionResumed {
 export interface JobsChanged {
   readonly type: 'jobs-changed';
   readonly jobs: readonly JobManner[];
+  /** The jobs that change their shard. Absent: none. */
+  readonly writers?: readonly string[] | undefined;
 }
 
 /** A request of a job, for the coordinator that has started the job. */

@@ -10,6 +10,8 @@
 
 /** The detail of `unavailable` if a node does not serve the shard of a cast. */
 export const shardMoved = 'moved';
+/** The same if the job writes, and must wait for the end of a move. */
+export const shardMoving = 'moving';
 
 /** A shard map as nodes keep it. Of two, the one with the greater term counts. */
 export interface StoredMap {

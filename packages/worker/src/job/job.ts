@@ -55,8 +55,8 @@ interface Manner {
   /** The job answers only for the keys in `ctx.shard.range`, which may be a part of the node's shard. Default: false. */
   readonly ranged?: boolean;
   /**
-   * The job changes its shard. A move waits for such jobs before it copies the shard, and until it has switched, new ones are refused with
-   * `unavailable` before they begin. A call without a shard is refused while any shard of its node moves. Default: no.
+   * The job changes its shard. A move waits for such jobs before it copies the shard, and until it has switched, new ones wait.
+   * A shard with several replicas needs `quorum`. A call without a shard is refused while any shard of its node moves. Default: no.
    */
   readonly writes?: boolean;
   /**

@@ -251,7 +251,7 @@ export class Agent {
     this.jobs.metrics.know(this.#executors.jobs.values());
     const jobs = jobsOf(this.#executors);
     for (const session of this.#sessions.all)
-      if (session.state === 'open') this.#send(session, { type: 'jobs-changed', jobs });
+      if (session.state === 'open') this.#send(session, { type: 'jobs-changed', jobs, ...this.#writers });
   }
 
   /** Ends all links, jobs and actors. This takes at most K, or `actorsMs` if actors need that. */
@@ -526,10 +526,19 @@ export class Agent {
     this.#scheduleExpiry();
   }
 
+  get #writers(): { writers?: string[] } {
+    const writers = this.jobs.writers();
+    return writers.length > 0 ? { writers } : {};
+  }
+
   #sendTo({ link, message }: Extract<SessionEffect, { do: 'send' }>): void {
     const channel = this.#links.get(link)?.channel;
     const places = message.type === 'session-accepted' ? this.jobs.places : [];
-    channel?.send(message.type === 'session-accepted' && places.length > 0 ? { ...message, places } : message);
+    channel?.send(
+      message.type === 'session-accepted'
+        ? { ...message, ...(places.length > 0 && { places }), ...this.#writers }
+        : message,
+    );
     // This coordinator was not linked when the drain was announced.
     if (message.type === 'session-accepted' && this.jobs.admission.draining && channel !== undefined)
       this.#drain.announce(channel);

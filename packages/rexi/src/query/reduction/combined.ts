@@ -51,6 +51,7 @@ export class Groups {
     const groups = this.#columnsFor(
       Object.keys(part.of),
       partials.map(({ is }) => kindOfMeasure(is)),
+      part.dialect,
     );
     if (groups === undefined) return this.#addSingle(part);
     const at = groups.indexOf(part.key);
@@ -59,14 +60,14 @@ export class Groups {
   }
 
   addBlock(block: Block): void {
-    const groups = this.#columnsFor(block.names, block.kinds) ?? new GroupColumns(block);
+    const groups = this.#columnsFor(block.names, block.kinds, block.dialect) ?? new GroupColumns(block);
     groups.addBlock(block);
     if (groups !== this.#columns) for (const part of partsOf(groups)) this.#addSingle(part);
     if (groups.size > this.#maxGroups) throw this.#tooMany();
   }
 
-  #columnsFor(names: Block['names'], kinds: Block['kinds']): GroupColumns | undefined {
-    if (this.size === 0 && kinds.every(fitsBlock)) this.#columns = new GroupColumns({ names, kinds });
+  #columnsFor(names: Block['names'], kinds: Block['kinds'], dialect: Block['dialect']): GroupColumns | undefined {
+    if (this.size === 0 && kinds.every(fitsBlock)) this.#columns = new GroupColumns({ names, kinds, dialect });
     const groups = this.#columns;
     if (groups === undefined) return undefined;
     const isSame = (name: string, at: number): boolean => name === groups.names[at] && kinds[at] === groups.kinds[at];
@@ -130,7 +131,7 @@ export class Groups {
         throw this.#unlike(name, one, other);
       of[name] = { is: one.is, state: this.#combiner(name, one.is)(one.state, other.state) };
     }
-    return { key: a.key, of };
+    return { ...a, of };
   }
 
   #combiner(name: string, is: Partial['is']): (a: unknown, b: unknown) => unknown {

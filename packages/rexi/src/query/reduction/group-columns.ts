@@ -7,17 +7,27 @@ import type { GroupKey } from './keys.ts';
 import { idOf, idOfCell } from './keys.ts';
 import type { MeasureKind, Partial } from './measures.ts';
 import { partialOf } from './measures.ts';
+import type { Collation } from './order.ts';
 import { compareStrictly } from './order.ts';
 import { rowWeight, weightOf } from './top.ts';
+
+/** How the database that groups come from would sort them. */
+export interface Dialect {
+  /** One for each element of the key. */
+  readonly keys: readonly Collation[];
+  readonly nulls: Readonly<Record<'asc' | 'desc', 'first' | 'last'>>;
+}
 
 /** The partial result of a group, as jobs yield it for `reduce`. Plain data. */
 export interface GroupPart<Key extends GroupKey = GroupKey, Results = Readonly<Record<string, unknown>>> {
   readonly key: Key;
+  readonly dialect?: Dialect | undefined;
   readonly of: { readonly [Name in keyof Results]: Partial<Results[Name]> };
 }
 
 /** Partial groups as they travel in columns. A column is a typed array if its cells allow that. */
 export interface Block {
+  readonly dialect?: Dialect | undefined;
   readonly names: readonly string[];
   readonly kinds: readonly MeasureKind[];
   readonly units: readonly (Unit | undefined)[];
@@ -36,6 +46,7 @@ export function fitsBlock(kind: MeasureKind): boolean {
 
 /** Groups with the same measures. A group is an index into columns, so most need no object. */
 export class GroupColumns {
+  readonly dialect: Dialect | undefined;
   readonly names: readonly string[];
   readonly kinds: readonly MeasureKind[];
   readonly columns: readonly Column[];
@@ -45,7 +56,8 @@ export class GroupColumns {
   /** An object with a field for each measure. A copy of it is made much faster than an object from entries. */
   readonly #blank: object;
 
-  constructor({ names, kinds }: Pick<Block, 'names' | 'kinds'>) {
+  constructor({ names, kinds, dialect }: Pick<Block, 'names' | 'kinds' | 'dialect'>) {
+    this.dialect = dialect;
     this.names = names;
     this.kinds = kinds;
     this.columns = kinds.map(columnOf);
@@ -92,7 +104,7 @@ export class GroupColumns {
   partAt(at: number, states: readonly unknown[] = this.columns.map((column) => column.stateAt(at))): GroupPart {
     const of: Record<string, Partial> = { ...this.#blank };
     this.names.forEach((name, field) => (of[name] = partialOf(this.kinds[field] as MeasureKind, states[field])));
-    return { key: this.keyAt(at), of };
+    return { key: this.keyAt(at), of, ...(this.dialect && { dialect: this.dialect }) };
   }
 
   finishedAt(at: number): { key: GroupKey; value: Record<string, unknown> } {
@@ -137,9 +149,16 @@ export class GroupColumns {
   }
 
   #blockOf(take: (cells: unknown[]) => ArrayLike<unknown>): Block {
-    const { names, kinds, keys, columns } = this;
+    const { names, kinds, keys, columns, dialect } = this;
     const units = columns.map(({ unit }) => unit);
-    return { names, kinds, units, keys: take(keys), columns: columns.map(({ cells }) => take(cells)) };
+    return {
+      names,
+      kinds,
+      units,
+      ...(dialect && { dialect }),
+      keys: take(keys),
+      columns: columns.map(({ cells }) => take(cells)),
+    };
   }
 }
 

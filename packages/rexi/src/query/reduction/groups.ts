@@ -2,7 +2,7 @@ import { warnOfUnknown } from '@muster/base';
 import { SumColumn } from './column.ts';
 import type { Tally } from './frequent.ts';
 import { piecesOfTally } from './frequent.ts';
-import type { GroupPart } from './group-columns.ts';
+import type { Dialect, GroupPart } from './group-columns.ts';
 import { GroupColumns } from './group-columns.ts';
 import type { GroupKey } from './keys.ts';
 import type { Measure } from './measures.ts';
@@ -16,6 +16,8 @@ export interface Grouping<Row, Key extends GroupKey, Results> {
   readonly by?: (row: Row) => Key;
   /** The measures of each group, by name. */
   readonly of: { readonly [Name in keyof Results]: Measure<Row, Results[Name]> };
+  /** Set by `muster/sql`, so that `where` and `orderBy` compare as the database does. */
+  readonly dialect?: Dialect | undefined;
 }
 
 /** So many groups are weighed for all. */
@@ -30,12 +32,12 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
 
   /** `level`: the number of key elements to use. */
   constructor(grouping: Grouping<Row, Key, Results>, level: number = Infinity) {
-    warnOfUnknown(grouping, ['by', 'of'], 'a grouping');
-    const { by = () => [] as unknown as Key, of } = grouping;
+    warnOfUnknown(grouping, ['by', 'of', 'dialect'], 'a grouping');
+    const { by = () => [] as unknown as Key, of, dialect } = grouping;
     this.#by = level === Infinity ? by : (row) => by(row).slice(0, level);
     this.#measures = Object.values(of);
     this.#summands = this.#measures.map(({ add }) => summands.get(add));
-    this.#groups = new GroupColumns({ names: Object.keys(of), kinds: this.#measures.map(({ is }) => is) });
+    this.#groups = new GroupColumns({ names: Object.keys(of), kinds: this.#measures.map(({ is }) => is), dialect });
   }
 
   get size(): number {

@@ -1,4 +1,4 @@
-import { badOptions, isInteger, shown, warnOfUnknown, type ClusterError } from '@muster/base';
+import { badOptions, isInteger, shown, warn, warnOfUnknown, type ClusterError } from '@muster/base';
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
@@ -422,13 +422,28 @@ export function own<Row, State>(initial: () => State, add: (state: State, row: R
   return { is: 'own', empty: undefined, begin: initial, add: (state, row) => add(state as State, row) };
 }
 
+const isDecimal = (value: unknown): boolean => typeof value === 'string' && /^-?\d+\.\d+$/.test(value);
+let hasWarned = false;
+
+function comparePlainly(a: unknown, b: unknown): number {
+  const order = compareOrdered(a, b);
+  if (!hasWarned && isDecimal(a) && isDecimal(b) && order * compareNumeric(a, b) < 0) {
+    hasWarned = true;
+    warn(
+      `min and max compare ${shown(a)} and ${shown(b)} as texts; pass { compare: 'number' }, or 'codepoint' if they are no numbers.`,
+    );
+  }
+  return order;
+}
+
 /** Ignores null, like SQL. */
 function first<Value extends Ordered>(
   a: Value | undefined,
   b: Value | undefined,
   way: 1 | -1,
-  compare = compareOrdered,
+  compare = comparePlainly,
 ): Value | undefined {
+  if (a === null && b === null) return a;
   if (a === undefined || a === null) return plainCopy(b ?? undefined);
   if (b === undefined || b === null) return a;
   return way * (compare(a, b) || compareTies(a, b)) <= 0 ? a : plainCopy(b);

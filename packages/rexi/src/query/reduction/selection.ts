@@ -107,8 +107,10 @@ function noIndex(key: GroupKey, index: number): ClusterError {
 
 /** The fields of `orderBy`, each with its comparison for groups like this one. @throws ClusterError `bad_options` */
 export function sortFieldsOf(orderBy: Selection['orderBy'] = [], sample: GroupPart): GroupField[] {
-  return orderBy.map((each): GroupField => {
-    const given = typeof each === 'object' ? each : { field: each };
+  const { dialect } = sample;
+  return [...orderBy, ...(dialect?.keys.keys() ?? [])].map((each): GroupField => {
+    let given: GroupField = typeof each === 'object' ? each : { field: each };
+    if (dialect) given = { ...given, nulls: given.nulls ?? dialect.nulls[given.direction ?? 'asc'] };
     const compare = collationIn(sample, given.field);
     if (compare === 'number') return { ...given, compare };
     return compare === undefined ? given : { compare, ...given };
@@ -139,8 +141,8 @@ function atLastDot(field: string): [name: string, figure: string] {
 }
 
 /** How the texts in this field compare. Those of a sum of decimals are numbers. */
-function collationIn({ of }: GroupPart, field: string | number): Collation | undefined {
-  if (typeof field === 'number') return undefined;
+function collationIn({ of, dialect }: GroupPart, field: string | number): Collation | undefined {
+  if (typeof field === 'number') return dialect?.keys[field];
   const [name, figure] = Object.hasOwn(of, field) ? [field, ''] : atLastDot(field);
   const partial = Object.hasOwn(of, name) ? of[name] : undefined;
   const kind = partial && kindOfMeasure(partial.is);

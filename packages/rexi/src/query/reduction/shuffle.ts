@@ -9,7 +9,7 @@ import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
 import type { Groups } from './combined.ts';
 import { isPart } from './combined.ts';
-import type { Block, GroupColumns, GroupPart } from './group-columns.ts';
+import type { Block, Dialect, GroupColumns, GroupPart } from './group-columns.ts';
 import { hashOfId } from './key-index.ts';
 import type { GroupKey } from './keys.ts';
 import { idOf } from './keys.ts';
@@ -73,6 +73,7 @@ export function hashOf(key: GroupKey): number {
 
 /** What groups of one sheet have in common. `kinds` is empty for finished groups. */
 interface Heading {
+  readonly dialect?: Dialect | undefined;
   readonly keyLength: number;
   readonly names: readonly string[];
   readonly kinds: readonly Partial['is'][];
@@ -152,7 +153,7 @@ export class Slicer {
   #begin(row: unknown): void {
     if (!isPart(row) || !Array.isArray(row.key))
       throw new ClusterError('bad_options', 'groups needs the rows of partials(); for other rows use scatter.');
-    const { key, of } = row;
+    const { key, of, dialect } = row;
     this.#pack();
     const names = Object.keys(of);
     const kinds = Object.values(of).map(({ is }) => kindOfMeasure(is));
@@ -161,7 +162,7 @@ export class Slicer {
       const text = `The nodes cannot combine "${own}", which is a measure of the job's own; use built-in measures, or reduce with combine.`;
       throw new ClusterError('bad_options', text);
     }
-    this.#heading = { keyLength: key.length, names, kinds };
+    this.#heading = { keyLength: key.length, names, kinds, ...(dialect && { dialect }) };
   }
 
   /** @throws ClusterError `bad_options` for what is no partial group, or none that a node can combine; `not_serializable` */
@@ -215,7 +216,7 @@ export function addSlice(groups: Groups, slice: Uint8Array, codec: ValueCodec): 
   eachOf(
     content,
     (state, is): Partial => ({ is, state }),
-    (key, of) => groups.addPart({ key, of }),
+    (key, of) => groups.addPart({ key, of, dialect: content.dialect }),
   );
 }
 

@@ -1,5 +1,5 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
-import { ClusterError, formatRef, isLarge, largeValues, shardMoved, traceOf } from '@muster/rexi';
+import { ClusterError, formatRef, isLarge, largeValues, shardMoved, shardMoving, traceOf } from '@muster/rexi';
 import { joinsActor } from '../../actor/address.ts';
 import type { Executor, JobEntry } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
@@ -101,7 +101,14 @@ export class Admission {
         'args',
       );
     const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard, entry.writes) : undefined;
-    if (moved !== undefined) return this.#refuse(arrival, part, 'unavailable', moved, shardMoved);
+    if (moved !== undefined)
+      return this.#refuse(
+        arrival,
+        part,
+        'unavailable',
+        moved,
+        entry.writes && this.#jobs.replicas.isFrozen(shard) ? shardMoving : shardMoved,
+      );
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
     if (poison !== undefined) return this.#refuse(arrival, part, 'poisoned', poison);
     if (down !== undefined) return this.#refuse(arrival, part, 'unavailable', down, 'lane');

@@ -102,6 +102,8 @@ export class Jobs implements JobsContext {
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
   readonly #maps: MapPlaces = new MapPlaces(this, (job) => this.#placeOrFail(job));
+  /** The names of the jobs that change their shard. */
+  readonly writers: () => string[];
 
   constructor(options: JobsOptions) {
     const { clock, constants, executors, port, log = noLog } = options;
@@ -112,10 +114,11 @@ export class Jobs implements JobsContext {
     this.port = port;
     this.admission = new Admission(this, options.limits, options.room);
     this.parents = new Parents(options.lanes, executors);
+    this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes === true ? name : []));
     this.replicas = new Replicas(
       () => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : { part: task.shard, writes: entry.writes })),
       options.holdings,
-      () => [...executors.jobs.values()].some(({ writes }) => writes === true),
+      () => this.writers().length > 0,
     );
     this.limiter = new Limiter(this, (job, reason, grace) => this.termination.end(job, reason, grace));
     this.history = new History(clock);

@@ -50,7 +50,7 @@ export class Replicas {
 
   /** Why no job may begin for this packed part. Undefined: one may. */
   refusal(packed: Uint8Array, writes = false): string | undefined {
-    if (writes && this.#isFrozen(packed))
+    if (writes && this.isFrozen(packed))
       return 'The job writes, and its shard is moving; it has not begun. Try again after the move. If that was interrupted, call moveShards again.';
     const part = this.#held !== undefined || mayBeStoredPart(packed) ? shardPartOf(packed) : undefined;
     if (part === undefined || this.#allows(part)) return undefined;
@@ -86,7 +86,7 @@ export class Replicas {
   }
 
   /** A job without a shard may write to any. The mover's own jobs must write. */
-  #isFrozen(packed: Uint8Array): boolean {
+  isFrozen(packed: Uint8Array): boolean {
     const { frozen } = this.#holdings;
     if (frozen === undefined || frozen.length === 0) return false;
     const part = shardPartOf(packed);
