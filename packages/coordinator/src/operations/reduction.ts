@@ -15,7 +15,7 @@ interface ReductionPlan {
   readonly reducer: Reducer<unknown>;
   /** Groups are added when their part is complete. Folded rows are added as they arrive. */
   readonly partBuffer?: PartBuffer<unknown>;
-  readonly partOptions: { readonly groupLevel?: number; readonly takesBlocks?: true };
+  readonly partOptions: { readonly groupLevel?: number | undefined };
   readonly scatterOptions: ScatterOptions<unknown>;
 }
 
@@ -33,7 +33,8 @@ export function reductionOf(job: string, options: FoldOptions<unknown, unknown> 
   return {
     reducer: new Groups(job, held, { where, orderBy, limit }),
     partBuffer,
-    partOptions: { ...(groupLevel !== undefined && { groupLevel }), takesBlocks: true },
+    // A level that is present but undefined asks for blocks. Released nodes would show a new field in `ctx.shard`.
+    partOptions: { groupLevel },
     scatterOptions,
   };
 }

@@ -38,9 +38,8 @@ export async function checkCollation(
 ): Promise<void> {
   if (kind !== 'text') return;
   const none = sql`SELECT CAST(${identifier(name)} AS TEXT) AS sample FROM ${subquery(query)} WHERE 1 = 0`;
-  const { rows } = await connection.run(
-    sql`SELECT sample FROM (${none} ${sampleRows}) AS samples GROUP BY 1 ORDER BY 1`,
-  );
+  const sorting = sql`SELECT sample FROM (${none} ${sampleRows}) AS samples GROUP BY 1 ORDER BY 1`;
+  const { rows } = await (connection.inspect?.(sorting) ?? connection.run(sorting));
   const isSorted = need === 'equality' || rows.every(({ sample }, at) => sample === samples[at]);
   if (rows.length === samples.length && isSorted && !(need === 'extreme' && hidesCollation)) return;
   throw badOptions(

@@ -40,6 +40,8 @@ export interface Connection {
   /** Fetches each batch only when it is asked for. */
   read(query: Sql): AsyncIterable<Row[]> | Iterable<Row[]>;
   describe(query: Sql): Promise<Column[]>;
+  /** As `run`, for a query whose rows depend on the schema alone, so that they may be remembered. */
+  inspect?(query: Sql): Promise<Written>;
   end(how: 'COMMIT' | 'ROLLBACK'): Promise<unknown>;
   /** Whether it is open, and its database has not been replaced. */
   isUsable(): boolean;

@@ -8,11 +8,18 @@ type Reader = readonly [kind: Column['kind'], read: (value: never) => unknown];
 
 const same = (value: unknown): unknown => value;
 
+/** The driver's own `toString` divides bigints, which is slow. */
+function decimalText({ value, scale }: Api.DuckDBDecimalValue): string {
+  if (scale === 0) return String(value);
+  const digits = String(value < 0n ? -value : value).padStart(scale + 1, '0');
+  return `${value < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+}
+
 function readerOf(api: typeof Api, name: string, type: Api.DuckDBType): Reader {
   const id = api.DuckDBTypeId[type.typeId];
   if (/^(U?(TINYINT|SMALLINT|INTEGER|BIGINT|HUGEINT)|FLOAT|DOUBLE|BOOLEAN|SQLNULL)$/.test(id)) return ['plain', same];
   if (id === 'VARCHAR') return ['text', same];
-  if (id === 'DECIMAL') return ['decimal', String];
+  if (id === 'DECIMAL') return ['decimal', decimalText];
   if (id === 'UUID' || id === 'TIME') return ['plain', String];
   if (id === 'ENUM' || id === 'INTERVAL') return ['opaque', String];
   if (id === 'BLOB') return ['plain', ({ bytes }: Api.DuckDBBlobValue) => Buffer.from(bytes)];
@@ -50,7 +57,8 @@ export function columnsOf(api: typeof Api, result: Api.DuckDBResult): (Column & 
 export async function* batchesOf(api: typeof Api, result: Api.DuckDBResult): AsyncGenerator<Row[]> {
   const columns = columnsOf(api, result);
   for await (const chunk of result) {
-    const rows = Array.from({ length: chunk.rowCount }, (): Row => ({}));
+    const rows: Row[] = [];
+    for (let left = chunk.rowCount; left > 0; left--) rows.push({});
     for (const [at, { name, read }] of columns.entries()) {
       const vector = chunk.getColumnVector(at);
       for (let index = 0; index < rows.length; index++) {

@@ -7,6 +7,7 @@ import { importPeer } from '@muster/backends';
 import { aFunction, anObject, badOptions, checkOptions, ClusterError, messageOf } from '@muster/base';
 import { Database } from './database.ts';
 import type { Connection } from './driver.ts';
+import { KeptChecks } from './duckdb-checks.ts';
 import { batchesOf, columnsOf, parametersOf } from './duckdb-values.ts';
 import { clone, type FileOptions, inFiles, publish, watchFile } from './files.ts';
 import { numbered, sql, type Sql, subquery } from './statement.ts';
@@ -131,12 +132,20 @@ async function open(instance: Instance, setup = ''): Promise<Connection> {
 
 function connectionOf(api: typeof Api, handle: Api.DuckDBConnection, onClose: () => void): Connection {
   let isInterrupted = false;
+  const checks = new KeptChecks();
   const run = (statement: Sql): Promise<Api.DuckDBResult> =>
     handle.run(numbered(statement), ...parametersOf(api, statement));
   return {
     begin: () => handle.run('BEGIN'),
-    end: (how) => handle.run(how),
-    describe: async (query) => columnsOf(api, await run(sql`SELECT * FROM ${subquery(query)} LIMIT 0`)),
+    end(how) {
+      checks.endTransaction();
+      return handle.run(how);
+    },
+    describe: (query) =>
+      checks.ask(sql`SELECT * FROM ${subquery(query)} LIMIT 0`, async (none) => columnsOf(api, await run(none))),
+    inspect(query) {
+      return checks.ask(query, () => this.run(query));
+    },
     async run(statement) {
       const result = await run(statement);
       if (result.returnType !== api.ResultReturnType.QUERY_RESULT) return { changes: result.rowsChanged, rows: [] };
@@ -145,7 +154,9 @@ function connectionOf(api: typeof Api, handle: Api.DuckDBConnection, onClose: ()
       return { changes: result.statementType === api.StatementType.SELECT ? 0 : rows.length, rows };
     },
     async *read(query) {
-      yield* batchesOf(api, await handle.stream(numbered(query), ...parametersOf(api, query)));
+      const result = await handle.stream(numbered(query), ...parametersOf(api, query));
+      checks.confirm(columnsOf(api, result));
+      yield* batchesOf(api, result);
       if (isInterrupted) throw new ClusterError('cancelled', 'The statement was interrupted.');
     },
     isUsable: () => !isInterrupted,

@@ -8,8 +8,8 @@ import { inBlocks, inColumns } from './handing-over.ts';
 
 /** So many groups are always held, and more for as long as they stay below the weight. Then they are sent, and counting starts again. */
 const [minGroups, maxWeight] = [10_000, 128 * 2 ** 20];
-/** If keys have hardly repeated in a full table, small ones follow. They fit the processor's cache, and so are much faster. */
-const [smallGroups, smallTables] = [24_000, 128];
+/** If keys have hardly repeated in a full table, small ones follow. They are faster, as long as each bucket's share is worth packing. */
+const [smallGroups, smallTables] = [64_000, 128];
 /** Number of rows between two checks of the time and the weight, unless the rows are slow. */
 const rowsPerCheck = 1_024;
 /** Maximum time in ms without a pause, so that aborts and credit are read. */

@@ -16,6 +16,8 @@ export async function run({ rounds, quick }) {
   });
   const order = { groups: quick ? 200_000 : 10_000_000 };
   const name = 'queries/groups';
+  // A small request starts the executors and compiles the code of both sides.
+  for (const side of [muster, map]) await side.measure({ groups: 100_000 });
   const results = await compare({
     label: name,
     sides: [

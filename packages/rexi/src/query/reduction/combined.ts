@@ -88,6 +88,11 @@ export class Groups {
     return (this.#columns ?? this.#groups).size;
   }
 
+  /** Undefined: there are no groups, or they do not fit into columns. */
+  get columns(): GroupColumns | undefined {
+    return this.#columns;
+  }
+
   /** The partial groups so far. */
   get parts(): GroupPart[] {
     return this.#columns === undefined ? [...this.#groups.values()] : partsOf(this.#columns);

@@ -11,7 +11,7 @@ import type { Measure } from './measures.ts';
 import { average, count, distinct, max, min, quantiles, resultOf, stats, sum, variance } from './measures.ts';
 import type { Finished, Selection } from './selection.ts';
 import { orderOf } from './selection.ts';
-import { addSlice, hashOf, Slicer } from './shuffle.ts';
+import { addSlice, groupsIn, hashOf, Slicer } from './shuffle.ts';
 
 type Row = readonly [key: GroupKey, value: Numeric | null];
 type Measures = Record<string, Measure<Row, unknown>>;
@@ -98,6 +98,9 @@ it('Columns give what the plain way gives, over a long life of one codec with ch
     const unordered = new Groups('job', {});
     for (const row of groups.rows) unordered.add(row);
     assert.deepStrictEqual([...unordered.portions(3, true)].flat(), expected.sort(orderOf([])));
+    const { columns } = unordered;
+    for (const [, block] of columns?.finishedBlocks(columns.indexesByKey()) ?? [])
+      assert.deepStrictEqual(groupsIn(codec.pack(block), codec), expected);
   });
   fc.assert(property, { numRuns: 700 });
 }, 120_000);
@@ -135,7 +138,7 @@ describe('As in SQL,', () => {
     expect(measured(measure, [list])[0]?.value).toEqual({ it: result });
   });
 
-  it('groups are chosen by one figure, and never by all of stats', () => {
+  it('groups are chosen by one figure, and all of stats sorts by its count first', () => {
     const lists = [
       [1, 2, 3],
       [0, 9],
@@ -145,7 +148,8 @@ describe('As in SQL,', () => {
     expect(['it.count', 'it.max'].map((field) => first(stats(value), field))).toEqual([0, 1]);
     expect(['it.0', 'it.1'].map((field) => first(quantiles([0, 1], value), field))).toEqual([0, 1]);
     expect(measured(stats(value), lists, { where: [['it.variance', '=', 40.5]] })).toMatchObject([{ key: [1] }]);
-    expect(() => first(stats(value), 'it')).toThrow(/name one of it.count, .*it.max/);
+    expect(first(stats(value), 'it')).toBe(0);
+    expect(() => first(stats(value), 'it.mean')).toThrow(/name one of it.count, .*it.max/);
     expect(() => first(quantiles([0, 1], value), 'it.2')).toThrow(/name one of it.0, it.1/);
   });
 

@@ -1,4 +1,3 @@
-import { fitting } from '@muster/base';
 import type { Column, Unit } from './column.ts';
 import { columnOf } from './column.ts';
 import { plainCopy } from './keep.ts';
@@ -36,8 +35,13 @@ export interface Block {
   readonly columns: readonly ArrayLike<unknown>[];
 }
 
+/** Finished groups in the same form. */
+export type FinishedBlock = Pick<Block, 'names' | 'keys' | 'columns'>;
+
 /** Fewer groups travel one by one, which costs them less. */
 const minBlockGroups = 64;
+/** A block is added without a pause. */
+const maxBlockGroups = 16_384;
 
 /** Whether a measure can be in a block. The others have states that may need several rows, or that only the caller can combine. */
 export function fitsBlock(kind: MeasureKind): boolean {
@@ -82,7 +86,7 @@ export class GroupColumns {
 
   /** The block must have the same measures. */
   addBlock({ keys: sent, columns, units }: Block): void {
-    const keys = typeof sent === 'string' ? (JSON.parse(sent) as string[]) : sent;
+    const keys = keysIn(sent);
     for (let from = 0; from < keys.length; from += 1) {
       const key = keys[from];
       const at = this.#index.numberOf(idOfCell(key));
@@ -97,8 +101,7 @@ export class GroupColumns {
   }
 
   keyAt(at: number): GroupKey {
-    const cell = this.keys[at];
-    return (Array.isArray(cell) ? cell : [cell]) as GroupKey;
+    return keyOfCell(this.keys[at]);
   }
 
   partAt(at: number, states: readonly unknown[] = this.columns.map((column) => column.stateAt(at))): GroupPart {
@@ -134,42 +137,90 @@ export class GroupColumns {
 
   /** These groups, in blocks that each fit into a row. */
   *blocks(indexes: readonly number[]): Generator<Block, void> {
-    for (let from = 0; from < indexes.length;) {
-      const count = fitting(indexes, rowWeight / 2, (at) => this.weightAt(at), from);
-      const some = indexes.slice(from, (from += count));
-      const block = this.#blockOf((cells) => typed(some.map((at) => cells[at])));
-      const { keys } = block;
-      yield Array.isArray(keys) && keys.every(isShortText) ? { ...block, keys: JSON.stringify(keys) } : block;
-    }
+    const whole = this.asBlock();
+    const cellsOf = ({ cells }: Column, some: readonly number[]): unknown[] => picked(cells, some);
+    for (let from = 0; from < indexes.length; from += maxBlockGroups)
+      for (const [, piece] of this.#pieces(indexes.slice(from, from + maxBlockGroups), cellsOf))
+        yield { ...whole, ...piece };
+  }
+
+  /** The same with their results in place of states. Each block comes with its indexes. */
+  finishedBlocks(indexes: readonly number[]): Iterable<[readonly number[], FinishedBlock]> {
+    return this.#pieces(indexes, (column, some) => some.map((at) => column.resultAt(at)));
+  }
+
+  /** Weighs whole columns, since most have no cell that needs a look, and divides what is too heavy. */
+  *#pieces(
+    indexes: readonly number[],
+    cellsOf: (column: Column, some: readonly number[]) => unknown[],
+  ): Generator<[readonly number[], FinishedBlock], void> {
+    if (indexes.length === 0) return;
+    const cells = picked(this.keys, indexes);
+    const keys = cells.every(isShortText) ? JSON.stringify(cells) : typed(cells);
+    const columns = this.columns.map((column) => typed(cellsOf(column, indexes)));
+    const rows = Math.ceil(columns.reduce((sum, each) => sum + weightOf(each), weightOf(keys)) / (rowWeight / 2));
+    const size = Math.ceil(indexes.length / rows);
+    if (size === indexes.length) return yield [indexes, { names: this.names, keys, columns }];
+    for (let from = 0; from < indexes.length; from += size)
+      yield* this.#pieces(indexes.slice(from, from + size), cellsOf);
   }
 
   /** All groups, for this process. The block shares their cells. */
   asBlock(): Block {
-    return this.#blockOf((cells) => cells);
-  }
-
-  #blockOf(take: (cells: unknown[]) => ArrayLike<unknown>): Block {
     const { names, kinds, keys, columns, dialect } = this;
     const units = columns.map(({ unit }) => unit);
-    return {
-      names,
-      kinds,
-      units,
-      ...(dialect && { dialect }),
-      keys: take(keys),
-      columns: columns.map(({ cells }) => take(cells)),
-    };
+    return { names, kinds, units, ...(dialect && { dialect }), keys, columns: columns.map(({ cells }) => cells) };
   }
 }
 
-/** Even if JSON escapes all of it, it takes less than twice its weight. */
+export function finishedIn({ names, keys: sent, columns }: FinishedBlock): ReturnType<GroupColumns['finishedAt']>[] {
+  const keys = keysIn(sent);
+  const blank = Object.fromEntries(names.map((name): [string, unknown] => [name, undefined]));
+  const groups = [];
+  for (let at = 0; at < keys.length; at += 1) {
+    const value = { ...blank };
+    for (let field = 0; field < names.length; field += 1) value[names[field] as string] = columns[field]?.[at];
+    groups.push({ key: keyOfCell(keys[at]), value });
+  }
+  return groups;
+}
+
+function keysIn(sent: Block['keys']): ArrayLike<unknown> {
+  return typeof sent === 'string' ? (JSON.parse(sent) as string[]) : sent;
+}
+
+function keyOfCell(cell: unknown): GroupKey {
+  return (Array.isArray(cell) ? cell : [cell]) as GroupKey;
+}
+
+function picked(cells: readonly unknown[], indexes: readonly number[]): unknown[] {
+  const some: unknown[] = indexes.slice();
+  for (let at = 0; at < indexes.length; at += 1) some[at] = cells[indexes[at] as number];
+  return some;
+}
+
+/** Long texts gain nothing from JSON, and could exceed the length of a string together. */
 function isShortText(cell: unknown): boolean {
   return typeof cell === 'string' && cell.length < 64;
 }
 
 function typed(cells: unknown[]): ArrayLike<unknown> {
-  if (cells.every((cell) => typeof cell === 'number'))
-    return cells.every((cell) => Object.is(cell, cell | 0)) ? new Int32Array(cells) : new Float64Array(cells);
-  const isLong = (cell: unknown): cell is bigint => typeof cell === 'bigint' && cell === BigInt.asIntN(64, cell);
-  return cells.every(isLong) ? new BigInt64Array(cells) : cells;
+  if (typeof cells[0] === 'bigint') return asLongs(cells) ?? cells;
+  let areSmall = true;
+  for (const cell of cells) {
+    if (typeof cell !== 'number') return cells;
+    areSmall &&= cell === (cell | 0) && !Object.is(cell, -0);
+  }
+  return new (areSmall ? Int32Array : Float64Array)(cells as number[]);
+}
+
+function asLongs(cells: readonly unknown[]): BigInt64Array | undefined {
+  const longs = new BigInt64Array(cells.length);
+  for (let at = 0; at < cells.length; at += 1) {
+    const cell = cells[at];
+    if (typeof cell !== 'bigint') return undefined;
+    longs[at] = cell;
+    if (longs[at] !== cell) return undefined;
+  }
+  return longs;
 }

@@ -1,6 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
 import { Groups } from './combined.ts';
+import type { GroupColumns } from './group-columns.ts';
 import { mergedRuns } from './runs.ts';
 import type { Finished, GroupField } from './selection.ts';
 import { orderOf, sortFieldsOf } from './selection.ts';
@@ -40,11 +41,15 @@ export class Reducer {
 
   /** @throws ClusterError `bad_options` if the selection does not fit the groups, `incomplete` if it cannot continue at its place */
   async *pages(): AsyncGenerator<PageRow, void> {
-    const { from, last, isOrdered } = this.#order;
+    const { bundles, from, last, isOrdered, selection } = this.#order;
     if (isOrdered) return yield* this.#pagesOf(this.batches(), from);
+    // Only a coordinator that reads blocks asks for such bundles.
+    const inBlocks = !selection.where?.length && bundles.some(({ blocks }) => blocks);
     for (let bucket = from.bucket; bucket <= last; bucket += 1) {
       const place = bucket === from.bucket ? from : { bucket, count: 0, sum: 0 };
-      yield* this.#pagesOf((await this.#groupsOf(bucket)).portions(sentGroups, true), place);
+      const groups = await this.#groupsOf(bucket);
+      if (inBlocks && groups.columns && place.count === 0) yield* this.#blocksOf(groups.columns, bucket);
+      else yield* this.#pagesOf(groups.portions(sentGroups, true), place);
     }
   }
 
@@ -82,6 +87,20 @@ export class Reducer {
     const slices = await this.#port.fetch(bundle);
     for (let bucket = from; bucket <= Math.min(bundle.last, this.#order.last); bucket += 1)
       this.#slices.set(bucket, [...(this.#slices.get(bucket) ?? []), ...(slices[bucket - bundle.first] ?? [])]);
+  }
+
+  /** The pages of a whole bucket, in the same order but without an object for each group. */
+  async *#blocksOf(groups: GroupColumns, bucket: number): AsyncGenerator<PageRow, void> {
+    const indexes = groups.indexesByKey();
+    let [count, sum] = [0, 0];
+    while (count < indexes.length) {
+      for (const [some, block] of groups.finishedBlocks(indexes.slice(count, count + sentGroups))) {
+        count += some.length;
+        sum = some.reduce((all, at) => (all + groups.hashAt(at)) | 0, sum);
+        yield { page: this.#port.codec.pack(block, 'a group'), fields: this.#fields ?? [], to: { bucket, count, sum } };
+      }
+      await this.#port.pause();
+    }
   }
 
   /** The pages of one run behind a place. */

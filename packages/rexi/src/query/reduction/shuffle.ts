@@ -9,7 +9,8 @@ import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
 import type { Groups } from './combined.ts';
 import { isPart } from './combined.ts';
-import type { Block, Dialect, GroupColumns, GroupPart } from './group-columns.ts';
+import type { Block, Dialect, FinishedBlock, GroupColumns, GroupPart } from './group-columns.ts';
+import { finishedIn } from './group-columns.ts';
 import { hashOfId } from './key-index.ts';
 import type { GroupKey } from './keys.ts';
 import { idOf } from './keys.ts';
@@ -241,9 +242,11 @@ export function* pagesOf(
 }
 
 export function groupsIn(page: Uint8Array, codec: ValueCodec): Finished[] {
+  const content = codec.unpack(page) as Sheet | FinishedBlock;
+  if ('columns' in content) return finishedIn(content);
   const groups: Finished[] = [];
   eachOf(
-    codec.unpack(page) as Sheet,
+    content,
     (cell) => cell,
     (key, value) => groups.push({ key, value }),
   );

@@ -26,21 +26,15 @@ interface JobPart {
   readonly after: unknown;
   readonly groupLevel: number | undefined;
   readonly shuffle: ShuffleOrder | undefined;
-  readonly takesBlocks: boolean | undefined;
+  readonly takesBlocks: boolean;
 }
 
 function partOf(decoded: unknown): JobPart {
-  const {
-    after,
-    groupLevel,
-    part,
-    shuffle,
-    takesBlocks,
-    term: _,
-    ...rest
-  } = decoded as Partial<JobPart> & { term?: number };
+  const { after, groupLevel, part, shuffle, term: _, ...rest } = decoded as Partial<JobPart> & { term?: number };
   // A part without a shard only has options.
   const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
+  // Released callers of `reduce` leave out a level that is undefined.
+  const takesBlocks = groupLevel === undefined && Object.hasOwn(decoded as object, 'groupLevel');
   return { after, groupLevel, part, shard, shuffle, takesBlocks };
 }
 
@@ -135,7 +129,7 @@ export class TaskContext implements MessageContext<unknown> {
 
   /** Whether the caller reads partial groups in blocks. */
   get takesBlocks(): boolean {
-    return this.#packedShard.length > 0 && this.#unpacked.takesBlocks === true;
+    return this.#packedShard.length > 0 && this.#unpacked.takesBlocks;
   }
 
   /** The decoded part: the shard and its options. */
