@@ -138,7 +138,7 @@ describe('As in SQL,', () => {
     expect(measured(measure, [list])[0]?.value).toEqual({ it: result });
   });
 
-  it('groups are chosen by one figure, and all of stats sorts by its count first', () => {
+  it('groups are chosen by one figure, and never by all of stats', () => {
     const lists = [
       [1, 2, 3],
       [0, 9],
@@ -148,7 +148,7 @@ describe('As in SQL,', () => {
     expect(['it.count', 'it.max'].map((field) => first(stats(value), field))).toEqual([0, 1]);
     expect(['it.0', 'it.1'].map((field) => first(quantiles([0, 1], value), field))).toEqual([0, 1]);
     expect(measured(stats(value), lists, { where: [['it.variance', '=', 40.5]] })).toMatchObject([{ key: [1] }]);
-    expect(first(stats(value), 'it')).toBe(0);
+    expect(() => first(stats(value), 'it')).toThrow(/name one of it.count, .*it.max/);
     expect(() => first(stats(value), 'it.mean')).toThrow(/name one of it.count, .*it.max/);
     expect(() => first(quantiles([0, 1], value), 'it.2')).toThrow(/name one of it.0, it.1/);
   });

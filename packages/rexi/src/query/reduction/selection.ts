@@ -1,4 +1,4 @@
-import { ClusterError, shown, warn } from '@muster/base';
+import { ClusterError, shown } from '@muster/base';
 import type { GroupColumns, GroupPart } from './group-columns.ts';
 import type { GroupKey } from './keys.ts';
 import type { Stats } from './measures.ts';
@@ -112,19 +112,9 @@ export function sortFieldsOf(orderBy: Selection['orderBy'] = [], sample: GroupPa
     let given: GroupField = typeof each === 'object' ? each : { field: each };
     if (dialect) given = { ...given, nulls: given.nulls ?? dialect.nulls[given.direction ?? 'asc'] };
     const compare = collationIn(sample, given.field);
-    if (sample.of[given.field]?.is?.startsWith('stats')) warnOfWholeStats(given.field);
     if (compare === 'number') return { ...given, compare };
     return compare === undefined ? given : { compare, ...given };
   });
-}
-
-let hasWarned = false;
-
-/** It is no error, since released programs may rely on that order. */
-function warnOfWholeStats(field: string | number): void {
-  if (!hasWarned)
-    warn(`orderBy sorts the stats ${shown(field)} by their count first; name one figure, such as '${field}.max'.`);
-  hasWarned = true;
 }
 
 /** Orders groups by these fields, and then by key. */
@@ -156,7 +146,7 @@ function collationIn({ of, dialect }: GroupPart, field: string | number): Collat
   const [name, figure] = Object.hasOwn(of, field) ? [field, ''] : atLastDot(field);
   const partial = Object.hasOwn(of, name) ? of[name] : undefined;
   const kind = partial && kindOfMeasure(partial.is);
-  if (kind !== undefined && name === field) return collationOf(kind);
+  if (kind !== undefined && kind !== 'stats' && name === field) return collationOf(kind);
   if (kind === 'stats' || kind === 'quantiles') {
     const figures = kind === 'stats' ? figuresOfStats : Object.keys((of[name] as { state: Sketch }).state.shares);
     if (figures.includes(figure)) return 'number';
