@@ -204,6 +204,11 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
         );
       });
 
+      it('refuse an order whose values change while its rows are read', async () => {
+        const text = `${numbers(300)}, drawn AS MATERIALIZED (SELECT i, random() AS luck FROM n) SELECT * FROM drawn`;
+        await expect(merged(text, ['luck', 'i'], { over: [0] }).toArray()).rejects.toThrow(/change each time/);
+      });
+
       it.each(only('postgres'))('keep their connections', async () => {
         const backends = new Set();
         for (let round = 0; round < 12; round++)

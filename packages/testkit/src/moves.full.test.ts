@@ -9,7 +9,7 @@ import { job } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
 import { memoryNode } from '@muster/worker/testing';
 import assert from 'node:assert/strict';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Random } from './simulation/random.ts';
 
 const names = ['a', 'b', 'c', 'd'];
@@ -80,7 +80,7 @@ class Stage {
     await node?.crash();
   }
 
-  async service(shards?: ShardMap): Promise<Service> {
+  async service(shards?: ShardMap, { waits = true } = {}): Promise<Service> {
     const guardians = new SimulatedGuardians(this.#seams);
     const network = this.#seams.transport;
     const links: Link[] = [];
@@ -93,7 +93,7 @@ class Stage {
     const seams = { ...this.#seams, transport: { dial, listen: network.listen.bind(network) }, spawn: guardians.spawn };
     const nodes = names.map((id) => `ws://${id}.test:1`);
     const cluster = newCluster({ nodes, secret, ...(shards && { shards }) }, seams, () => () => undefined);
-    await this.run(cluster.whenUp(this.nodes.size));
+    if (waits) await this.run(cluster.whenUp(this.nodes.size));
     const crash = (): void => {
       isDead = true;
       for (const link of links) link.abort('crashed');
@@ -139,9 +139,9 @@ class Stage {
     const write = (change: () => unknown): Promise<void> =>
       this.#write(() => this.nodes.get(id) === life() && change());
     const wait = (): Promise<void> => this.wait(12);
-    const add = async (row: string, { shard }: JobContext): Promise<void> => {
+    const add = async (row: string, { shard }: JobContext): Promise<number | undefined> => {
       await this.wait(80);
-      disk.get(shard?.id)?.push(row);
+      return disk.get(shard?.id)?.push(row);
     };
     return {
       ...(this.hasWriter && { add: job({ writes: true, run: add }) }),
@@ -488,4 +488,42 @@ it('A write reaches all replicas of its shard, or is refused', async () => {
   await expect(stage.run(cluster.quorum('add', 'x', { shard: 0, copies: 2 }))).rejects.toThrow(/every replica/);
   expect(await stage.run(cluster.quorum('add', 'new', { shard: 0 }))).toMatchObject({ agreed: 3 });
   for (const node of nodes) expect(stage.disks.get(node)?.get(0)).toEqual([...rowsOf(0), 'new']);
+});
+
+describe('The replicas of a shard that is written', () => {
+  const mapAt = (...nodes: string[]): ShardMap => ({ version: nodes.length, shards: [{ id: 0, nodes }] });
+  const [two, three] = [mapAt('a', 'b'), mapAt('a', 'b', 'c')];
+
+  it.each([true, false])('get simultaneous writes in one order (nodes are up: %s)', async (waits) => {
+    const stage = await Stage.open(0, two, { hasWriter: true });
+    const { cluster } = await stage.service(two, { waits });
+    const rows = ['u', 'v', 'w', 'x', 'y', 'z'];
+    await stage.run(Promise.all(rows.map((row) => cluster.quorum('add', row, { shard: 0 }))));
+    for (const node of ['a', 'b']) expect(stage.disks.get(node)?.get(0)).toEqual([...rowsOf(0), ...rows]);
+  });
+
+  it('must all give the same answer', async () => {
+    const stage = await Stage.open(0, three, { hasWriter: true });
+    const { cluster } = await stage.service(three);
+    stage.disks.get('c')?.get(0)?.pop();
+    await expect(stage.run(cluster.quorum('add', 'x', { shard: 0 }))).rejects.toHaveProperty('replies.length', 3);
+  });
+
+  it('include one that another service has just added', async () => {
+    const stage = await Stage.open(0, two, { hasWriter: true });
+    const [mover, { cluster }] = [await stage.service(two), await stage.service(two)];
+    await stage.run(cluster.followShards());
+    await stage.run(mover.cluster.moveShards({ from: two, map: three, moves: [] }, jobs));
+    expect(await stage.run(cluster.quorum('add', 'x', { shard: 0 }))).toMatchObject({ agreed: 3 });
+  });
+});
+
+it('A service warns of the shards of its plain list that the stored map replaces', async () => {
+  const listOf = (version: number, ...ids: number[]) => ({ version, shards: ids.map((id) => ({ id, nodes: ['a'] })) });
+  const map = listOf(2, 10, 11);
+  const stage = await Stage.open(0, map);
+  await stage.run((await stage.service(map)).cluster.moveShards({ from: map, map, moves: [] }, jobs));
+  using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  await stage.run((await stage.service(listOf(1, 1, 2))).cluster.followShards());
+  expect(String(warned.mock.calls)).toMatch(/leave out the shards 1, 2/);
 });

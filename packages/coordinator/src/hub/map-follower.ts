@@ -1,6 +1,6 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Clock, Timer } from '@muster/base';
-import { ClusterError } from '@muster/base';
+import { ClusterError, warn } from '@muster/base';
 import type { StoredMap, ValueCodec } from '@muster/rexi';
 import type { MapSource } from '../placement/placement.ts';
 import { checkedMapOf } from '../placement/ring.ts';
@@ -48,6 +48,16 @@ function isNewer(own: ShardMap, stored: ShardMap): boolean {
   const known = new Set(stored.shards.map(({ id }) => id));
   const further = own.shards.filter(({ id }) => !known.delete(id));
   return further.length > (own.version === stored.version ? 0 : known.size);
+}
+
+/** In a plain list, a shard that was split looks like one that was added. */
+function warnOfLeftOut(own: ShardMap, stored: ShardMap): void {
+  const known = new Set(stored.shards.map(({ id }) => id));
+  const left = own.shards.map(({ id }) => id).filter((id) => !known.has(id));
+  if (left.length > 0)
+    warn(
+      `Requests leave out the shards ${left.join(', ')}, which the stored map lacks. Unless they were split, add them with moveShards.`,
+    );
 }
 
 /** Keeps a service on the newest map that nodes have stored. Only speed depends on it: nodes refuse what an old map gets wrong. */
@@ -136,6 +146,7 @@ export class MapFollower implements MapSource {
     this.#term = stored.term;
     // Nodes refuse the shards that they do not know, so requests fail instead of leaving them out.
     if (used !== this.map && isNewer(used, map)) return false;
+    if (used !== this.map && map.hash === undefined) warnOfLeftOut(used, map);
     this.map = map;
     this.#options.adopt(this.map);
     return true;

@@ -112,11 +112,19 @@ class Move {
       throw error;
     }
     await this.#switch(nodes, { term: claim.term, bytes: packMap(this.#plan.map, codec) });
-    if (nodes.some(({ forget }) => forget.length > 0)) await this.#awaitFollowers();
+    if (nodes.some(({ forget }) => forget.length > 0) || this.#addsWrittenReplica(guard)) await this.#awaitFollowers();
     await this.#atEach(nodes, (steps) => this.#retire(steps));
     await this.#atEach(nodes, ({ node }) => guard.thaw(node));
     await this.#atEach(nodes, (steps) => this.#clear(steps));
     return { copied: copies.length, dropped: this.#done - copies.length, left: [...claim.absent].sort() };
+  }
+
+  /** If a shard gains a replica and loses none, no node would refuse a write that goes by the old map. */
+  #addsWrittenReplica(guard: WriteGuard): boolean {
+    const before = new Map(this.#plan.from.shards.map(({ id, nodes }) => [id, nodes.length]));
+    return this.#plan.map.shards.some(
+      ({ id, nodes }) => nodes.length > (before.get(id) ?? Infinity) && nodes.some((node) => guard.guards(node)),
+    );
   }
 
   /** A wrong name should not show only after hours of copying. */

@@ -13,6 +13,7 @@ import { startRequest } from '../request/request.ts';
 import { QuorumError } from './quorum-error.ts';
 import type { QuorumState } from './quorum.ts';
 import { addOutcome, quorumOf, resultOf } from './quorum.ts';
+import { turnToWrite } from './write-order.ts';
 
 // Operations that get one reply from each of several parts. Each one folds the outcomes of one request.
 
@@ -29,7 +30,12 @@ export async function quorum<Value>(
   // Without any node, the request says why there is none.
   if (parts.length > 0 && read > parts.length) throw tooFewReplicas(job, read, parts);
   const digest = digestOf(job, options.digest);
-  const request = requestOutcomes<Value>(coordinator, job, args, options, { parts, settles: partial });
+  using turn = turnToWrite(coordinator, job, parts);
+  const request = requestOutcomes<Value>(coordinator, job, args, options, {
+    parts,
+    settles: partial,
+    after: turn?.after,
+  });
   const { jobs } = coordinator.current().members;
   let state: QuorumState<Value> = quorumOf(parts.length, read);
   let decided: ReturnType<typeof addOutcome>[1];
@@ -46,8 +52,10 @@ export async function quorum<Value>(
       if (isOver()) break;
     }
     request.end();
-    if (writes() && !partial && options.read === undefined && state.missing.length > 0)
-      throw new ScatterError(job, state.missing, trace);
+    if (writes() && !partial && options.read === undefined) {
+      if (state.missing.length > 0) throw new ScatterError(job, state.missing, trace);
+      if (state.groups.length > 1) [state, decided] = [{ ...state, read: parts.length }, 'impossible'];
+    }
     const result = resultOf(state);
     const { onDiffering } = options;
     if (result !== undefined && result.differing.length > 0)
@@ -116,14 +124,18 @@ function requestOutcomes<Value>(
   job: string,
   args: unknown,
   options: RequestOptions & Partial<ByKey>,
-  { parts, limit = Infinity, settles }: Pick<RequestSpec<unknown>, 'parts' | 'settles'> & { readonly limit?: number },
+  {
+    parts,
+    limit = Infinity,
+    ...rest
+  }: Pick<RequestSpec<unknown>, 'parts' | 'settles' | 'after'> & { readonly limit?: number },
 ): Request<PartOutcome<Value>> {
   const replyFormat: ReplyFormat<PartOutcome<Value>> = {
     reply: (value, shard, node) => ({ shard, node, value: value as Value }),
     missing: (missing) => missing,
   };
   const inlineUpTo = inlineUpToOf(options.result);
-  const overrides = { parts, inlineUpTo, stream: false, single: false, limit, replyFormat, partial: true, settles };
+  const overrides = { parts, inlineUpTo, stream: false, single: false, limit, replyFormat, partial: true, ...rest };
   return startRequest(coordinator, job, args, options, overrides);
 }
 

@@ -334,8 +334,10 @@ export class AttemptPlan {
   }
 
   /** Whether every replica would fail in the same way. An error that a job throws is its answer, unless the job is about a shard. */
-  #isFinal({ code, detail = '' }: ClusterError): boolean {
+  #isFinal({ code, detail = '', cause }: ClusterError): boolean {
     if (code === 'deadline') return true; // The next attempt would have no time either.
+    // A job of muster/sql has found that no position in its order holds. To resume it would hide that.
+    if ((cause as Partial<ClusterError> | undefined)?.detail === 'unstable-order') return true;
     const retry = this.#options.retry?.[code];
     if (retry !== undefined) return retry === 0;
     // A lane that goes down kills jobs that have begun, with the same code as it refuses others.

@@ -56,18 +56,32 @@ export async function* sorted(
   after?: Row,
 ): AsyncGenerator<Row[]> {
   const keys = await keysOf(transaction, query, order);
-  const last = yield* rowsAfter(transaction, query, keys, after, firstRows);
-  if (last !== undefined) yield* rowsAfter(transaction, query, keys, last, Infinity);
+  const cut = yield* rowsAfter(transaction, query, keys, after, firstRows);
+  if (cut === undefined) return;
+  // The query runs a second time, and must go on with the row that the first has held back.
+  const valuesOf = (row: Row): unknown[] => keys.map(({ name }) => row[name]);
+  let fits = false;
+  for await (const rows of rowsAfter(transaction, query, keys, cut.last, Infinity)) {
+    if (rows[0] === undefined) continue;
+    fits ||= listComparatorOf(keys)(valuesOf(rows[0]), valuesOf(cut.next)) === 0;
+    if (!fits) break;
+    yield rows;
+  }
+  if (!fits)
+    throw badOptions(
+      'The columns of the order change each time the query runs, so rows would be lost. Pass the time or a seed as an argument.',
+      { detail: 'unstable-order' },
+    );
 }
 
-/** If the limit has cut the rows, it returns the last that it has yielded. */
+/** If the limit has cut the rows, it returns the last that it has yielded, and the next. */
 async function* rowsAfter(
   transaction: Transaction,
   query: Sql,
   keys: readonly Key[],
   after: Row | undefined,
   limit: number,
-): AsyncGenerator<Row[], Row | undefined> {
+): AsyncGenerator<Row[], { last: Row | undefined; next: Row } | undefined> {
   let [left, last] = [limit, after];
   const terms = keys.map(
     ({ name, direction, nulls }) => sql`${identifier(name)} ${sql.raw(`${direction} NULLS ${nulls}`)}`,
@@ -87,7 +101,7 @@ async function* rowsAfter(
       last = { ...(rows.at(-1) ?? last) };
       yield rows;
     }
-    if (left === 0) return last;
+    if (left === 0) return { last, next: held[0] as Row };
   }
   yield held;
   return undefined;
