@@ -269,6 +269,8 @@ function sample(type: Message['type']): Message {
     session: 1,
     jobs: [],
     labels: [],
+    places: [],
+    writers: [],
     left: type === 'fenced' ? [] : 1,
     ok: true,
     trace: undefined,
