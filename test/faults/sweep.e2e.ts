@@ -18,16 +18,32 @@ const commands: ReturnType<typeof spawnNode>[] = [];
 afterAll(() => commands.forEach((command) => command.signal('SIGTERM')));
 const check = '! sort ledger | uniq -d | sed "s/^/charged twice: /" | grep .';
 const load = 'curl -fsS http://127.0.0.1:$PORT';
+/** With this lease, only a fault ends a session, and a busy machine does not. */
+const longLease = '--set=lease=60000';
+/** For trials that last until a lease has expired. */
+const awaitedLease = '--node-arg=--set=lease=8000';
 const slow = { timeout: 300_000 };
 
-/** Runs `muster chaos` on the shop, with one node unless the flags say otherwise. */
+/** Runs `muster chaos` on the shop, with one node unless `NODES` says otherwise. */
 async function sweep(only: string, more: NodeJS.ProcessEnv = {}, ...flags: string[]) {
   const cwd = mkdtempSync(join(project, 'shop-'));
   cpSync(shop, cwd, { recursive: true });
   const ledger = join(cwd, 'ledger');
   writeFileSync(ledger, '');
   const env = { ...process.env, PORT: String(await freePort()), LEDGER: ledger, ...more };
-  const usual = ['--jobs', 'jobs.mjs', '--load', load, '--check', check, '--count', '1', '--only', only];
+  const usual = [
+    '--jobs',
+    'jobs.mjs',
+    '--load',
+    load,
+    '--check',
+    check,
+    '--count',
+    more['NODES'] ?? '1',
+    '--only',
+    only,
+  ];
+  if (!only.includes('cut-off')) usual.push(`--node-arg=${longLease}`);
   const words = [join(lib, 'muster/bin/muster.js'), 'chaos', ...usual, ...flags, '--', 'node', 'server.mjs'];
   const command = spawnNode(words, { cwd, env });
   commands.push(command);
@@ -64,7 +80,7 @@ describe('muster chaos', slow, () => {
       expect(text).toMatch(/The job stock on n1 \(process \d+, .*executor.*\) went on after its client had left/);
     expect(reports[1]).toContain('tests="2" failures="1"');
     expect(errors).toContain(
-      `npx muster chaos --jobs jobs.mjs --load '${load}' --check '${check}' --count 1 --only after-start/client-leaves@stock -- node server.mjs`,
+      `npx muster chaos --jobs jobs.mjs --load '${load}' --check '${check}' --count 1 --only after-start/client-leaves@stock --node-arg=${longLease} -- node server.mjs`,
     );
     expect(code).toBe(1);
   });
@@ -72,14 +88,23 @@ describe('muster chaos', slow, () => {
   // These mostly wait, since a sweep is patient before it fails.
   it.concurrent('catches a second charge, and blames no later trial for it', async () => {
     // With one node, the retries could run out before it is back.
-    const { errors, reports } = await sweep(
-      'before-last-ack/kill-node@charge,sigterm',
-      { FLAW: 'charges-twice' },
-      '--count',
-      '2',
-    );
+    const { errors, reports } = await sweep('before-last-ack/kill-node@charge,sigterm', {
+      FLAW: 'charges-twice',
+      NODES: '2',
+    });
     expect(errors).toMatch(/The job was charge on n\d.*\n +charged twice: \w+-.*Reset your data/s);
     expect(reports[1]).toMatch(/name="sweep"[^>]*><failure/);
+  });
+
+  it.concurrent('catches a background job whose repetition does its work twice', async () => {
+    const { errors } = await sweep('@mail', { FLAW: 'mails-twice' }, '--jobs', 'mails.mjs', awaitedLease);
+    expect(errors).toMatch(/kill-node@mail: .*The job was mail on n1.*\n +charged twice: \w+-/s);
+  });
+
+  it.concurrent('catches a service that has given up, also with a load that ignores the status', async () => {
+    const flags = ['--check', 'touch checked', '--load', load.replace('-f', '-')];
+    const { errors } = await sweep('mid-stream/cut-off', { FLAW: 'gives-up' }, ...flags);
+    expect(errors).toMatch(/mid-stream\/cut-off: .*has started no job.*The shop has given up/s);
   });
 
   it.concurrent.each([
@@ -91,7 +116,7 @@ describe('muster chaos', slow, () => {
     ['gives-up', 'mid-stream/cut-off', /The load still fails.*The shop has given up/s],
     ['none', 'after-start/kill@stok', /does not reach this step. Its jobs are: .*stock/],
   ])('catches the flaw %s at %s', async (FLAW, trial, finding) => {
-    const { code, errors } = await sweep(trial, { FLAW });
+    const { code, errors } = await sweep(trial, { FLAW }, '--check', 'touch checked');
     expect(errors).toContain(`\n${trial}: `);
     expect(errors).toMatch(finding);
     expect(code).toBe(1);
@@ -102,9 +127,11 @@ describe('muster chaos', slow, () => {
       '\tprepare(address, addresses) {': 'prepare(address, addresses) { return;',
       '\tasync guard(':
         'async guard(...node) { (globalThis.unarmed ??= []).push(() => this.arm(...node)); } async arm(',
-      '\t#pass(message) {': '#pass(message) { for (const arm of globalThis.unarmed.splice(0)) arm();',
+      // An earlier answer, such as `stream-init`, could overtake the second cast.
+      '\t#pass(message) {':
+        '#pass(message) { if (message.type === "reply") for (const arm of globalThis.unarmed.splice(0)) arm();',
     });
-    const { output, errors } = await sweep('mid-stream/kill,between-casts/kill', {}, '--count', '2');
+    const { output, errors } = await sweep('mid-stream/kill,between-casts/kill', { NODES: '2' }, awaitedLease);
     expect(output).toMatch(/mid-stream\/kill +passed.*between-casts\/kill +failed/s);
     expect(errors).toMatch(/The guardian did not clean up node n\d/);
   });
@@ -122,6 +149,7 @@ describe('chaosSweep', slow, () => {
     const { passed, skipped } = await chaosSweep({
       service: [process.execPath, join(project, 'log-search/service.js')],
       env: { PORT },
+      args: [longLease],
       load: async ({ signal }) => (await fetch(`http://127.0.0.1:${PORT}/search?q=error`, { signal })).text(),
       only: ['between-casts/kill', 'add-node', 'local-nodes'],
     });

@@ -154,7 +154,11 @@ export class Deployment {
   /** The objects of the service and all temporary files, in one line each. */
   async stock(): Promise<string[]> {
     const { nodes, temporary } = this.lab;
-    const objects = await Promise.all(Array.from(nodes.values(), async (node) => (await node.objects()) ?? []));
+    const objects = await Promise.all(
+      Array.from(nodes.values(), (node) =>
+        until(`node ${node.id} lists its objects`, () => node.objects(), this.timeout),
+      ),
+    );
     return [
       ...objects
         .flat()

@@ -16,7 +16,10 @@ export async function terminate(deployment: Deployment): Promise<void> {
   lab.timeline.note('coordinator', 'stop', `SIGTERM to ${who}`);
   for (const pid of pids) orUndefined(() => process.kill(pid, 'SIGTERM'));
   const hasEnded = (): boolean => service.ending !== undefined && !pids.some(isAlive);
-  await deployment.until(`the service (${who}) ends after SIGTERM`, hasEnded);
+  if (!(await deployment.happens(hasEnded, deployment.timeout)))
+    throw new ChaosError(
+      `The service (${who}) still runs ${deployment.timeout} ms after SIGTERM. A client's keep-alive connection may hold its server open; cluster.shutdown({ server }) closes those.`,
+    );
   const { code, signal } = await service.ended;
   if (code !== 0 && code !== 143 && signal !== 'SIGTERM')
     throw new ChaosError(`After SIGTERM, the service (${who}) has ended with ${signal ?? `exit code ${code}`}.`);

@@ -65,14 +65,15 @@ export function matches(
   return step === trial.step && fault === trial.fault && job === trial.job;
 }
 
-/** The trials of a whole sweep. `jobs`: those of the load, the longest first. */
-export function wholePlan(jobs: readonly string[]): Trial[] {
+/** The trials of a whole sweep. `jobs`: those of the load, the longest first. `queued`: those that it adds to queues. */
+export function wholePlan(jobs: readonly string[], queued: readonly string[]): Trial[] {
   const started = (fault: Fault, job?: string): Trial => ({ step: 'after-start', fault, job });
   return [
     ...jobs.flatMap((job): Trial[] => [
       started('client-leaves', job),
       { step: 'before-last-ack', fault: 'kill-node', job },
     ]),
+    ...queued.map((job): Trial => ({ step: 'before-last-ack', fault: 'kill-node', job })),
     ...jobs.slice(1).map((job) => started('kill', job)),
     ...(['reload', 'rolling-restart', 'sigterm'] as const).map((fault) => started(fault)),
     // In this order `kill` meets a service that has just started, whose guardian has had the least time.
@@ -85,10 +86,16 @@ export function wholePlan(jobs: readonly string[]): Trial[] {
 }
 
 /** The trials that a pattern names. Any fault may be asked for at any step. */
-export function planOf({ job, ...wanted }: Partial<Trial>, jobs: readonly string[]): Trial[] {
+export function planOf(
+  { job, ...wanted }: Partial<Trial>,
+  jobs: readonly string[],
+  queued: readonly string[],
+): Trial[] {
   const { step, fault } = wanted;
   if (step && fault) return [{ step, fault, job }];
-  return wholePlan(job === undefined ? jobs : [job]).flatMap((trial) =>
+  if (job !== undefined && queued.includes(job))
+    return wholePlan([], [job]).filter((trial) => matches(trial, { ...wanted, job }));
+  return (job === undefined ? wholePlan(jobs, queued) : wholePlan([job], [])).flatMap((trial) =>
     matches(trial, wanted) ? [{ ...trial, job: job ?? trial.job }] : [],
   );
 }

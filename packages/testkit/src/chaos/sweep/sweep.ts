@@ -3,6 +3,7 @@
 //   plan.ts          which fault comes at which step
 //   trial-run.ts     one such trial: load, fault, verdict, check
 //   ordinary-day.ts  the faults that operators cause on purpose
+//   background.ts    the fault for the jobs of queues
 //   deployment.ts    the lab, with the user's service in it
 //   traffic.ts       reads the messages at the proxies, and halts them at a step
 import { messageOf } from '@muster/base';
@@ -14,6 +15,7 @@ import { now } from '../process/child.ts';
 import { junitReport } from '../report/junit.ts';
 import { reportPage, type Reported } from '../report/page.ts';
 import { storySince } from '../runs/story.ts';
+import { queuedSince } from './background.ts';
 import { Deployment } from './deployment.ts';
 import { checkSweep, repetitionOf, type SweepOptions } from './options.ts';
 import {
@@ -58,10 +60,10 @@ export async function chaosSweep(options: SweepOptions): Promise<SweepResult> {
   const sweep = new Sweep(deployment, options);
   try {
     await sweep.run('no-fault', '');
-    const { jobs } = sweep;
+    const { jobs, queued } = sweep;
     const ifWanted = (name: PlainTrial): PlainTrial[] =>
       (only.length === 0 || only.includes(name)) && !skip.includes(name) ? [name] : [];
-    const all = only.length > 0 ? chosen.flatMap((pattern) => planOf(pattern, jobs)) : wholePlan(jobs);
+    const all = only.length > 0 ? chosen.flatMap((pattern) => planOf(pattern, jobs, queued)) : wholePlan(jobs, queued);
     const plan = [
       ...ifWanted('leaks'),
       ...all.filter((trial) => !unwanted.some((pattern) => matches(trial, pattern))),
@@ -92,6 +94,8 @@ class Sweep {
   readonly skipped: { name: string; why: string }[] = [];
   /** The jobs of the load, the longest first. */
   jobs: readonly string[] = [];
+  /** The jobs that only queues have started. */
+  queued: readonly string[] = [];
   readonly #deployment: Deployment;
   readonly #options: SweepOptions;
   readonly #unseen: Set<string> = new Set();
@@ -163,7 +167,11 @@ class Sweep {
     if (findings.length === 0 && isMissed(run))
       findings.push(`The load does not reach this step. Its jobs are: ${this.jobs.join(', ')}.`);
     if (findings.length === 0 && run.skipped !== undefined) return this.#skip(name, run.skipped);
-    if (trial === 'no-fault') this.jobs = run.jobs;
+    if (trial === 'no-fault') {
+      this.jobs = run.jobs;
+      const queued = new Set(queuedSince(this.#deployment, 0).map(({ job }) => job));
+      this.queued = [...queued].filter((job) => !run.jobs.includes(job));
+    }
     this.#mustReset = findings.length > 0;
     const [verdict, took] = [this.#mustReset ? 'failed' : 'passed', now() - began] as const;
     const met = run.met ? ` The job was ${run.met.job} on ${run.met.node}.` : '';
@@ -196,6 +204,8 @@ class Sweep {
     if (trial === 'no-fault') return run.calm();
     if (trial === 'leaks') return run.watchGrowth(undefined, isLast);
     if (trial === 'local-nodes') return run.killWithLocalNodes();
+    const queued = this.queued.find((job) => matches(trial, { step: 'before-last-ack', fault: 'kill-node', job }));
+    if (queued !== undefined) return run.repeatQueued(queued);
     const growsAnyway =
       this.#options.skip?.includes('leaks') || this.failures.some(({ scenario }) => scenario === 'leaks');
     const mayLeak = !growsAnyway && ['client-leaves', 'kill-node'].includes(trial.fault);

@@ -126,3 +126,8 @@ export class Traffic {
 function end(job: CastJob | undefined, how: 'finished' | 'killed'): void {
   if (job !== undefined && job.end !== 'killed') job.end = how;
 }
+
+/** Messages to actors and queues (`kind.handler`) start no job of their own, and are often meant to finish. */
+export function isMessage({ job }: Pick<CastJob, 'job'>): boolean {
+  return job.includes('.');
+}

@@ -7,12 +7,13 @@ import type { Line } from '../lab/node-process.ts';
 import { findingsOf } from '../lab/verdict.ts';
 import { now } from '../process/child.ts';
 import { processOf } from '../process/machine.ts';
+import { killWithResult, queuedSince } from './background.ts';
 import { endOfSession, type Deployment } from './deployment.ts';
 import type { SweepOptions } from './options.ts';
 import { addNode, reload, removeNode, rollingRestart, terminate } from './ordinary-day.ts';
 import type { Fault, Trial } from './plan.ts';
 import type { Task } from './task.ts';
-import { isOfService, type CastJob } from './traffic.ts';
+import { isMessage, isOfService, type CastJob } from './traffic.ts';
 
 /** Times in ms. Only failures wait for all of `cleanUp`, so it can allow for a busy machine. */
 const times = {
@@ -29,6 +30,8 @@ const times = {
   betweenLoads: 2_500,
   /** After which a service has read the list of nodes again. */
   listRead: 5_500,
+  /** For which a queue may wait for a lost node, by default. */
+  queueLease: 20_000,
 };
 
 /** One attempt at a trial: it runs the load up to a step, causes the fault, and collects what is wrong afterwards. */
@@ -69,6 +72,8 @@ export class TrialRun {
       throw new ChaosError(
         'No job has started. The load must make the service run one, through connect() without nodes, or Cluster.local.',
       );
+    if (this.jobs.some((job) => job.endsWith('.add')))
+      await this.#deployment.happens(() => queuedSince(this.#deployment, 0).length > 0, times.cleanUp);
     this.#keepFiles();
     if (await this.#judge()) await this.#check();
   }
@@ -81,9 +86,10 @@ export class TrialRun {
     const deadline = now() + (isPatient ? times.cleanUp : times.reaction);
     while (this.findings.length === 0) {
       const after = await deployment.stock();
-      if (after.length <= before.length) return;
+      const added = after.filter((one) => !before.includes(one)).slice(0, 5);
+      // At first, the collection of older garbage could make up for a leak.
+      if (added.length === 0 || (isPatient && after.length <= before.length)) return;
       if (now() > deadline) {
-        const added = after.filter((one) => !before.includes(one)).slice(0, 5);
         return void this.suspicions.push(
           'Each time, more is left. If it is meant to stay, use --skip leaks.',
           ...added,
@@ -104,6 +110,25 @@ export class TrialRun {
     await this.#judge();
   }
 
+  /** Makes a queue repeat a job that has done its work. */
+  async repeatQueued(name: string): Promise<void> {
+    const deployment = this.#deployment;
+    this.#keepFiles();
+    this.#beginLoad();
+    this.met = await killWithResult(deployment, name);
+    this.blow = now();
+    if (this.met === undefined) this.skipped = 'the job did not start, or ended too soon';
+    else {
+      await deployment.lab.restartAgent(this.met.node);
+      await deployment.untilConnected();
+      const isRepeated = (): boolean => queuedSince(deployment, this.blow).some(({ job }) => job === name);
+      if (!(await deployment.happens(isRepeated, times.queueLease + deployment.timeout)))
+        this.skipped = 'the queue has not repeated the job in time';
+    }
+    await deployment.finish('load', this.#load);
+    if (await this.#judge()) await this.#check();
+  }
+
   async run(trial: Trial): Promise<void> {
     const deployment = this.#deployment;
     const { step, fault } = trial;
@@ -118,6 +143,7 @@ export class TrialRun {
     this.skipped = this.met ? undefined : 'the load does not reach this step';
     if (this.met === undefined) return deployment.traffic.release();
     this.wasLate = step === 'after-start' && this.met.end !== undefined;
+    const casts = deployment.traffic.jobs.size;
     await this.#cause(fault, this.met);
     if (!(await this.#judge())) return;
     deployment.traffic.release();
@@ -126,6 +152,7 @@ export class TrialRun {
     await deployment.finish('load', this.#load);
     // `kill` shows that a killed service recovers, so this one can stay fresh for the next trial.
     if (fault !== 'kill-both') await this.#serve();
+    if (fault === 'kill' || fault === 'cut-off') await this.#serveUntilCast(casts);
     await this.#check();
   }
 
@@ -263,6 +290,18 @@ export class TrialRun {
     }
   }
 
+  /** Many loads take any answer for a success, so only a further job shows that a service has recovered. */
+  async #serveUntilCast(casts: number): Promise<void> {
+    const { traffic, timeout } = this.#deployment;
+    for (const deadline = now() + timeout; traffic.jobs.size === casts; await this.#serve()) {
+      if (now() > deadline)
+        throw new ChaosError(
+          `The load succeeds, but the service has started no job in the ${timeout} ms since the fault.`,
+        );
+      await pause(times.betweenAttempts);
+    }
+  }
+
   /** Files from before a fault, such as caches, are not its leftovers. */
   #keepFiles(): void {
     const { lab } = this.#deployment;
@@ -325,9 +364,4 @@ export class TrialRun {
     const found = processOf(Number(this.#startOf(cast)?.['pid']));
     return `The job ${cast.job} on ${cast.node}${found ? ` (process ${found.pid}, ${found.command})` : ''}`;
   }
-}
-
-/** Messages to actors and queues (`kind.handler`) start no job of their own, and are often meant to finish. */
-function isMessage({ job }: Pick<CastJob, 'job'>): boolean {
-  return job.includes('.');
 }
