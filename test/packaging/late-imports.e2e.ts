@@ -94,7 +94,9 @@ it('A node replaces an executor that has missed the code for groups while the pa
     console.log(await groups());
     await cluster.close();`,
   );
-  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^.*code for groups cannot be loaded.*\n2\n$/);
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(
+    /^.*code for groups cannot be loaded.*\n2\nmuster: /,
+  );
 });
 
 it('Jobs share their classes with their executor, although another copy of Muster is installed beside them', async () => {
