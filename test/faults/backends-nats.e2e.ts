@@ -140,7 +140,9 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
         }),
       setRestricted: (server, is) =>
         (server as NatsServer).restartWith(
-          is ? 'no_auth_user: a\nauthorization { users: [{ user: a, permissions: { publish: "$JS.>" } }] }' : '',
+          is
+            ? 'no_auth_user: a\nauthorization { timeout: 60, users: [{ user: a, permissions: { publish: "$JS.>" } }] }'
+            : '',
         ),
       causes: { full: /maximum bytes exceeded/, restricted: /lacks a permission/ },
     });
@@ -204,7 +206,7 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
 
   describe('every feature logs in', () => {
     it('with a password in the address, which no error shows', async () => {
-      const server = await natsServer('authorization { user: app, password: "hunter2/@%" }');
+      const server = await natsServer('authorization { timeout: 60, user: app, password: "hunter2/@%" }');
       const at = (login: string): NatsOptions => ({ servers: [`nats://${login}@127.0.0.1:${server.port}`] });
       await expectAllWork(at('app:hunter2/@%'));
       await uses.natsCore(at('app:hunter2%2F%40%25'));
@@ -217,14 +219,14 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
     });
 
     it('with a token', async () => {
-      const { url, port } = await natsServer('authorization { token: hunter2 }');
+      const { url, port } = await natsServer('authorization { timeout: 60, token: hunter2 }');
       await uses.natsCore({ servers: [url], token: 'hunter2' });
       await expectAllWork({ servers: [`hunter2@127.0.0.1:${port}`] });
     });
 
     it('with an NKey, also from the config of a connector', async () => {
       const key = nkeys.createUser();
-      const { url } = await natsServer(`authorization { users: [{ nkey: ${key.getPublicKey()} }] }`);
+      const { url } = await natsServer(`authorization { timeout: 60, users: [{ nkey: ${key.getPublicKey()} }] }`);
       const options = { servers: [url], nkey: Buffer.from(key.getSeed()).toString() };
       await expectAllWork(options);
       await closing(natsConnector((await closing(natsConnector(options))).config()));
@@ -248,7 +250,7 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       const authority = Authority.create(validity);
       const { cert, key } = authority.issue({ id: 'nats', roles: ['worker'], hosts: ['127.0.0.1'] }, validity);
       const [caFile, certFile, keyFile] = [authority.cert, cert, key].map(fileWith);
-      const tls = `tls { cert_file: "${certFile}", key_file: "${keyFile}", ca_file: "${caFile}", verify: true }`;
+      const tls = `tls { cert_file: "${certFile}", key_file: "${keyFile}", ca_file: "${caFile}", verify: true, timeout: 60 }`;
       const server = await natsServer(tls);
       const servers = [server.url];
       await expectAllWork({ servers, tls: { caFile, certFile, keyFile } });

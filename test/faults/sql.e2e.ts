@@ -1,3 +1,4 @@
+/* oxlint-disable vitest/no-conditional-tests -- CI refuses skipped tests, and two concern only one database */
 // One suite for all adapters. Three shards must answer as the shard `whole` does, which has all rows and runs plain SQL.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -84,7 +85,6 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
     () => {
       let lab: Lab, cluster: Cluster, server: TestServer | undefined;
       let nextId = firstId;
-      const only = (one: string): string[] => (kind === one ? [one] : []);
 
       const write = (shard: number | string, text: string, values: unknown[] = []) =>
         cluster.call('write', { text, values }, { shard });
@@ -209,21 +209,23 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
         await expect(merged(text, ['luck', 'i'], { over: [0] }).toArray()).rejects.toThrow(/change each time/);
       });
 
-      it.each(only('postgres'))('keep their connections', async () => {
-        const backends = new Set();
-        for (let round = 0; round < 12; round++)
-          backends.add((await plain('SELECT pg_backend_pid() AS id'))[0]?.['id']);
-        expect(backends.size).toBeLessThan(12);
-      });
+      if (kind === 'postgres')
+        it('keep their connections', async () => {
+          const backends = new Set();
+          for (let round = 0; round < 12; round++)
+            backends.add((await plain('SELECT pg_backend_pid() AS id'))[0]?.['id']);
+          expect(backends.size).toBeLessThan(12);
+        });
 
-      it.each(only('sqlite'))('give decimals one type, and refuse what would silently go wrong', async () => {
-        expect.soft(await plain('SELECT DISTINCT price FROM items WHERE price = 225')).toEqual([{ price: 225 }]);
-        await expect.soft(write(0, 'SELECT ?', [new Date(0)])).rejects.toThrow(/no type for the Date/);
-        await expect.soft(write(0, 'PRAGMA foreign_keys=OFF')).rejects.toThrow(/setup/);
-        await expect
-          .soft(cluster.call('dropListed', undefined, { shard: 'whole' }))
-          .rejects.toThrow(/others may share/);
-      });
+      if (kind === 'sqlite')
+        it('give decimals one type, and refuse what would silently go wrong', async () => {
+          expect.soft(await plain('SELECT DISTINCT price FROM items WHERE price = 225')).toEqual([{ price: 225 }]);
+          await expect.soft(write(0, 'SELECT ?', [new Date(0)])).rejects.toThrow(/no type for the Date/);
+          await expect.soft(write(0, 'PRAGMA foreign_keys=OFF')).rejects.toThrow(/setup/);
+          await expect
+            .soft(cluster.call('dropListed', undefined, { shard: 'whole' }))
+            .rejects.toThrow(/others may share/);
+        });
 
       it('make one group of 1 and 1.0', async () => {
         const measures = '1 AS total, 1 AS least, 1 AS most';

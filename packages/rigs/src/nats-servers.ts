@@ -52,7 +52,7 @@ export function documentedUser(name: string, rows: readonly string[], without = 
 
 /** Lines of configuration for these users, and for an operator who needs no login. */
 export function withUsers(...users: readonly string[]): string {
-  return `no_auth_user: operator\nauthorization { users: [{ user: operator }, ${users.join(', ')}] }`;
+  return `no_auth_user: operator\nauthorization { timeout: 60, users: [{ user: operator }, ${users.join(', ')}] }`;
 }
 
 /** Three servers, named by their index, that have chosen a leader. */

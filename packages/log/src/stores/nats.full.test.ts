@@ -286,7 +286,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
 
   it('fails a follower that may no longer ask whether its log was removed', async () => {
     const rights = (denied: string): string =>
-      `authorization { users: [{ user: u, password: p, permissions: { publish: { deny: "${denied}" } } }] }`;
+      `authorization { timeout: 60, users: [{ user: u, password: p, permissions: { publish: { deny: "${denied}" } } }] }`;
     const own = await natsServer(rights('nothing'));
     const store = await natsLogs({ servers: [own.url], user: 'u', password: 'p', timeout: 2_000, report: () => {} });
     onTestFinished(() => store.close());
