@@ -30,9 +30,9 @@ export function readerIn(lab: Lab, printed: Printed) {
   async function outputOf(page: string, file: string, ...args: string[]): Promise<string[]> {
     const program = start([printed.path(page, file), ...args]);
     const { code } = await within(`${file} of ${page} has ended`, 60_000, program.ended);
-    // Some pages show the first two on purpose. The third comes if a busy machine starts a queue slowly.
+    // Some pages show the first on purpose. The second comes if a busy machine starts a queue slowly.
     const errors = program.errors.replaceAll(
-      /^muster: (?:an actor has crashed|a background job has failed|a queue cannot be reached).*\n/gm,
+      /^muster: (?:a background job has failed|a queue cannot be reached).*\n/gm,
       '',
     );
     expect([errors, code]).toEqual(['', 0]);

@@ -1,4 +1,4 @@
-import { ClusterError, pause, shown, warn } from '@muster/base';
+import { ClusterError, pause, shown } from '@muster/base';
 import type { StoredMap } from '@muster/rexi';
 import { isSameValue, storedPart } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
@@ -93,10 +93,6 @@ class Move {
       loaded,
     });
     this.#checkJobs(copies, nodes);
-    if (copies.length > 0 && this.#options.check === undefined)
-      warn(
-        'Without the option check, moveShards cannot see what an export leaves out, such as the log of a database; name a job that counts the rows.',
-      );
     this.#total = copies.length + nodes.flatMap(({ drop }) => drop).length;
     const guard = new WriteGuard(claim);
     try {
