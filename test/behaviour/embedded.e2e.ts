@@ -61,6 +61,17 @@ async function embed(code: string, options: Partial<LocalOptions> = {}) {
 }
 
 describe('Cluster.local in a service', () => {
+  it('does not repeat a call that names a node when that node restarts', async () => {
+    const { cluster, gate, logged } = await embed(plainJobs);
+    const pid = (await cluster.call('pid')) as number;
+    const end = cluster.call('pass', gate, { node: 'n1' }).catch(({ code }: { code: string }) => code);
+    await until('the job runs', () => existsSync(`${gate}.reached`), 100_000);
+    process.kill(pid, 'SIGKILL');
+    await logged(/^warn a node is up again/);
+    writeFileSync(gate, '');
+    expect(await end).toBe('down');
+  });
+
   it('restarts a killed node with its queue, and tells the logger and commands what goes wrong', async () => {
     const { cluster, folder, logged } = await embed(withQueue);
     const queue = cluster.queue('work');

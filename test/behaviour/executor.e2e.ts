@@ -126,7 +126,7 @@ describe('an executor', () => {
 
   it('keeps the value and replies with its key when that is what is wanted', async () => {
     const end = await (await borrow('echo', 'large', 'exclusive', { inlineUpTo: 0 })).end();
-    expect(end).toEqual({ type: 'reply', keys: [objectKey], value: { key: objectKey } });
+    expect(end).toEqual({ type: 'reply', keys: [objectKey, '*'], value: { key: objectKey } });
   });
 
   it('aborts: what listens is stopped, what does not is there to be killed', async () => {

@@ -100,6 +100,8 @@ export interface Seams {
   readonly spawn: SpawnGuardian;
   /** Receives the events in the coordinator's history: casts, kills, ends, sessions. Default: none. */
   readonly note?: Note;
+  /** The nodes come back by themselves, which must not repeat a request that has named one of them. @internal */
+  readonly restartsNodes?: boolean;
   /** Called by `shutdown()` at once. @internal */
   readonly willFinish?: () => void;
   /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. @internal */

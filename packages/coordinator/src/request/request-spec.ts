@@ -184,6 +184,7 @@ export function specOf<T>(
       ? args.packed
       : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
     const escorts = escortsOf(job, packed, overrides.parts);
+    const runsOnce = coordinator.seams.restartsNodes === true && 'node' in options && options.node !== undefined;
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     return {
       job,
@@ -197,7 +198,7 @@ export function specOf<T>(
       explain: coordinator.explainer(explain),
       signal,
       trace,
-      retry,
+      retry: runsOnce ? { down: 0, ...retry } : retry,
       exclusive: exclusive || isHeld,
       priority,
       timeout: options.timeout ?? defaultTimeout ?? Infinity,

@@ -182,6 +182,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       ...(constants && { constants }),
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
+        restartsNodes: true,
         ...(keeps && {
           willFinish: () => nodes.announceEnd(),
           willClose: () => nodes.willClose(),
