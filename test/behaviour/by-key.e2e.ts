@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -101,6 +103,39 @@ describe('Results by key', () => {
     await collectedTo(5);
     for (const key of keys) expect(await cluster.ref(key).exists()).toBe(true);
     expect(await objects()).toBe(5);
+  });
+});
+
+describe('References in a job', () => {
+  let two: Cluster;
+  beforeAll(async () => {
+    const nodes = await Promise.all(['b', 'c'].map((name) => lab.node(name, { jobs })));
+    two = await lab.cluster(nodes.map(({ address }) => address));
+  });
+  const count = async (node: string): Promise<number> =>
+    ((await two.request(node, 'stats')) as { objects: { objects: number } }).objects.objects;
+  const polling = { timeout: 20_000, interval: 100 };
+
+  it('drop results on any node when they are collected or their process ends, unless their key was read', async () => {
+    const holder = two.actor('holder', 'one', { node: 'c' });
+    const left = () => holder.call('collect').then(() => Promise.all([count('b'), count('c')]));
+    await holder.call('fill');
+    expect(await left()).toEqual([4, 1]);
+    await holder.call('forget', 3);
+    await expect.poll(left, polling).toEqual([3, 0]);
+    await holder.call('drop');
+    await expect.poll(left, polling).toEqual([2, 0]);
+    const file = join(lab.dir, 'key');
+    await expect(holder.call('die', file)).rejects.toMatchObject({ code: 'executor_lost' });
+    await expect.poll(() => count('b'), polling).toBe(1);
+    expect(await two.ref(readFileSync(file, 'utf8')).exists()).toBe(true);
+  });
+
+  it('drop what the job has put while it still runs', async () => {
+    const rows = two.stream('putting', undefined, { node: 'c' });
+    await rows.next();
+    await expect.poll(() => count('c'), polling).toBe(1);
+    await rows.return();
   });
 });
 

@@ -98,8 +98,28 @@ describe('Cluster.local in a service', () => {
     expect(await command('status', project(''))).toMatch(/^muster status: .*--nodes is missing/);
   }, 240_000);
 
+  it('tells which crashes of an actor no caller has heard of, and that it was given up', async () => {
+    const { cluster, logged, gate } = await embed(`
+      import { existsSync } from 'node:fs';
+      import { actor } from '${pathToFileURL(built('jobs.js')).href}';
+      const gate = new URL('gate', import.meta.url);
+      export const frail = actor({
+        restart: { maxRestarts: 1, withinMs: 600_000 },
+        init: () => (setInterval(() => existsSync(gate) && process.exit(4), 50), {}),
+        handlers: { ping: async () => 1, exit: async () => process.exit(3) },
+      });`);
+    await failureOf(cluster.actor('frail', 'a').call('exit'));
+    expect(await logged(/^warn an actor has crashed.*code 3/)).not.toContain('unheard');
+    await cluster.actor('frail', 'a').call('ping');
+    writeFileSync(gate, '');
+    expect(await logged(/^warn an actor has crashed.*code 4/)).toContain('"unheard":true');
+    await logged(/^error an actor has crashed too often/);
+  });
+
   it('applies the limits of a lane, and has a dashboard that closes with it', async () => {
-    const { cluster } = await embed(plainJobs, { lanes: { default: { limits: { bytes: 100_000, cpu: 30.5 } } } });
+    const { cluster } = await embed(plainJobs, {
+      lanes: { default: { limits: { bytes: 100_000, cpu: 30.5, rows: Number.MAX_VALUE } } },
+    });
     expect(await failureOf(cluster.call('long'))).toMatchObject({ code: 'limit', detail: 'bytes' });
     const page = dashboard({ cluster });
     const ask = (): Promise<Response> => page.fetch(new Request('http://127.0.0.1/ops/api/jobs'));
@@ -222,6 +242,17 @@ describe('A shutdown', () => {
     expect.soft((await page.fetch(new Request('http://127.0.0.1/ops/'))).status).toBe(503);
     await throughout('the download stays open', 2_500, () => !(sending as ServerResponse).req.socket.destroyed);
     expect([(await text(response as IncomingMessage)).length, await shutdown]).toEqual([2e7, true]);
+  });
+
+  it('does not wait for an idle HTTP/2 session over TLS', async () => {
+    const { cluster } = await embed(plainJobs);
+    const [psk, tls] = [Buffer.alloc(32, 1), { ciphers: 'PSK+HIGH', maxVersion: 'TLSv1.2' } as const];
+    const server = http2.createSecureServer({ ...tls, pskCallback: () => psk }, (_, response) => response.end());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const client = { ...tls, pskCallback: () => ({ psk, identity: 'test' }), checkServerIdentity: () => undefined };
+    const session = http2.connect(`https://127.0.0.1:${(server.address() as AddressInfo).port}`, client);
+    await once(session.request().resume(), 'end');
+    expect(await cluster.shutdown({ server, timeout })).toBe(true);
   });
 
   it('stops a request that outlasts its timeout, and can follow one with a wrong option', async () => {

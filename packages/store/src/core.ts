@@ -8,6 +8,7 @@ export * from './lazy/swap.ts';
 export * from './object-ref.ts';
 export * from './objects/object-key.ts';
 export { objectOverhead } from './objects/object-table.ts';
+export * from './objects/sole-refs.ts';
 export * from './owned/arrived.ts';
 export * from './owned/escort.ts';
 export * from './owned/handover.ts';

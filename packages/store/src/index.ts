@@ -77,6 +77,7 @@ export type {
   ObjectTableOptions,
   ObjectTableStats,
 } from './objects/object-table.ts';
+export { passingSole, SoleRefs } from './objects/sole-refs.ts';
 export { ObjectService } from './objects/object-service.ts';
 export type { ObjectServiceOptions } from './objects/object-service.ts';
 export {

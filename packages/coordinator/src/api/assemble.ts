@@ -21,6 +21,7 @@ import { mapItems } from '../operations/map.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
 import { shutdown } from './shutdown.ts';
+import { followSessions } from './http2-sessions.ts';
 
 /** What the methods of a cluster do with its coordinator. */
 export interface Operations {
@@ -98,11 +99,13 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
     send: (name, message) => actors.wake(name, message),
   });
   const { unread, constants } = coordinator;
+  followSessions();
   const children = new Children({
     caller: cluster,
     isLeaving: (name, node) => actors.isLeaving(name, node),
     joining: (kind, key, node) => actors.handle({ kind, key, node, joins: true }),
     refs: unread.hook,
+    drop: async (key) => coordinator.resolver.drop(key, {}),
     clock: seams.clock,
     maxMessage: constants.message,
     maps: coordinator.follower,

@@ -2,6 +2,7 @@ import { isDoneWithin, type Clock } from '@muster/base';
 import type { Server as HttpServer, ServerResponse } from 'node:http';
 import type { Http2ServerResponse, Http2Session } from 'node:http2';
 import { Server, Socket, type AddressInfo } from 'node:net';
+import { sessionsOf } from './http2-sessions.ts';
 
 /** Idle connections are closed after so many milliseconds without a response, since a client that has just got one may ask again. */
 const sweepMs = 1_000;
@@ -31,6 +32,7 @@ export async function drainServer(server: Server, clock: Clock, signal: AbortSig
   if (closeIdle) http.closeIdleConnections = () => {};
   const closed = new Promise((resolve) => void closer.close.call(server, resolve));
   socketsOf(server).forEach(closeSession);
+  for (const session of sessionsOf(server)) session.close();
   let before = sentBytes(socketsOf(server));
   while (!(await isDoneWithin(closed, { ms: sweepMs, clock, signal })) && !signal.aborted) {
     const sockets = socketsOf(server);

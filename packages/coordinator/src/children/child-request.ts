@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { ChildAnswer, ChildBegin, ChildNotice, RowReader, ValueCodec } from '@muster/rexi';
 import { childVerbs } from '@muster/rexi';
-import { forwardHolds } from '@muster/store';
+import { forwardHolds, isObjectRef } from '@muster/store';
 import type { NoticeSource, RequestOptions } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { ChildArgs } from '../request/request-spec.ts';
@@ -118,6 +118,7 @@ export class ChildRequest {
 
   /** This process has decoded the value only to pass it on. Encoding ends its renewal of owned and borrowed objects. */
   #letExpire(value: unknown): void {
+    if (isObjectRef(value)) return; // To read its key would keep its object.
     try {
       this.#codec.snapshot(value);
     } catch {

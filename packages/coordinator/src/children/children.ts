@@ -2,6 +2,7 @@ import type { Clock } from '@muster/base';
 import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
 import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
+import { passingSole } from '@muster/store';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { MapFollower } from '../hub/map-follower.ts';
@@ -25,6 +26,7 @@ export interface ChildrenOptions {
   readonly isLeaving: IsLeaving;
   /** For the objects in values and rows. */
   readonly refs: RefHook;
+  readonly drop: (key: string) => Promise<void>;
   readonly clock: Clock;
   /** Bytes of the largest message. */
   readonly maxMessage: number;
@@ -51,6 +53,7 @@ export class Children {
   /** For jobs of older builds, which take only what fits into one value. */
   readonly #single: ValueCodec;
   readonly #gathered: ValueCodec;
+  readonly #marking: ValueCodec;
   readonly #parents: Parents;
   #waits = 0;
 
@@ -59,10 +62,13 @@ export class Children {
     this.#parents = new Parents(options.isLeaving);
     this.#single = new ValueCodec({ refs: errorHook(options.refs) });
     this.#gathered = gatheredCodec(options.refs);
+    this.#marking = gatheredCodec(passingSole(options.refs));
   }
 
   /** Handles a message of a job. @throws ProtocolError for an invalid message */
   handle(node: ClusterNode, { counter, id, head, body }: Ask): void {
+    // Nobody holds this result any more. If the drop fails, it ends with its session.
+    if (id === 0) return void this.#options.drop(String(this.#single.unpack(head))).catch(() => {});
     // The job has ended or was cancelled, so nobody waits for an answer.
     if (!node.session.casts.has(counter)) return;
     const parent = this.#parents.of(node, counter);
@@ -92,7 +98,7 @@ export class Children {
   #begin(parent: Parent, begin: ChildBegin, args: Uint8Array): Promise<ChildReply> {
     parent.fetches = begin.pieces === true;
     this.#parents.hold(parent, begin.holds);
-    const request = new ChildRequest(begin, this.#codecFor(parent));
+    const request = new ChildRequest(begin, begin.sole === true ? this.#marking : this.#codecFor(parent));
     parent.requests.set(begin.request, request);
     // To confirm the end of a message could cost its actor the process.
     const kin =

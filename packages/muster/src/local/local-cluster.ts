@@ -479,6 +479,7 @@ async function limitArgs(lane: string, limits: NonNullable<LaneOptions['limits']
   // That module loads a whole node.
   const checkLimits: (limits: unknown, whose: string) => void = (await import('@muster/worker')).checkLimits;
   return Object.entries<number | undefined>({ ...limits }).flatMap(([name, most]) => {
+    if (most !== undefined && most > Number.MAX_SAFE_INTEGER) return []; // Infinity means no limit.
     try {
       checkLimits({ [name]: most }, `The lane "${lane}"`);
     } catch (error) {

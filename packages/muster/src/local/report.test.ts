@@ -8,9 +8,11 @@ it('A warning about a queue does not advise giving up a local node', () => {
   expect(warn).toHaveBeenCalledWith({ queue: 'mail', why: 'n1 does not answer.' }, 'away');
 });
 
-it('The crash of an actor reaches a logger, but is not printed', () => {
+it('The crash of an actor reaches a logger, and is printed only if no caller has heard of it', () => {
   const [warn, line] = [vi.fn(), { level: 'warn', msg: 'an actor has crashed' }];
   using printed = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   for (const logger of [undefined, { ...console, warn }]) report(line, logger);
   expect([warn.mock.calls.length, printed.mock.calls.length]).toEqual([1, 0]);
+  report({ ...line, unheard: true }, undefined);
+  expect(printed).toHaveBeenCalledOnce();
 });

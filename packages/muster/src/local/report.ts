@@ -29,7 +29,7 @@ export function report({ level, msg, ...facts }: LogLine, logger: Logger | undef
     // Its stream may have ended before the cluster. That must not crash the service.
   }
   // Its callers get the error, and programs let actors crash on purpose.
-  if (msg === 'an actor has crashed') return;
+  if (msg === 'an actor has crashed' && facts['unheard'] !== true) return;
   if ('queue' in facts) delete facts['stack']; // It is unreadable in one line, and the queue keeps it.
   const details = Object.entries(facts).map(([name, value]) => ` ${name}=${JSON.stringify(value)}`);
   if (isProblem) print(`muster: ${printable(msg + details.join(''))}\n`);

@@ -59,6 +59,8 @@ export interface ChildBegin {
   readonly explain: boolean;
   /** The job fetches large answers in pieces, and reads them with `gatheredCodec`. Absent: an older build. */
   readonly pieces?: boolean | undefined;
+  /** The job reads the mark of sole keys in values and rows. Absent: it expects none, or an older build. */
+  readonly sole?: boolean | undefined;
   /** The job is a message that keeps an actor from handling others. Absent: it is not, or an older build. */
   readonly holds?: HeldActor | undefined;
   /** The texts of the owned and borrowed objects in the arguments. Absent: they have none, or an older build. */

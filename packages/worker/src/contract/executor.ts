@@ -12,6 +12,7 @@ import type { Isolation } from './isolation.ts';
 import type { Capability } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 import type { Report } from '../wire/report.ts';
+import type { SoleKeys } from './sole-keys.ts';
 
 // A job between the agent and an executor:
 //
@@ -166,6 +167,7 @@ export interface ExecutorEvents {
 /** A place where jobs run. */
 export interface Executor {
   readonly id: number;
+  readonly soleKeys?: SoleKeys;
   readonly pid: number | undefined;
   readonly isolation: Isolation;
   /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */

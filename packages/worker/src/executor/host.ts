@@ -1,5 +1,5 @@
 import type { Clock, ValueCodec } from '@muster/rexi';
-import type { Store } from '@muster/store';
+import type { SoleRefs, Store } from '@muster/store';
 import type { MessageContext } from '../job/actor.ts';
 import type { LoadedJob } from '../job/load.ts';
 import type { Holder } from './job-contexts.ts';
@@ -62,6 +62,8 @@ export interface Host {
   /** For snapshots of actors and for their event lists, without a size limit. */
   readonly snapshotCodec: ValueCodec;
   readonly store: Store;
+  /** For results of child jobs. Undefined: the agent is too old, or time is virtual. */
+  readonly soleRefs?: SoleRefs | undefined;
   readonly locals: Locals;
   /** The batch of `rows` may be overwritten after the call. */
   send(word: FromExecutor): void;

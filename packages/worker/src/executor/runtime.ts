@@ -1,7 +1,7 @@
 import { SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { isBatchPart, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
-import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
+import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
+import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type SoleRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
@@ -32,6 +32,7 @@ import { StreamTask } from './tasks/stream-task.ts';
 import type { Turn } from './turn.ts';
 import type { FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
 import type { AsyncResource } from 'node:async_hooks';
+import { childResults } from './child-results.ts';
 
 /** A validation of arguments. The schema's code may be asynchronous and cause uncaught errors. */
 class Validation implements Owner {
@@ -66,6 +67,8 @@ export interface RuntimeOptions {
   readonly sendsLarge?: boolean;
   /** False: the agent lacks the capability `late-work`. */
   readonly allowsLateWork?: boolean;
+  /** Sends a request that arrives even if this process is killed right afterwards. Absent: the agent lacks the capability `sole-keys`. */
+  readonly tell?: ((task: number, operation: string, payload: Uint8Array) => void) | undefined;
   /** The CPU time of the process in ms. Default: the clock's time. */
   readonly cpuMs?: () => number;
   send(message: FromExecutor): void;
@@ -103,6 +106,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly clock: Clock;
   readonly turn: Turn;
   readonly store: Store;
+  readonly soleRefs: SoleRefs | undefined;
   readonly locals: Locals;
   readonly sendsLarge: boolean;
   readonly allowsLateWork: boolean;
@@ -174,6 +178,9 @@ export class Runtime implements Host, Tenants, Crowd {
         return storeCodec(refs, largeLimits);
       },
     });
+    const tell = clock === systemClock ? options.tell : undefined;
+    this.soleRefs =
+      tell && childResults(this.store, (operation, key) => tell(this.#asker?.id ?? 0, operation, Buffer.from(key)));
   }
 
   send(message: FromExecutor): void {

@@ -32,6 +32,7 @@ import { ownTree } from '../watchdog/watchdog.ts';
 import type { FromExecutor, Init, Warning } from '../wire/messages.ts';
 import { announced } from '../wire/messages.ts';
 import { codecsFor } from '../wire/message-codec.ts';
+import { BlockingRequests } from './blocking-requests.ts';
 
 /** Maximum number of unsent bytes before streams are paused. */
 const maxUnsentBytes = 1024 * 1024;
@@ -166,6 +167,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     stopTracking();
     const unkept = anew ? await keep(imprint, entry) : '';
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
+    let blocking: BlockingRequests | undefined;
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
     keepCompiled();
     formatsWritten(); // Reads the environment now, so that no job seems to have read it.
@@ -180,6 +182,9 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
       jobs: table,
       quiet: leftovers,
       lazyValues: lazies,
+      tell: codecs.understands('sole-keys')
+        ? (...request) => void (blocking ??= new BlockingRequests(requestPipe, codecs)).ask(...request)
+        : undefined,
       sendsLarge: codecs.understands('large-values'),
       escapes: codecs.understands('escaped-keys'),
       allowsLateWork: codecs.understands('late-work'),

@@ -10,6 +10,7 @@ import type { LoadedJob } from '../job/load.ts';
 import { GuestRuntime } from './guest-runtime.ts';
 import type { Hold } from './loop-watch.ts';
 import { LoopWatch } from './loop-watch.ts';
+import { SoleKeys } from '../contract/sole-keys.ts';
 
 export interface InlineOptions {
   readonly node: string;
@@ -39,6 +40,7 @@ export class InlineExecutor implements Executor {
   readonly pid: number;
   readonly isolation = 'inline';
   readonly ending: boolean = false;
+  readonly soleKeys: SoleKeys = new SoleKeys();
   readonly #options: InlineOptions;
   readonly #runtime: GuestRuntime;
   readonly #watch: LoopWatch;
@@ -58,6 +60,7 @@ export class InlineExecutor implements Executor {
       clock,
       jobs,
       turn: new Turn(clock),
+      tell: (task, operation, payload) => this.#send({ type: 'request', task, request: 0, operation, payload }),
       send: (message) => this.#send(message),
       congested: (again) => this.#paused !== undefined && this.#paused.push(again) > 0,
       ran: (task, from, to) => this.#watch.ran(task, from, to),
@@ -145,6 +148,8 @@ export class InlineExecutor implements Executor {
   #handle(message: FromExecutor, now: number): void {
     if (message.type === 'warning') return this.#options.warn?.(message.text);
     if (!('task' in message)) return;
+    if (message.type === 'request' && this.soleKeys.handle(message))
+      return this.answer(message.request, true, Buffer.of());
     const running = isEnd(message) ? this.#forget(message.task, now) : this.#running.get(message.task);
     if (running === undefined) {
       if (message.type === 'request') this.answer(message.request, false, jobOver);

@@ -16,6 +16,8 @@ export interface ChildPort {
   readonly argsCodec: ValueCodec;
   /** For options and answers, which may contain many values. */
   readonly codec: ValueCodec;
+  /** Whether `codec` reads the mark of sole keys. */
+  readonly readsSole?: boolean;
   readonly holds: ChildBegin['holds'];
   /** Those of its open requests, which are closed at the job's end. */
   readonly escorts: Set<Escort>;
@@ -87,6 +89,8 @@ export class ChildCall {
       news,
       explain: explain !== undefined,
       pieces: true,
+      // The answer of a quorum may have one reference twice.
+      ...(this.#port.readsSole === true && 'result' in said && this.#target.verb !== 'quorum' && { sole: true }),
       holds: this.#port.holds,
     };
     const body = handOver(() => withConversion(true, () => this.#port.argsCodec.pack(args, 'args')));

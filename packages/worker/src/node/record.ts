@@ -24,6 +24,7 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
   ],
   ['actor-up', ['debug', 'an actor has started']],
   ['actor-crashed', ['warn', 'an actor has crashed']],
+  ['actor-gave-up', ['error', 'an actor has crashed too often, and is not restarted']],
   ['actor-over', ['debug', 'an actor has ended']],
   ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],
   ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],

@@ -25,6 +25,7 @@ import { readEntries } from '../job/job-entries.ts';
 import type { Broken, Capability, Fit, FromExecutor, Init, Loaded, ToExecutor, Warning } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType } from '../wire/message-codec.ts';
+import { SoleKeys } from '../contract/sole-keys.ts';
 
 export interface ExecutorProcessOptions {
   readonly id: number;
@@ -56,6 +57,7 @@ const aborted = 134;
 /** An executor, as seen by its agent: its process, its socket, and the listeners of its tasks. */
 export class ExecutorProcess implements PooledExecutor {
   readonly id: number;
+  readonly soleKeys: SoleKeys = new SoleKeys();
   isolation: Isolation = 'shared';
   used = false;
   steps = 0;
@@ -319,6 +321,7 @@ export class ExecutorProcess implements PooledExecutor {
     // With several jobs, the one that has exceeded the limit is unknown.
     const fault = listeners.length > 1 && typeof this.#fault === 'object' ? 'died' : this.#fault;
     for (const events of listeners) events.exited(cause, fault);
+    this.soleKeys.dropAll();
     this.#keeper.gone(cause);
   }
 
@@ -346,6 +349,8 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'stray') return this.#handleStray(message.runs);
     if (message.type === 'warning') return this.#warn?.(message);
     if (message.type === 'answered') this.#keeper.delayed('asks');
+    if (message.type === 'request' && this.soleKeys.handle(message))
+      return this.answer(message.request, true, Buffer.of());
     // Its answer may fill the socket, so a recall must come first.
     if (message.type === 'request') this.#keeper.delayed('asks');
     const events = this.#events.get(message.task);

@@ -30,6 +30,7 @@ const capabilities: Readonly<
     | 'batches'
     | 'reports'
     | 'queue-children'
+    | 'sole-keys'
     | 'large-values'
     | 'ahead',
     string
@@ -49,6 +50,7 @@ const capabilities: Readonly<
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
   'large-values':
     'Both sides accept arguments and results that are as large as objects. The agent reads `soleMark` in `keys`.',
+  'sole-keys': 'The agent knows the requests of `SoleOperation`.',
   'queue-children': 'The executor reads `ofQueue` in `run`.',
   ahead:
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',

@@ -23,6 +23,7 @@ import type { ActorRules } from '../../contract/actor-rules.ts';
 import { hasSnapshots } from '../../contract/actor-rules.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
+import { remindOf } from '../../contract/orders.ts';
 
 // An actor from its first message to its end:
 //
@@ -32,6 +33,8 @@ import { Watchers } from './watchers.ts';
 //   #run        gives a message its turn, through `Persistence`, which has the snapshot or the log
 //   #crashed    tells the `Watchers`, while the supervisor starts the next run
 //   #ended      follows the last run, once its state is stored
+
+const ofLink = 'the linked actor';
 
 export interface LiveActorOptions extends ActorsOptions {
   readonly kind: string;
@@ -70,6 +73,8 @@ export class LiveActor {
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
+  /** No caller, watcher or link has learned of that crash. */
+  #isUnheard = false;
   /** The error after which its supervisor has given up. */
   #fatal: Crash | undefined;
   readonly #alarm: Alarm;
@@ -245,7 +250,7 @@ export class LiveActor {
       instance?.tell(this.#options.nextTask(), other, (cause) => this.#crash(instance, cause));
     else if (isEarly) return;
     else if (other.reason === 'crashed' && instance !== undefined)
-      this.#crash(instance, `the linked actor ${nameOf(other)} crashed: ${other.cause}`);
+      this.#crash(instance, `${ofLink} ${nameOf(other)} crashed: ${other.cause}`);
     else this.#perform(this.#core.end('linked', this.#now));
   }
 
@@ -418,10 +423,12 @@ export class LiveActor {
 
   #crashed(cause: string): void {
     const isNews = this.#core.phase !== 'restarting';
+    const hasCaller = this.#running().some(({ entry }) => entry.name !== remindOf(this.#options.kind));
+    if (isNews) this.#isUnheard = !hasCaller && this.#watchers.isEmpty && !cause.startsWith(ofLink);
     this.#perform(this.#core.crashed(cause));
     if (!isNews) return;
     this.#lastCrash = cause;
-    this.#options.note('actor-crashed', { actor: this.name, cause });
+    this.#options.note('actor-crashed', { actor: this.name, cause, ...(this.#isUnheard && { unheard: true }) });
     // A linked actor acts on this, so it waits for the log like any other output.
     const tell = this.#watchers.take(true);
     this.#persistence.whenSaved(() => tell({ reason: 'crashed', cause }));
@@ -438,6 +445,7 @@ export class LiveActor {
     const cause = (shortage ?? error)?.text;
     if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
     else this.#tellEnd(this.#why);
+    if (end.why === 'gave-up' && this.#isUnheard) this.#options.note('actor-gave-up', { actor: this.name, cause });
     this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
     this.#notifyExit();
     this.#perform(this.#core.over(cause, this.#now, shortage !== undefined));

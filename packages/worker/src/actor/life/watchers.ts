@@ -24,6 +24,10 @@ export class Watchers {
     return watcher;
   }
 
+  get isEmpty(): boolean {
+    return this.#all.size === 0;
+  }
+
   get areLinks(): boolean {
     return [...this.#all.values()].some(({ linkedTo }) => linkedTo !== undefined);
   }

@@ -1,7 +1,7 @@
 import type { ChildBegin, RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
-import { holdingHook, refHook } from '@muster/store';
+import { holdingHook, refHook, soleMark } from '@muster/store';
 import type { HostedTask } from '../host.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 
@@ -22,12 +22,14 @@ export class TaskCluster {
     const { host, context } = task;
     const refs: RefHook = {
       ...refHook(host.store),
-      decode: (key) => host.store.ref(key),
+      decode: (key) =>
+        host.soleRefs && key.startsWith(soleMark) ? host.soleRefs.hook.decode(key) : host.store.ref(key),
     };
     const holding = holdingHook(refs, (held) => this.#held.push(held));
     this.cluster = new JobCluster({
       argsCodec: new ValueCodec({ refs: errorHook(holding), limits: host.sendsLarge ? largeLimits : {} }),
       codec: gatheredCodec(holding),
+      readsSole: host.soleRefs !== undefined,
       holds: heldBy(task),
       escorts: this.#escorts,
       ask: (operation, payload) =>

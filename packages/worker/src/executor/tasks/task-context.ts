@@ -2,6 +2,7 @@ import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
 import type { MessageContext } from '../../job/actor.ts';
+import { SoleRefs, type ObjectRef } from '@muster/store';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
@@ -55,6 +56,7 @@ export class TaskContext implements MessageContext<unknown> {
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
   #store: JobStore | undefined;
+  #stored: SoleRefs | undefined;
   #tmpDir: string | undefined;
   #cluster: TaskCluster | undefined;
 
@@ -140,9 +142,20 @@ export class TaskContext implements MessageContext<unknown> {
   get store(): JobStore {
     const { host } = this.#task;
     return (this.#store ??= {
-      put: async (value) => host.as(this.#task, () => host.store.put(value)),
+      put: async (value) => host.as(this.#task, () => host.store.put(value)).then((ref) => this.#collectable(ref)),
       ref: (from) => host.store.ref(from),
     });
+  }
+
+  /** A job that runs for long would otherwise keep all that it has put. */
+  #collectable<T>(ref: ObjectRef<T>): ObjectRef<T> {
+    const task = this.#task;
+    if (task.host.soleRefs === undefined) return ref;
+    this.#stored ??= new SoleRefs(task.host.store, true, {
+      collected: (key) =>
+        void (task.state === 'open' && task.host.ask(task, 'evict', Buffer.from(key)).catch(() => {})),
+    });
+    return this.#stored.ref(ref.key) as ObjectRef<T>;
   }
 
   get cluster(): JobContext['cluster'] {

@@ -1,16 +1,17 @@
 import type { AskAnswer, Message } from '@muster/rexi';
-import { ClusterError, guard, largeLimits, valueLimits } from '@muster/rexi';
+import { ClusterError, guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/pieces.ts';
 import { joinAsk, splitAsk } from '../../nested/pieces.ts';
 import type { AskOperation } from '../../nested/child-call.ts';
 import type { Job } from './job.ts';
+import { soleKeyOf } from '../../contract/sole-keys.ts';
 
 export interface AsksOptions {
   /** Why the job's coordinator does not support requests of jobs. Undefined: it does. */
   readonly refusal: (job: Job) => ClusterError | undefined;
   /** Sends in the job's session. @throws ClusterError `not_serializable` for a message that is too large. */
-  readonly send: (job: Job, message: Message) => void;
+  readonly send: (job: Pick<Job, 'session'>, message: Message) => void;
   /** The job starts to wait, and others may use its slot. @throws ClusterError `overloaded` */
   readonly suspend: (job: Job) => void;
   /** Resolves when the job has its slot again, or has ended. */
@@ -28,11 +29,12 @@ interface Open {
 
 /** A job starts or stops waiting for a cluster that it has connected to itself. */
 type WaitOperation = 'wait' | 'go-on';
+type Operation = AskOperation | WaitOperation | 'sole';
 
-const operations: ReadonlySet<string> = new Set<AskOperation | WaitOperation>(['ask', 'ask-aside', 'wait', 'go-on']);
+const operations: ReadonlySet<string> = new Set<Operation>(['ask', 'ask-aside', 'wait', 'go-on', 'sole']);
 
 /** Whether the operation belongs to requests of jobs, not to objects. */
-export function isAsk(operation: string): operation is AskOperation | WaitOperation {
+export function isAsk(operation: string): operation is Operation {
   return operations.has(operation);
 }
 
@@ -49,8 +51,9 @@ export class Asks {
   }
 
   /** @throws BadWord for an invalid message, after which the executor is killed. */
-  ask(job: Job, operation: AskOperation | WaitOperation, payload: Uint8Array): Promise<Uint8Array> {
+  ask(job: Job, operation: Operation, payload: Uint8Array): Promise<Uint8Array> {
     if (operation === 'wait' || operation === 'go-on') return this.#wait(job, operation);
+    if (operation === 'sole') return this.#holdSole(job, soleKeyOf(payload));
     const frame = read(payload);
     return new Promise((resolve, reject) => {
       try {
@@ -60,6 +63,14 @@ export class Asks {
         reject(error);
       }
     });
+  }
+
+  /** The object may be on another node, where only the coordinator can drop it. */
+  async #holdSole({ executor, session, counter }: Job, key: string): Promise<Uint8Array> {
+    executor?.soleKeys?.add(key, () =>
+      this.#options.send({ session }, { type: 'ask', counter, id: 0, head: plain.pack(key), body: nothing }),
+    );
+    return nothing;
   }
 
   async #wait(job: Job, operation: WaitOperation): Promise<Uint8Array> {
@@ -122,6 +133,7 @@ export class Asks {
   }
 }
 
+const plain = new ValueCodec();
 const nothing = new Uint8Array(0);
 
 function read(payload: Uint8Array): AskFrame {

@@ -1,10 +1,28 @@
 import type { RefHook } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import type { Resolver } from '@muster/store';
-import { looksLikeObjectKey, maxKeyBytes, ObjectRef, refHook, soleMark } from '@muster/store';
+import { ObjectRef, refHook, type Resolver } from '../object-ref.ts';
+import { looksLikeObjectKey, maxKeyBytes, soleMark } from './object-key.ts';
 
 /** A packed reference has at most so many bytes. */
 const maxPacked = maxKeyBytes + 32;
+
+/** Hears what becomes of references. Each is exposed or collected at most once. */
+interface SoleListener {
+  made?(key: string): void;
+  exposed?(key: string): void;
+  /** Replaces the resolver's `drop`. */
+  collected(key: string): void;
+}
+
+const made = new WeakSet<object>();
+
+/** For a process that passes references on without keeping them: sole ones keep their mark. */
+export function passingSole(refs: RefHook): RefHook {
+  return {
+    ...refs,
+    encode: (value) => (made.has(value as object) ? soleMark + (value as ObjectRef).key : refs.encode(value)),
+  };
+}
 
 /**
  * References to objects whose key nobody else knows. Such an object is dropped when its reference is collected. Whatever sends, stores or
@@ -17,15 +35,19 @@ export class SoleRefs {
   readonly #registry: FinalizationRegistry<string> | undefined;
   /** A reference must outlive its calls, also if its holder awaits only them. */
   readonly #calling: Map<Promise<unknown>, Resolver> = new Map();
+  readonly #listener: SoleListener | undefined;
   readonly #dropping: ValueCodec;
 
   /** `collects`: false under virtual time, where the garbage collector would make runs differ. */
-  constructor(resolver: Resolver, collects: boolean) {
+  constructor(resolver: Resolver, collects: boolean, listener?: SoleListener) {
     const refs = refHook(resolver);
     // If that fails, the object ends with its session.
     const drop = (key: string): void => void resolver.drop(key, {}).catch(() => {});
     this.#resolver = resolver;
-    this.#registry = collects ? new FinalizationRegistry(drop) : undefined;
+    this.#listener = listener;
+    this.#registry = collects
+      ? new FinalizationRegistry(listener ? (key) => listener.collected(key) : drop)
+      : undefined;
     this.hook = { ...refs, decode: (text) => (isMarked(text) ? this.ref(text.slice(1)) : refs.decode(text)) };
     this.#dropping = new ValueCodec({ refs: { ...refs, decode: (text) => isMarked(text) && drop(text.slice(1)) } });
   }
@@ -37,7 +59,9 @@ export class SoleRefs {
       this.#calling.set(call, own);
       return call.finally(() => this.#calling.delete(call));
     };
-    const exposed = (): void => void this.#registry?.unregister(own);
+    const exposed = (): void => {
+      if (this.#registry?.unregister(own) === true) this.#listener?.exposed?.(key);
+    };
     const own: Resolver = {
       get: (_, options) => during(resolver.get(key, options)),
       exists: (_, options) => during(resolver.exists(key, options)),
@@ -46,7 +70,10 @@ export class SoleRefs {
       exposed,
     };
     this.#registry?.register(own, key, own);
-    return new ObjectRef(key, own);
+    if (this.#registry !== undefined) this.#listener?.made?.(key);
+    const ref = new ObjectRef(key, own);
+    made.add(ref);
+    return ref;
   }
 
   /** Nobody will read this reply, because its request has ended or another attempt has won. */
