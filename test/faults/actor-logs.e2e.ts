@@ -26,7 +26,7 @@ async function kill(node: Worker): Promise<void> {
 
 const add = (cluster: Cluster) => cluster.actor('quietAccount', 'ada').call('add', {});
 
-it('An operator moves the logs of a node whose --logs has changed, and the old store is refused from then on', async () => {
+it('A node brings its logs to a new store, or an operator moves them, and the old store is refused from then on', async () => {
   const [old, next] = [join(lab.dir, 'data-m/logs'), join(lab.dir, 'elsewhere')];
   const start = async (logs?: string) => {
     const node = await lab.node('m', { jobs, args: logs === undefined ? [] : ['--logs', logs] });
@@ -37,16 +37,14 @@ it('An operator moves the logs of a node whose --logs has changed, and the old s
   expect(await actors(['move', old, next])).toMatch(/^2 .*Stop it first/);
   await kill(first.node);
 
-  const early = await start(next);
-  expect(await failureOf(add(early.cluster))).toMatchObject({
-    code: 'unavailable',
-    message: expect.stringContaining('--logs has changed') as string,
-  });
-  await kill(early.node);
   expect(await actors(['move', old, next])).toMatch(/^0 Moved the logs of 1 actor\./);
   const moved = await start(next);
   expect(await add(moved.cluster)).toBe(2);
   await kill(moved.node);
+  const brought = await start(join(lab.dir, 'third'));
+  expect(await add(brought.cluster)).toBe(3);
+  expect(await actors(['rebalance'], brought.node)).toMatch(/^0 Moved the logs of 0 actors/);
+  await kill(brought.node);
 
   const back = await start();
   expect(await failureOf(add(back.cluster))).toMatchObject({

@@ -20,6 +20,7 @@ export const capabilities: Readonly<
     | 'escaped-keys'
     | 'idempotency-keys'
     | 'actor-homes'
+    | 'log-batches'
     | 'stored-shards'
     | 'batches'
     | 'attempt-facts'
@@ -44,6 +45,7 @@ export const capabilities: Readonly<
     'Reads values with the header `13`: keys that begin with U+FEFF, and `__proto__` in a Map (section 5).',
   'idempotency-keys': 'Reads `idempotencyKey` in the part of a message to an actor (section 4.5).',
   'actor-homes': 'Keeps or carries the roster of the nodes that hold logs of durable actors (section 4.5).',
+  'log-batches': 'Moves many logs with one order, and keeps `moves` and `address` in the roster (section 4.5).',
   'stored-shards': 'Keeps a shard map, and refuses casts for replicas that it does not have whole (section 4.8).',
   batches: 'Runs a function for each item of a batch (section 4.9).',
   'attempt-facts': 'Says, or records, which kills are timeouts and which casts are retries: `overdue`, `recast`.',

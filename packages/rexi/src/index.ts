@@ -168,7 +168,7 @@ export type { WsLimits } from './transport/ws-limits.ts';
 export { writeAtOnce } from './transport/fast/write-at-once.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
-export { changeRoster, digestOfRoster, isRoster, mergeRosters } from './roster.ts';
+export { changeRoster, digestOfRoster, isRoster, mergeRosters, sharedStoreOf } from './roster.ts';
 export type { Roster, RosterEntry } from './roster.ts';
 export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './parts/queued-part.ts';
 export type { Queued, QueuedPart } from './parts/queued-part.ts';

@@ -13,6 +13,10 @@ export interface RosterEntry {
   readonly state: (typeof states)[number];
   /** The kinds of actors whose logs it may have, sorted. Empty unless it `holds`. */
   readonly kinds: readonly string[];
+  /** Grows when logs have left the store or arrived there. A store that has counted fewer is an older copy of itself. */
+  readonly moves?: number;
+  /** Where a service has reached the node, so that one that does not list it can find out whether it lives. */
+  readonly address?: string;
 }
 
 /**
@@ -45,26 +49,30 @@ export function mergeRosters(one: Roster, other: Roster): Roster {
 /** The roster after a change; kinds are added. Returns the same roster if it says so already, or if the store was given up. */
 export function changeRoster(roster: Roster, change: Omit<RosterEntry, 'generation'>): Roster {
   const known = roster.find((entry) => entry.store === change.store);
-  const isSame = known?.state === change.state && known.node === change.node;
+  const isSame =
+    known?.state === change.state &&
+    known.node === change.node &&
+    (['moves', 'address'] as const).every((field) => (change[field] ?? known[field]) === known[field]);
   if (known?.state === 'given-up' || (isSame && change.kinds.every((kind) => known.kinds.includes(kind))))
     return roster;
   const generation = roster.reduce((max, entry) => Math.max(max, entry.generation), 0) + 1;
   return mergeRosters(roster, [{ ...change, generation }]);
 }
 
-const digests: WeakMap<Roster, string> = new WeakMap();
+/** The `store` of an entry which says that the node uses a shared store, while others still have logs of their own. */
+export function sharedStoreOf(node: string): string {
+  return `shared/${node}`;
+}
 
-/** Equal for equal rosters, so that they need not travel. */
-export function digestOfRoster(roster: Roster): string {
-  const fields = ({ store, node, generation, state, kinds }: RosterEntry): unknown => [
-    store,
-    node,
-    generation,
-    state,
-    kinds,
-  ];
-  const digest = digests.get(roster) ?? hash('sha256', JSON.stringify(roster.map(fields)), 'base64');
-  digests.set(roster, digest);
+const digests = { whole: new WeakMap<Roster, string>(), short: new WeakMap<Roster, string>() };
+
+/** Equal for equal rosters, so that they need not travel. `isWhole`: false for a peer that drops `moves` and `address`. */
+export function digestOfRoster(roster: Roster, isWhole: boolean = true): string {
+  const fields = ({ store, node, generation, state, kinds, moves = 0, address = '' }: RosterEntry): unknown =>
+    [store, node, generation, state, kinds].concat(isWhole ? [moves, address] : []);
+  const known = isWhole ? digests.whole : digests.short;
+  const digest = known.get(roster) ?? hash('sha256', JSON.stringify(roster.map(fields)), 'base64');
+  known.set(roster, digest);
   return digest;
 }
 
@@ -73,17 +81,26 @@ export function isRoster(value: unknown): value is Roster {
 }
 
 function isEntry(value: unknown): boolean {
-  const { store, node, generation, state, kinds } = (isObject(value) ? value : {}) as Partial<RosterEntry>;
+  const {
+    store,
+    node,
+    generation,
+    state,
+    kinds,
+    moves = 0,
+    address = '',
+  } = (isObject(value) ? value : {}) as Partial<RosterEntry>;
   const isNamed =
-    Array.isArray(kinds) && [store, node, ...(kinds as unknown[])].every((name) => typeof name === 'string');
-  return isNamed && isInteger(generation) && states.some((known) => known === state);
+    Array.isArray(kinds) && [store, node, address, ...(kinds as unknown[])].every((name) => typeof name === 'string');
+  return isNamed && isInteger(generation) && isInteger(moves) && states.some((known) => known === state);
 }
 
 /** Two coordinators may each add a kind at the same time. */
 function mergeEntries(a: RosterEntry, b: RosterEntry): RosterEntry {
-  const { store, node, generation, state } = compare(a, b) > 0 ? a : b;
+  const { store, node, generation, state, address = a.address ?? b.address } = compare(a, b) > 0 ? a : b;
   const kinds = state === 'holds' ? [...new Set([...a.kinds, ...b.kinds])].sort() : [];
-  return { store, node, generation, state, kinds };
+  const moves = Math.max(a.moves ?? 0, b.moves ?? 0);
+  return { store, node, generation, state, kinds, ...(moves > 0 && { moves }), ...(address && { address }) };
 }
 
 function compare(a: RosterEntry, b: RosterEntry): number {
@@ -91,7 +108,8 @@ function compare(a: RosterEntry, b: RosterEntry): number {
     Number(a.state === 'given-up') - Number(b.state === 'given-up') ||
     a.generation - b.generation ||
     states.indexOf(a.state) - states.indexOf(b.state) ||
-    compareTexts(a.node, b.node)
+    compareTexts(a.node, b.node) ||
+    compareTexts(a.address ?? '', b.address ?? '')
   );
 }
 

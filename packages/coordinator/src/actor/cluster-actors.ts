@@ -1,3 +1,4 @@
+import type { Clock } from '@muster/base';
 import { badOptions, ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
@@ -12,11 +13,14 @@ import { Homes } from './placement/homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
 import { linkOf } from './link.ts';
 import type { LogAnswer } from './placement/log-answer.ts';
+import { LogMoves } from './placement/log-moves.ts';
 import { monitorOf } from './monitor.ts';
 import type { Rosters, RostersOptions } from './placement/rosters.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
-export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience'> {
+export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience' | 'lives'> {
+  /** Default: the system's. */
+  readonly clock?: Clock;
   readonly nodes: () => ActorHosts;
   readonly codec: () => ValueCodec;
   readonly value: (job: string, args: unknown, options: ActorCallOptions, target: RequestTarget) => Promise<unknown>;
@@ -55,6 +59,7 @@ const linked: ReadonlySet<string> = new Set(['up', 'suspect', 'draining']);
 
 /** Sends messages to the actors of the cluster. */
 export class ClusterActors {
+  readonly logMoves: LogMoves;
   readonly #options: ClusterActorsOptions;
   readonly #homes: Homes = new Homes();
   /** Where actors live, for one version of the nodes. */
@@ -69,6 +74,7 @@ export class ClusterActors {
 
   constructor(options: ClusterActorsOptions) {
     this.#options = options;
+    const journey = (): string => options.journey?.() ?? '';
     this.#holders = new Holders({
       ...options,
       nodes: () => options.nodes().all,
@@ -78,9 +84,10 @@ export class ClusterActors {
         const timeout = !isUp && (order === 'where' || order === 'roster') ? patience : workMs;
         return (await options.value(`${name.kind}.$${order}`, args, { timeout }, target)) as LogAnswer;
       },
-      journey: () => options.journey?.() ?? '',
+      journey,
       found: (name, node) => this.#homes.claimed(actorOf(name), node),
     });
+    this.logMoves = new LogMoves(this.#holders, journey, options.clock);
   }
 
   get rosters(): Rosters {
@@ -89,8 +96,16 @@ export class ClusterActors {
 
   /** The state of a node has changed. If it drains, logs of durable actors that only it has go to other nodes. */
   changed(node: ActorHost): void {
-    if (node.state === 'draining') void this.#holders.drained(node).catch(nothing);
-    else if (node.state === 'up') this.rosters.joined(node);
+    if (node.state === 'draining') void this.logMoves.drain(node).catch(nothing);
+    else if (node.state === 'up') this.#joined(node);
+  }
+
+  /** Actors whose logs are shared spread out again. */
+  #joined(node: ActorHost): void {
+    const { rosters } = this;
+    rosters.joined(node);
+    if (rosters.entries.length > 0)
+      this.#homes.unclaimAll(rosters.nodes.flatMap((each) => (rosters.storeOf(each).isShared ? each.name : [])));
   }
 
   /** @throws ClusterError `bad_options` */

@@ -1,7 +1,8 @@
 // `Cluster` gets these parts and imports only their types, so that a process loads their code when it first connects.
 import { Queues } from '@muster/queue/client';
 import type { EventEmitter } from 'node:events';
-import { rostersOf } from '../actor/placement/log-keepers.ts';
+import { lifeCheck } from '../actor/placement/life-check.ts';
+import { logMovesOf, rostersOf } from '../actor/placement/log-keepers.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { PlainActor } from '../actor/typed-actor.ts';
 import { WakeUps } from '../actor/wake-ups.ts';
@@ -81,6 +82,8 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   });
   const { giveUpActorsAfter: ms } = options;
   const actors = new ClusterActors({
+    clock: seams.clock,
+    lives: lifeCheck(seams.clock, (node, address) => coordinator.current().knock(node, address)),
     isFixed: !isNodeSource(options.nodes),
     patience: ms === undefined ? undefined : { ms, now: () => seams.clock.now() },
     nodes: () => coordinator.current().members,
@@ -91,6 +94,7 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   });
   coordinatorOf.set(cluster, coordinator);
   rostersOf.set(cluster, actors.rosters);
+  logMovesOf.set(cluster, actors.logMoves);
   const wakeUps = new WakeUps({
     clock: seams.clock,
     ask: (node) =>

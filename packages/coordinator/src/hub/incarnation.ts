@@ -108,6 +108,8 @@ export class Incarnation {
   readonly release: IncarnationOptions['release'];
   readonly guardian: Guardianship;
   readonly members: Members;
+  /** Resolves if this node, which need not be a member, completes a handshake at this address. */
+  readonly knock: (node: string, address: string) => Promise<void>;
   /** The error that ended this incarnation. Undefined: it is running. */
   over: ClusterError | undefined;
   readonly windows: WindowBudget;
@@ -154,6 +156,10 @@ export class Incarnation {
       spawn,
       fenced: (why, error) => this.#over(error, () => fenced(why), options.next),
     });
+    this.knock = async (expect, address) => {
+      const link = await options.transport.dial(address, { identity, secret, expect, timeout: constants.connect });
+      link.abort('the service has only checked that the node lives');
+    };
     this.members = this.#newMembers(options);
     this.members.take(options.list);
     this.#isSetUp = true;

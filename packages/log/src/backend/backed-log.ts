@@ -28,6 +28,8 @@ export class BackedLog implements Log {
   readonly #appends: Appends;
   readonly #closing: AbortController = new AbortController();
   #closed: Promise<void> | undefined;
+  /** The calls and followers that a close must end. Without any, it saves the cost of an error. */
+  #waiters = 0;
 
   constructor(options: BackedLogOptions) {
     this.name = options.log;
@@ -100,6 +102,7 @@ export class BackedLog implements Log {
     const signals = [this.#closing.signal, options.signal, refusal.signal];
     let isChecked = (options.after ?? 0) === 0;
     let attempt = 0;
+    this.#waiters += 1;
     try {
       for (;;) {
         const rung = bell.next();
@@ -117,6 +120,7 @@ export class BackedLog implements Log {
         }
       }
     } finally {
+      this.#waiters -= 1;
       stop();
     }
   }
@@ -133,7 +137,7 @@ export class BackedLog implements Log {
 
   close(): Promise<void> {
     this.#closed ??= this.#appends.settle().then(() => {
-      this.#closing.abort(new LogError('closed', { log: this.name }));
+      if (this.#waiters > 0) this.#closing.abort(new LogError('closed', { log: this.name }));
       this.#options.closed();
     });
     return this.#closed;
@@ -191,6 +195,7 @@ export class BackedLog implements Log {
   async #call<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#refuseClosed();
     const over = this.#options.begin();
+    this.#waiters += 1;
     try {
       const { clock, timeout, errorOf, reads: answers } = this.#options;
       return await patiently(counted(work, answers), {
@@ -201,6 +206,7 @@ export class BackedLog implements Log {
         signals: [this.#closing.signal, signal],
       });
     } finally {
+      this.#waiters -= 1;
       over();
     }
   }

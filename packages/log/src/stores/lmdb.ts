@@ -68,7 +68,7 @@ export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
     await recover(directory, lmdb);
     const backend = alone ? await WriteAhead.open(directory, { database: lmdb, clock, fsync }) : lmdb;
     const logs = new BackedLogs({ ...options, name, reach: 'machine', backend });
-    return Object.assign(logs, { names: () => backend.names() });
+    return Object.assign(logs, { names: () => backend.names(), has: (log: string) => backend.has(log) });
   } catch (cause) {
     leave?.();
     await connection?.close();
@@ -114,6 +114,10 @@ class LmdbBackend implements LateBackend {
   names(): string[] {
     const ends = this.#current().getRange({ start: ['end'], end: ['ene'] });
     return Array.from(ends, ({ key, value }) => nameOf((key as string[])[1] as string, value));
+  }
+
+  has(log: string): boolean {
+    return this.#current().doesExist(['end', keyOf(log)]);
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {

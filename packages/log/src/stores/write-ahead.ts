@@ -11,6 +11,8 @@ import { AheadFile, unpackFrames, type Frame } from './ahead-file.ts';
 /** A database that takes records of many logs at once. */
 export interface LateBackend extends LogBackend {
   names(): string[];
+  /** Whether `names` has this log. */
+  has(log: string): boolean;
   /** @throws LogError if the file is gone, so that new entries would be lost at the close */
   checkFile(): void;
   /** Then another store may have the directory, and the files in front of the database. */
@@ -152,6 +154,10 @@ export class WriteAhead implements LogBackend {
 
   names(): string[] {
     return [...new Set([...this.#database.names(), ...this.#ends.keys()])].sort();
+  }
+
+  has(log: string): boolean {
+    return this.#ends.has(log) || this.#database.has(log);
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {

@@ -58,7 +58,13 @@ export class Actors implements HandOver {
       const durable = kinds();
       for (const actor of this.#live.values()) if (durable.has(actor.info.kind)) void actor.end('moved');
     };
-    this.#logOrders = new LogOrders({ ...options, end, endAll, kinds });
+    const isBusy = (actor: string): boolean => {
+      const { waiting = 0, running = 0 } = this.#live.get(actor)?.info ?? {};
+      return waiting + running > 0;
+    };
+    options.logs.bringAlong();
+    const notice = (order: string, actor: string): void => this.#lives.notice(order, actor);
+    this.#logOrders = new LogOrders({ ...options, end, endAll, kinds, isBusy, notice });
     this.#lives = new Lives({ ...options, now: options.wallClock, isLive: (actor) => this.#live.has(actor) });
   }
 
@@ -190,7 +196,7 @@ export class Actors implements HandOver {
   }
 
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
-  async handOver({ deadline, late }: Draining): Promise<void> {
+  async handOver({ deadline, late, quiet }: Draining): Promise<void> {
     // Logs move a few at a time, so all actors must get ready at once. If nobody takes the logs, messages have the whole time.
     this.#wanted = (): void => {
       this.#wanted = undefined;
@@ -202,7 +208,7 @@ export class Actors implements HandOver {
     for (const signal of [late, deadline])
       onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline ? 'over' : 'late')));
     await this.close();
-    await this.#logOrders.givenAway(deadline);
+    await this.#logOrders.givenAway(deadline, quiet);
   }
 
   /** Ends all actors with their `terminate`. Resolves when none is left. */
@@ -220,7 +226,6 @@ export class Actors implements HandOver {
     if (order === 'list')
       return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
     if (order === 'read') return this.#read(job, role, key, listener);
-    this.#lives.notice(role, key);
     if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
     if (order === 'link') return this.#link(job, role, key, told);
     const actor = this.#live.get(`${kind}/${key}`);
@@ -229,7 +234,8 @@ export class Actors implements HandOver {
       return told({ reason: 'told' });
     }
     // A durable actor lives where its log is, which need not be its home.
-    if (order === 'vacate' && role.rules.durable) return told({ reason: 'none' });
+    const stays = order === 'vacate' || (order === 'move' && !this.#options.logs.isShared);
+    if (stays && role.rules.durable) return told({ reason: 'none' });
     const ends = order === 'move' || order === 'vacate';
     // It may still be trying to store its last snapshot.
     if (ends && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));

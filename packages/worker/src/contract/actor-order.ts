@@ -1,4 +1,4 @@
-const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', 'held'] as const;
+const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', 'held', 'batch'] as const;
 
 /** All requests about an actor that its node handles itself. */
 export const actorOrders: readonly ActorOrder[] = [
@@ -33,6 +33,7 @@ export const actorOrders: readonly ActorOrder[] = [
  * - `give` ends the actor, and is answered with entries of its log. `take` gives them to another node, in order. `gone`
  *   removes the log where it was.
  * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
+ * - `batch` is one step of a move for many logs.
  */
 export type ActorOrder = 'down' | 'move' | 'vacate' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | LogOrder;
 

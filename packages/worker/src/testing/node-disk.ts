@@ -7,9 +7,12 @@ import { overriding } from './fragile-logs.ts';
 export class NodeDisk {
   /** Replace it, and the node's next process finds another store. */
   logs: LogStore = NodeDisk.emptyLogs();
+  /** The store that it has had before, if that is still there. */
+  earlier: LogStore | undefined;
   readonly memory: StoreMemory = {
     read: async () => this.#used,
     write: async (store) => void (this.#used = store),
+    earlier: async () => this.earlier,
     isUnused: () => false,
   };
   #used: string | undefined;

@@ -1,10 +1,10 @@
 import { ClusterError } from '@muster/base';
 import type { ActorHost, ActorName } from './actor-place.ts';
-import { hasActors, hasKind, homeOf, kindsOf, mayRun } from './actor-place.ts';
+import { hasKind, homeOf, mayRun } from './actor-place.ts';
 import { expectOne, hasNoCopies, outdatedOf } from './left-copies.ts';
 import type { AskAboutLog, Heard, LogAnswer } from './log-answer.ts';
-import { knowsRosters, noActor } from './log-answer.ts';
-import { inDoubt } from './missing-logs.ts';
+import { knowsRosters, nameOf } from './log-answer.ts';
+import { hasNoLogs, inDoubt } from './missing-logs.ts';
 import type { RostersOptions } from './rosters.ts';
 import { Rosters } from './rosters.ts';
 
@@ -13,6 +13,7 @@ import { Rosters } from './rosters.ts';
 //   actor-place.ts    chooses a node for its key
 //   homes.ts          remembers where it was found
 //   Holders           searches for a log that only one node has, and moves it
+//   log-moves.ts      moves many logs: in a drain, and to spread them out
 //   rosters.ts        knows which nodes hold such logs
 //   missing-logs.ts   decides whether a log that was not found may begin anew
 //   left-copies.ts    decides about the copies that an interrupted move has left
@@ -26,10 +27,12 @@ export interface HoldersOptions extends RostersOptions {
   readonly journey: () => string;
 }
 
-/** Logs that are moved at a time. */
-const maxMoves = 8;
-/** How often the logs of a draining node are gone through while some of them fail to move. */
-const maxPasses = 3;
+interface MoveTerms {
+  readonly ticket: number | undefined;
+  /** An actor that has messages stays. */
+  readonly ifIdle?: boolean;
+}
+
 /** How often all nodes are asked for one log, while their answers are outdated by what others do. */
 const maxRounds = 8;
 
@@ -47,14 +50,14 @@ export class Holders {
   readonly #options: HoldersOptions;
   /** Messages to one actor share a search. */
   readonly #searches: Map<string, Promise<string>> = new Map();
-  /** Nodes whose store was given up, as far as they have answered. */
-  readonly #givenUp: WeakSet<ActorHost> = new WeakSet();
+  /** The moves that searches wait for, by actor. */
+  readonly #moves: Map<string, Promise<unknown>> = new Map();
 
   constructor(options: HoldersOptions) {
     this.#options = options;
     this.rosters = new Rosters({
       ...options,
-      ask: (...asked) => this.#ask(...asked),
+      ask: (...asked) => this.ask(...asked),
       departed: (actors) => void this.#sweep(actors).catch(() => undefined),
     });
   }
@@ -69,58 +72,25 @@ export class Holders {
     return search;
   }
 
-  /** A node drains: all of its logs are moved, and the others forget it. Logs that cannot be moved stay there. */
-  async drained(node: ActorHost): Promise<void> {
-    const isNew = knowsRosters(node);
-    if (!hasActors(node) && !this.rosters.entries.some((entry) => entry.node === node.name)) return;
-    let outcome = await this.#moveAll(node);
-    for (let pass = 1; node.state === 'draining'; outcome = await this.#moveAll(node))
-      if (outcome !== 'busy' && (outcome !== 'failed' || (pass += 1) > maxPasses)) break;
-    if (!isNew || outcome === 'no store') return;
-    // The node waits for this, also if logs are left.
-    await this.rosters.ask('roster', noActor, node, { leave: true });
-    await this.rosters.spread();
+  /** Runs a move of those logs that this coordinator neither seeks nor moves yet. Searches for them wait meanwhile. */
+  async moving<T>(actors: readonly string[], move: (free: readonly string[]) => Promise<T>): Promise<T> {
+    const free = actors.filter((actor) => !this.#searches.has(actor) && !this.#moves.has(actor));
+    const moved = move(free);
+    for (const actor of free) this.#moves.set(actor, moved);
+    return moved.finally(() => free.forEach((actor) => this.#moves.delete(actor)));
   }
 
-  /** `failed`: another pass may move more. `busy`: it will, when an actor has finished its messages. */
-  async #moveAll(node: ActorHost): Promise<'done' | 'busy' | 'failed' | 'no store'> {
-    let hasStore = false;
-    const failures = new Set<'busy' | 'failed'>();
-    const failed = (error?: ClusterError): void => {
-      // With `drain`, no other node can take the log.
-      if (error?.detail !== 'drain') failures.add(error instanceof BusyError ? 'busy' : 'failed');
-    };
-    for await (const names of knowsRosters(node) ? this.#heldBy(node, failed) : this.#keysOf(node)) {
-      const move = async (): Promise<void> => {
-        for (let name = names.shift(); name !== undefined; name = names.shift()) await this.locate(name).catch(failed);
-      };
-      await Promise.all(Array.from({ length: maxMoves }, move));
-      hasStore = true;
-    }
-    if (failures.size > 0) return failures.has('busy') ? 'busy' : 'failed';
-    return hasStore ? 'done' : 'no store';
-  }
-
-  async *#heldBy(node: ActorHost, failed: () => void): AsyncGenerator<ActorName[]> {
-    for (let after = ''; ;) {
-      const { reason, keys, isLast = true } = await this.#ask('held', noActor, node.name, { after });
-      if (reason === 'unknown') failed();
-      if (keys === undefined) return;
-      yield keys.map(nameOf);
-      if (isLast) return;
-      after = keys.at(-1) ?? after;
-    }
-  }
-
-  async *#keysOf({ name: node, jobs }: ActorHost): AsyncGenerator<ActorName[]> {
-    for (const kind of kindsOf(jobs)) {
-      if (kind === '') continue;
-      const { keys = [] } = await this.#ask('keys', { kind, key: '-' }, node);
-      yield keys.map((key) => ({ kind, key }));
-    }
+  /** Moves the log of an idle actor from this node to its home. False: it is busy, or no longer there. */
+  async sendHome(name: ActorName, from: ActorHost): Promise<boolean> {
+    const heard = await this.#askAll(name);
+    const [holder, ...others] = heard.filter(({ reason }) => reason === 'here');
+    const home = heard.find(({ ticket }) => ticket !== undefined);
+    if (holder?.node !== from || others.length > 0 || home === undefined || home === holder) return false;
+    return this.#move(name, holder, home.node.name, { ticket: home.ticket, ifIdle: true });
   }
 
   async #search(name: ActorName): Promise<string> {
+    await this.#moves.get(`${name.kind}/${name.key}`)?.catch(() => undefined);
     const journeys = new Set<string | undefined>([undefined]);
     for (let round = 0; round < maxRounds; round += 1) {
       const heard = await this.#askAll(name);
@@ -151,11 +121,11 @@ export class Holders {
       answers.map(async ({ node, answer }): Promise<Heard> => (isAway(node) ? { node, reason: 'unknown' } : answer)),
     );
     const late = Promise.all(answers.map(async ({ answer }) => answer));
-    const heard = early.some((each) => each.reason === 'here' && !rosters.isGivenUp(each)) ? early : await late;
-    for (const each of heard) {
-      if (rosters.isGivenUp(each)) this.#givenUp.add(each.node);
-      else if (each.reason !== 'unknown') this.#givenUp.delete(each.node);
-    }
+    const isFound = early.some((each) => each.reason === 'here' && !rosters.isGivenUp(each));
+    const isWhole =
+      first !== undefined &&
+      early.every(({ node, reason }) => reason !== 'unknown' || hasNoLogs(node, rosters.entries));
+    const heard = isFound || isWhole ? early : await late;
     return heard.map((each) => (rosters.isGivenUp(each) ? { ...each, reason: 'none', replaces: [] } : each));
   }
 
@@ -164,7 +134,7 @@ export class Holders {
     const { rosters } = this;
     const actor = `${name.kind}/${name.key}`;
     const holders = heard.filter(({ reason }) => reason === 'here');
-    const resident = holders.find(({ node }) => node.state !== 'draining' && mayRun(node, name.kind));
+    const resident = residentOf(name, holders);
     const given = heard.filter(({ reason }) => reason === 'given');
     if (resident !== undefined) {
       await Promise.all([
@@ -178,15 +148,17 @@ export class Holders {
     if (outdated.length > 0) return this.#remove(name, outdated).then(() => undefined);
     await this.#forgetCopies(name, heard);
     // A log that was given away may have arrived at the missing node, and have grown there.
-    const doubts = holders.length === 0 ? rosters.doubts(name.kind, heard) : [];
+    const doubts = holders.length === 0 ? await rosters.withoutDead(name.kind, rosters.doubts(name.kind, heard)) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
-      throw inDoubt(actor, doubts, rosters.isFixedFor(name.kind), rosters.isFixed);
+      throw inDoubt(actor, doubts, rosters.isFixed);
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];
     // It may have arrived at a node after that one answered.
     if (holder === undefined && round === 0 && heard.some(({ hasLeft }) => hasLeft)) return undefined;
+    const sharing = holder?.isShared === true && holders.length === 0 ? residentOf(name, given) : undefined;
+    if (sharing !== undefined) return this.#takeBack(name, sharing.node, heard);
     if (holder !== undefined && (holder.isShared || !this.#staying().some(({ jobs }) => hasKind(jobs, name.kind))))
       throw new ClusterError('maintenance', `The node of actor ${actor} drains, and no other can take it.`, {
         detail: 'drain',
@@ -198,6 +170,17 @@ export class Holders {
     return this.#place(name, heard, holder, round);
   }
 
+  /** A node has brought a log to a shared store that had begun to leave it, and has arrived nowhere. It counts again where it is. */
+  async #takeBack(name: ActorName, node: ActorHost, heard: readonly Heard[]): Promise<string | undefined> {
+    const { ticket } = await this.rosters.ask('where', name, node, { isHome: true });
+    // The question voids their tickets, so that it cannot arrive late.
+    const others = answering(heard).filter((other) => other !== node);
+    const answers = await Promise.all(others.map((other) => this.rosters.ask('where', name, other)));
+    if (ticket === undefined || answers.some(({ reason }) => reason === 'here' || reason === 'unknown'))
+      return undefined;
+    return (await this.ask('begin', name, node.name, { ticket })).reason === 'here' ? node.name : undefined;
+  }
+
   /** What is left of a move would bring the actor back after it is deleted. */
   async #removeCopies(name: ActorName, given: readonly Heard[], resident: Heard): Promise<void> {
     // If its answer is the older one, the log that has begun to leave may be the only one.
@@ -206,7 +189,7 @@ export class Holders {
   }
 
   async #remove(name: ActorName, copies: readonly Heard[]): Promise<void> {
-    await Promise.all(copies.map(({ node, journey }) => this.#ask('gone', name, node.name, { seen: journey })));
+    await Promise.all(copies.map(({ node, journey }) => this.ask('gone', name, node.name, { seen: journey })));
   }
 
   /** Nodes need not remember copies that are gone. */
@@ -218,7 +201,7 @@ export class Holders {
 
   /** `seen` keeps a node that does not know `removed` from removing its log. */
   async #forget(name: ActorName, node: string, removed: readonly string[]): Promise<void> {
-    await this.#ask('gone', name, node, { removed, seen: '' });
+    await this.ask('gone', name, node, { removed, seen: '' });
   }
 
   /** Removes outdated copies, which nobody might ask for. It places no log. */
@@ -244,9 +227,13 @@ export class Holders {
     // The nodes have changed since they were asked.
     if (answer === undefined || (answer.store !== undefined && ticket === undefined)) return undefined;
     if (!(await this.#enrol(name, heard, answer, round))) return undefined;
-    if (holder !== undefined && holder.node.name !== home)
-      return (await this.#move(name, holder, home, ticket)) ? home : undefined;
-    const { reason, cause = 'it does not answer' } = await this.#ask('begin', name, home, { ticket });
+    if (holder !== undefined && holder.node.name !== home) {
+      if (!(await this.#move(name, holder, home, { ticket }))) return undefined;
+      // A drain does that for many logs at once.
+      if (holder.node.state !== 'draining') await this.rosters.exchange();
+      return home;
+    }
+    const { reason, cause = 'it does not answer' } = await this.ask('begin', name, home, { ticket });
     if (reason === 'unknown')
       throw unavailable(`The log of actor ${name.kind}/${name.key} cannot begin on ${home}: ${cause}`);
     return reason === 'here' ? home : undefined;
@@ -276,21 +263,21 @@ export class Holders {
   }
 
   /** False: another search has moved it, or is moving it. */
-  async #move(name: ActorName, holder: Heard, to: string, ticket: number | undefined): Promise<boolean> {
+  async #move(name: ActorName, holder: Heard, to: string, { ticket, ifIdle }: MoveTerms): Promise<boolean> {
     const [from, seen] = [holder.node.name, holder.journey ?? ''];
     const journey = this.#options.journey();
     let after = 0;
     let departure: string | undefined;
     for (let part = 0; ; part += 1) {
       const given = await this.#options
-        .ask('give', name, from, { after, journey, seen })
+        .ask('give', name, from, { after, journey, seen, ifIdle })
         .catch((cause: ClusterError): LogAnswer => {
-          if (cause.code === 'deadline' && part === 0) throw new BusyError(name, from, cause);
+          if (cause.code === 'deadline' && part === 0) throw busy(name, from, cause);
           return { reason: 'unknown' };
         });
       const { values, last = after, isLast = false, replaces } = given;
       const { reason, cause } = values
-        ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket, from: holder.store, replaces })
+        ? await this.ask('take', name, to, { journey, part, values, isLast, ticket, from: holder.store, replaces })
         : given;
       if (reason === 'none' && part === 0) return false;
       if (reason !== 'here') {
@@ -300,15 +287,14 @@ export class Holders {
       [after, departure] = [last, given.departure];
       if (isLast) break;
     }
-    const { reason } = await this.#ask('gone', name, from, { seen: journey });
+    const { reason } = await this.ask('gone', name, from, { seen: journey });
     const target = this.#options.nodes().find((node) => node.name === to);
     if (reason === 'none' && departure && target && knowsRosters(target)) await this.#forget(name, to, [departure]);
     return true;
   }
 
   #staying(): ActorHost[] {
-    const isStaying = (node: ActorHost): boolean => node.state === 'up' || node.state === 'suspect';
-    return this.#options.nodes().filter((node) => isStaying(node) && !this.#givenUp.has(node));
+    return this.#options.nodes().filter((node) => this.rosters.takesLogs(node));
   }
 
   #homeOf(name: ActorName): string {
@@ -316,21 +302,23 @@ export class Holders {
     return homeOf(name, staying.some(({ jobs }) => hasKind(jobs, name.kind)) ? staying : this.#options.nodes());
   }
 
-  #ask(...asked: Parameters<AskAboutLog>): Promise<LogAnswer> {
+  /** A node that does not answer says `unknown`. */
+  ask(...asked: Parameters<AskAboutLog>): Promise<LogAnswer> {
     return this.#options.ask(...asked).catch(() => ({ reason: 'unknown' }));
   }
 }
 
 /** A node gives a log only when its actor has ended. */
-class BusyError extends ClusterError {
-  constructor({ kind, key }: ActorName, node: string, cause: ClusterError) {
-    const text = `The log of actor ${kind}/${key} has not left ${node} in time, probably because a message still runs there; try again.`;
-    super('unavailable', text, { detail: 'log', cause });
-  }
+function busy({ kind, key }: ActorName, node: string, cause: ClusterError): ClusterError {
+  const text = `The log of actor ${kind}/${key} has not left ${node} in time, probably because a message still runs there; try again.`;
+  return new ClusterError('unavailable', text, { detail: 'log', cause });
 }
 
-function nameOf(actor: string): ActorName {
-  return { kind: actor.slice(0, actor.indexOf('/')), key: actor.slice(actor.indexOf('/') + 1) };
+/** The one of these nodes that runs the actor. Of several that share its log, all services choose the same. */
+function residentOf(name: ActorName, holders: readonly Heard[]): Heard | undefined {
+  const fit = holders.filter(({ node }) => node.state !== 'draining' && mayRun(node, name.kind));
+  const home = fit[0]?.isShared && homeOf(name, answering(fit));
+  return fit.find(({ node }) => node.name === home) ?? fit[0];
 }
 
 function isAway({ state, trouble }: ActorHost): boolean {

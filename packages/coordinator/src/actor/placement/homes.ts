@@ -29,6 +29,12 @@ export class Homes {
     this.#claims.delete(actor);
   }
 
+  /** Forgets which logs these nodes took over. */
+  unclaimAll(owners: readonly string[]): void {
+    if (owners.length > 0)
+      for (const [actor, owner] of this.#claims) if (owners.includes(owner)) this.#claims.delete(actor);
+  }
+
   /** Stores the actor's node. Returns what was stored before. */
   move(actor: string, home: Home): Home | undefined {
     const before = this.#homes.get(actor);

@@ -86,7 +86,9 @@ describe('The copy of a log that a node has kept although the log has arrived el
     expect(await scene.deposit(await scene.listing('abz'))).toEqual(
       keys.map(() => expect.stringMatching(/^unavailable: .*a, b each have a copy.*array of nodes/) as unknown),
     );
+    await scene.stop('az');
     expect(await scene.deposit(await scene.array('b'))).toEqual(all(3));
+    await scene.start('az');
     expect(await scene.deposit(await scene.listing('abz'))).toEqual(all(4));
   });
 });

@@ -11,6 +11,10 @@ export interface LogAnswer {
   readonly store?: string;
   /** Its logs are in a store that other nodes use too. */
   readonly isShared?: boolean;
+  /** Its store is an older copy of itself, whose logs do not count. */
+  readonly isRestored?: boolean;
+  /** The answers for the logs of a batch, in their order. */
+  readonly answers?: readonly LogAnswer[];
   readonly roster?: Roster;
   /** Messages to durable actors wait until the node has heard what other nodes know. */
   readonly waits?: boolean;
@@ -31,7 +35,7 @@ export interface LogAnswer {
 
 /** Asks a node about the log of an actor. */
 export type AskAboutLog = (
-  order: 'where' | 'begin' | 'keys' | 'give' | 'take' | 'gone' | 'roster' | 'held',
+  order: 'where' | 'begin' | 'keys' | 'give' | 'take' | 'gone' | 'roster' | 'held' | 'batch',
   name: ActorName,
   node: string,
   args?: unknown,
@@ -47,4 +51,14 @@ export const noActor: ActorName = { kind: '$', key: '-' };
 /** Whether the node keeps a roster, and answers for logs of kinds that it does not have. */
 export function knowsRosters({ session }: ActorHost): boolean {
   return session?.supports('actor-homes') === true;
+}
+
+/** Whether the node moves logs in batches, and keeps all fields of a roster. */
+export function knowsBatches({ session }: ActorHost): boolean {
+  return session?.supports('log-batches') === true;
+}
+
+/** `actor`: `kind/key`. */
+export function nameOf(actor: string): ActorName {
+  return { kind: actor.slice(0, actor.indexOf('/')), key: actor.slice(actor.indexOf('/') + 1) };
 }

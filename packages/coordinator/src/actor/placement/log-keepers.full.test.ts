@@ -1,7 +1,7 @@
 import { queue } from '@muster/queue';
 import { actor } from '@muster/worker/jobs';
 import { FragileLogs, NodeDisk } from '@muster/worker/testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
 import type { Cluster } from '../../api/cluster.ts';
@@ -92,10 +92,20 @@ describe('A durable actor whose node is missing from a source of node lists', ()
 });
 
 describe('An array of nodes', () => {
-  it('gives up the actors of a node that it leaves out, or that has lost its data directory', async () => {
-    const scene = await DiskScene.with('abc');
+  it('refuses the actors of a living node that it leaves out, and gives up those of a dead one with a warning', async () => {
+    const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warned.mockRestore());
+    const scene = await DiskScene.with('ab');
+    expectSome(await scene.deposit(await scene.array('a')), 2, /If b still runs, add it to the list/);
+    await scene.stop('b');
+    expect(new Set(await scene.deposit(await scene.array('a')))).toEqual(new Set([1, 3]));
+    expect(warned.mock.calls).toEqual([[expect.stringContaining('muster actors give-up b'), 'MusterWarning']]);
+  });
+
+  it('refuses the actors of a node that has lost its data directory', async () => {
+    const scene = await DiskScene.with('ab');
     await scene.replace('b');
-    expect(new Set(await scene.deposit(await scene.array('ab')))).toEqual(new Set([1, 2]));
+    expectSome(await scene.deposit(await scene.array('ab')), 2, /b has come back without its logs.*give-up b/);
   });
 
   it('begins no queue, and even a runner begins no second one if its array lacks the node of the first', async () => {
@@ -301,9 +311,8 @@ describe.each(['listing', 'array'] as const)('With nodes in a %s,', (nodes) => {
       ),
     );
     const balances = (await scene.world.run(Promise.all(calls))).map((some) => some.filter(Boolean));
-    // An array that leaves a node out gives it up.
     const once = balances.filter((some) => new Set(some).size === some.length && some.length > 0);
-    expect(once.length).toBeGreaterThanOrEqual(nodes === 'listing' ? keys.length : 1);
+    expect(once).toHaveLength(keys.length);
   });
 });
 

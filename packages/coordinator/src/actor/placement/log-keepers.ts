@@ -1,25 +1,30 @@
 import { badOptions, ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
+import { sharedStoreOf } from '@muster/rexi';
 import type { ActorName } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
 import { knowsRosters, noActor } from './log-answer.ts';
+import type { LogMoves } from './log-moves.ts';
 import type { Rosters } from './rosters.ts';
 
 /** By cluster handle, so that its class needs no member for operators. */
 export const rostersOf: WeakMap<object, Rosters> = new WeakMap();
+export const logMovesOf: WeakMap<object, LogMoves> = new WeakMap();
 
 /** A node that holds logs of durable actors, or has held some. */
 interface LogKeeper extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
-  /** `missing`: no node that answers has this store. */
-  readonly state: 'present' | 'missing' | 'drained' | 'given-up';
+  /** `missing`: no node that answers has this store. `restored`: its node has an older copy of it. */
+  readonly state: 'present' | 'missing' | 'restored' | 'drained' | 'given-up';
 }
 
 /** What an operator decides about nodes and their logs. */
 export class LogKeepers {
   readonly #rosters: Rosters;
+  readonly #moves: LogMoves;
 
   constructor(cluster: object) {
     this.#rosters = rostersOf.get(cluster) as Rosters;
+    this.#moves = logMovesOf.get(cluster) as LogMoves;
   }
 
   /** From now on, the cluster handle misses a node with logs that its array of nodes leaves out. */
@@ -35,6 +40,12 @@ export class LogKeepers {
   /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
   async list(): Promise<LogKeeper[]> {
     return this.#keepers(await this.#askAll());
+  }
+
+  /** Spreads idle actors over the nodes. `stayed` names those that are not at their homes yet. @throws ClusterError `unavailable` */
+  async rebalance(): Promise<{ moved: number; stayed: string[] }> {
+    await this.#askAll();
+    return this.#moves.rebalance();
   }
 
   /**
@@ -63,6 +74,10 @@ export class LogKeepers {
       const missing = own.filter(({ state }) => state === 'missing');
       const said = heard.find(({ node }) => node.name === name)?.cause;
       if (said !== undefined) throw badOptions(`Node ${name} runs, and says: ${said}`);
+      if (own.some(({ state }) => state === 'restored'))
+        throw badOptions(
+          `Node ${name} runs with an older copy of its logs. Stop it first, or run: muster actors accept ${name}`,
+        );
       if (missing.length > 0 || (own.length > 0 && own.every(({ state }) => state !== 'present'))) return missing;
       if (own.length > 0)
         throw badOptions(`Node ${name} answers, and has its logs. To move them, run: muster drain ${name}`);
@@ -85,6 +100,7 @@ export class LogKeepers {
       throw badOptions(`Unknown node ${name}; known nodes: ${heard.map((each) => each.node.name).join(', ')}.`);
     if (node.state === 'up' && !knowsRosters(node))
       throw new ClusterError('version_mismatch', `Node ${name} is of an earlier build, which accepts every store.`);
+    if (this.#rosters.storeOf(node).isRestored === true) await this.#moves.dropOutdated(node);
     const { reason, cause = 'It does not answer.' } = await this.#rosters.ask('roster', noActor, node, {
       accept: true,
     });
@@ -97,6 +113,8 @@ export class LogKeepers {
   async #askAll(): Promise<Heard[]> {
     const rosters = this.#rosters;
     const heard = await Promise.all(rosters.nodes.map((node) => rosters.ask('roster', noActor, node)));
+    // Only so does a restored node learn what it is.
+    await rosters.spread();
     if (heard.some(({ store, cause }) => (store ?? cause) !== undefined)) return heard;
     throw new ClusterError('unavailable', 'No node answers that keeps a roster. Nodes of earlier builds keep none.');
   }
@@ -108,8 +126,12 @@ export class LogKeepers {
         (each) =>
           each.store === store || (each.node.name === node && each.node.state === 'up' && !knowsRosters(each.node)),
       );
+    const stores = heard.map(({ node }) => this.#rosters.storeOf(node));
     return this.#rosters.entries
+      .filter(({ node, store }) => store !== sharedStoreOf(node) || !heard.some(({ isShared }) => isShared))
       .map(({ node, store, state, kinds }): LogKeeper => {
+        if (stores.some((each) => each.store === store && each.isRestored))
+          return { node, store, kinds, state: 'restored' };
         return {
           node,
           store,

@@ -1,6 +1,8 @@
 /** Decides whether "no node that answered has the log" means that there is none. */
 import { ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
+import { sharedStoreOf } from '@muster/rexi';
+import type { ActorHost } from './actor-place.ts';
 import { mayRun } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
 
@@ -20,26 +22,37 @@ export interface Census {
   /** The answers of all nodes that this service knows, and that may run or hold the kind. */
   readonly heard: readonly Heard[];
   readonly roster: Roster;
-  /** Whether the nodes are an array, which says by itself which nodes count. */
-  readonly isFixed: boolean;
 }
 
-/** An actor may begin anew only if there is none. */
-export function doubtsOf({ kind, heard, roster, isFixed }: Census): Doubt[] {
-  const holders = roster.filter(({ kinds }) => kinds.includes(kind));
+/** A node that has never answered this service is known only by its address. */
+function entriesOf({ name, address }: ActorHost, roster: Roster): Roster {
+  const names = name === address ? roster.flatMap((entry) => (entry.address === address ? entry.node : [])) : [name];
+  return roster.filter(({ node }) => names.includes(node));
+}
+
+/** Whether the roster says that the node has no logs. One that it does not name may have logs of an earlier build. */
+export function hasNoLogs(host: ActorHost, roster: Roster): boolean {
+  const entries = entriesOf(host, roster);
+  return entries.length > 0 && entries.every(({ state }) => state !== 'holds');
+}
+
+/** An actor may begin anew only if there is none: each store that may have its log has answered. */
+export function doubtsOf({ kind, heard, roster: all }: Census): Doubt[] {
+  const isShared = ({ store, node }: Roster[number]): boolean => store === sharedStoreOf(node);
+  // One node answers for all that share its store.
+  const hasShared = heard.some((each) => each.isShared === true && each.reason !== 'unknown');
+  const roster = all.map((entry) => (hasShared && isShared(entry) ? { ...entry, state: 'drained' as const } : entry));
+  const holders = roster.filter((entry) => entry.kinds.includes(kind) || (isShared(entry) && entry.state === 'holds'));
   const doubts: Doubt[] = [];
   for (const { node: host, reason, cause } of heard) {
     if (reason !== 'unknown') continue;
-    const node = host.name;
-    const entries = roster.filter((entry) => entry.node === node);
-    // A node that the roster does not name may have logs of an earlier build.
-    const isGone =
-      entries.length > 0 && entries.every(({ state }) => state === 'given-up' || (state === 'drained' && !isFixed));
-    if (holders.some((entry) => entry.node === node) || (mayRun(host, kind) && (!isGone || cause !== undefined)))
-      doubts.push({ node, why: 'silent', cause, store: entries.find(({ state }) => state === 'holds')?.store });
+    const entries = entriesOf(host, roster);
+    const { node = host.name, store } = entries.find(({ state }) => state === 'holds') ?? {};
+    const mayHave = mayRun(host, kind) && (!hasNoLogs(host, roster) || cause !== undefined);
+    if (mayHave || entries.some((entry) => holders.includes(entry))) doubts.push({ node, why: 'silent', cause, store });
   }
-  for (const { node, store } of isFixed ? [] : holders) {
-    if (heard.some((each) => each.store === store)) continue;
+  for (const { node, store } of holders) {
+    if ([...heard, ...doubts].some((each) => each.store === store)) continue;
     const answer = heard.find((each) => each.node.name === node);
     if (answer === undefined) doubts.push({ node, store, why: 'unlisted' });
     // An earlier build does not say which store it has.
@@ -59,12 +72,12 @@ export function reasonOf({ node, why, cause }: Doubt): string {
 }
 
 /** The detail `keeper` says that waiting is in vain: all nodes of an array have answered. */
-export function inDoubt(actor: string, doubts: readonly Doubt[], isFixed: boolean, isArray: boolean): ClusterError {
+export function inDoubt(actor: string, doubts: readonly Doubt[], isArray: boolean): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
   const reasons = doubts.map(reasonOf);
   // A node that answers has said itself what to do.
   const missing = doubts.filter(({ cause }) => cause === undefined);
-  const known = nodesOf(missing.filter(({ store }) => store !== undefined && !isFixed));
+  const known = nodesOf(missing.filter(({ store }) => store !== undefined));
   const others = nodesOf(missing).filter((node) => !known.includes(node));
   const steps = [
     ...(others.length > 0 ? [`remove ${others.join(', ')} from the list of nodes`] : []),

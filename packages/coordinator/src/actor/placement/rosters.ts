@@ -1,9 +1,10 @@
+import { warn } from '@muster/base';
 import type { Roster, RosterEntry } from '@muster/rexi';
 import { changeRoster, digestOfRoster, isRoster, mergeRosters, workHandler } from '@muster/rexi';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasActors } from './actor-place.ts';
 import type { AskAboutLog, Heard } from './log-answer.ts';
-import { knowsRosters, noActor } from './log-answer.ts';
+import { knowsBatches, knowsRosters, noActor } from './log-answer.ts';
 import type { Doubt } from './missing-logs.ts';
 import { doubtsOf } from './missing-logs.ts';
 
@@ -13,6 +14,8 @@ export interface RostersOptions {
   readonly ask: AskAboutLog;
   /** A node has come up with logs that have begun to leave it, named `kind/key`. */
   readonly departed?: (actors: readonly string[]) => void;
+  /** Whether this node answers at this address. Never rejects. Default: none does. */
+  readonly lives?: (node: string, address: string) => Promise<boolean>;
   /** Whether the nodes are an array. Default: true. */
   readonly isFixed?: boolean;
   /** When the actors of a missing node are given up without an operator. Default: never. */
@@ -33,8 +36,12 @@ export class Rosters {
   readonly #digests: WeakMap<ActorHost, string> = new WeakMap();
   /** The number of the session in which each node was introduced. */
   readonly #sessions: WeakMap<ActorHost, number | undefined> = new WeakMap();
+  /** What each node has said of its store last. */
+  readonly #stores: WeakMap<ActorHost, Pick<Heard, 'store' | 'isShared' | 'isRestored'>> = new WeakMap();
+  /** The dead nodes that the array leaves out, once a warning has named them. */
+  readonly #leftOut: Set<string> = new Set();
   #isUsed = false;
-  /** Whether the nodes are an array that says by itself which nodes count. */
+  /** Whether the nodes are an array, which gives up the actors of a dead node by leaving it out. */
   isFixed: boolean;
   /** Whether that array is known to have all nodes, as that of a local cluster is. */
   isComplete = false;
@@ -91,13 +98,18 @@ export class Rosters {
   /** Asks with `where` or `roster`. The answer of a node that knows rosters has its roster. */
   async ask(order: 'where' | 'roster', name: ActorName, node: ActorHost, args: object = {}): Promise<Heard> {
     const ours = this.#roster;
-    const answer = await this.#options.ask(order, name, node.name, { ...args, digest: digestOfRoster(ours) });
+    const answer = await this.#options.ask(order, name, node.name, {
+      ...args,
+      ...(order === 'roster' && { address: node.address }),
+      digest: digestFor(node, ours),
+    });
     if (answer.store === undefined) return { ...answer, node };
     const roster = isRoster(answer.roster) ? answer.roster : ours;
     if (roster !== ours) this.#roster = mergeRosters(this.#roster, roster);
     // A node that has no use for a roster drops it.
-    this.#digests.set(node, digestOfRoster('roster' in args && roster.length === 0 ? ours : roster));
+    this.#digests.set(node, digestFor(node, 'roster' in args && roster.length === 0 ? ours : roster));
     this.#missing.delete(answer.store);
+    this.#stores.set(node, answer);
     return { ...answer, node, roster };
   }
 
@@ -105,7 +117,7 @@ export class Rosters {
   async spread(nodes: readonly ActorHost[] = this.#options.nodes().filter(isUp)): Promise<Heard[]> {
     const roster = this.#roster;
     const behind = nodes.filter(
-      (node) => roster.length > 0 && knowsRosters(node) && this.#digests.get(node) !== digestOfRoster(roster),
+      (node) => roster.length > 0 && knowsRosters(node) && this.#digests.get(node) !== digestFor(node, roster),
     );
     const told = await Promise.all(behind.map((node) => this.ask('roster', noActor, node, { roster })));
     return told.filter(({ reason }) => reason === 'unknown');
@@ -117,20 +129,45 @@ export class Rosters {
     return this.#roster.some((entry) => entry.node === node.name && entry.kinds.includes(kind));
   }
 
-  isCurrent({ roster = none }: Heard): boolean {
-    return digestOfRoster(roster) === digestOfRoster(this.#roster);
+  /** Asks all linked nodes, and tells each what the others know. Nodes count their moves when they are asked. */
+  async exchange(): Promise<void> {
+    const linked = this.nodes.filter((node) => (isUp(node) || node.state === 'draining') && knowsRosters(node));
+    await Promise.all(linked.map((node) => this.ask('roster', noActor, node)));
+    await this.spread(linked);
   }
 
-  isGivenUp({ store }: Heard): boolean {
+  storeOf(node: ActorHost): Pick<Heard, 'store' | 'isShared' | 'isRestored'> {
+    return this.#stores.get(node) ?? {};
+  }
+
+  /** Whether logs may come to the node, as far as it has answered. */
+  takesLogs(node: ActorHost): boolean {
+    const store = this.storeOf(node);
+    return (isUp(node) || node.state === 'suspect') && store.isRestored !== true && !this.isGivenUp(store);
+  }
+
+  isCurrent({ roster = none }: Heard): boolean {
+    return digestOfRoster(roster, false) === digestOfRoster(this.#roster, false);
+  }
+
+  isGivenUp({ store }: Pick<Heard, 'store'>): boolean {
     return this.#roster.some((entry) => entry.store === store && entry.state === 'given-up');
   }
 
   /** The node is about to get a log. */
-  enrol({ node: { name: node }, store }: Heard, kind: string): void {
+  enrol({ node: { name: node, address }, store }: Pick<Heard, 'node' | 'store'>, kind: string): void {
     // An earlier build does not say which store it has: it is probably the one that the node had last.
     const entries = this.#roster.filter((entry) => entry.node === node).sort((a, b) => b.generation - a.generation);
     const id = store ?? entries[0]?.store;
-    if (id) this.#roster = changeRoster(this.#roster, { store: id, node, state: 'holds', kinds: [kind] });
+    const isNew = !entries.some((entry) => entry.store === id && entry.address !== undefined);
+    if (id)
+      this.#roster = changeRoster(this.#roster, {
+        store: id,
+        node,
+        state: 'holds',
+        kinds: [kind],
+        ...(isNew && { address }),
+      });
   }
 
   giveUp({ node, store }: Pick<RosterEntry, 'node' | 'store'>): void {
@@ -141,16 +178,37 @@ export class Rosters {
   /** Where logs may be that these answers say nothing of. Gives up what has been missing for too long, if that is wanted. */
   doubts(kind: string, heard: readonly Heard[]): Doubt[] {
     const { patience } = this.#options;
-    const find = (): Doubt[] => doubtsOf({ kind, heard, isFixed: this.isFixedFor(kind), roster: this.#roster });
+    const find = (): Doubt[] => doubtsOf({ kind, heard, roster: this.#roster });
     // A node that has never answered has no name yet, and may be the one that seems unlisted.
     if (patience === undefined || heard.some(({ node }) => node.name === node.address)) return find();
     for (const { node, store, why } of find()) {
-      if (store === undefined || why === 'silent') continue;
+      if (store === undefined || why === 'silent' || (why === 'unlisted' && this.isFixedFor(kind))) continue;
       const since = this.#missing.get(store) ?? patience.now();
       this.#missing.set(store, since);
       if (patience.now() - since >= patience.ms) this.giveUp({ node, store });
     }
     return find();
+  }
+
+  /** The doubts that remain, since an array gives up the actors of the dead nodes that it leaves out. */
+  async withoutDead(kind: string, doubts: readonly Doubt[]): Promise<readonly Doubt[]> {
+    if (!this.isFixedFor(kind) || doubts.length === 0) return doubts;
+    const listed = doubts.filter(({ why }) => why !== 'unlisted');
+    if (this.isComplete || listed.length > 0) return listed;
+    const lives = await Promise.all(
+      doubts.map(async ({ node, store }) => {
+        const address = this.#roster.find((entry) => entry.store === store)?.address;
+        return address !== undefined && this.#options.lives?.(node, address);
+      }),
+    );
+    if (lives.includes(true)) return doubts.filter((_, at) => lives[at]);
+    for (const { node } of doubts)
+      if (this.#leftOut.size < this.#leftOut.add(node).size)
+        warn(
+          `Node ${node} has logs of durable actors, but the array of nodes leaves it out, and it cannot be reached. Its actors begin anew. ` +
+            `List it again, or, so that it cannot return with outdated logs, run: muster actors give-up ${node}`,
+        );
+    return [];
   }
 
   /**
@@ -169,6 +227,10 @@ export class Rosters {
     await this.spread();
     if (keys !== undefined) this.#options.departed?.(keys);
   }
+}
+
+function digestFor(node: ActorHost, roster: Roster): string {
+  return digestOfRoster(roster, knowsBatches(node));
 }
 
 function isUp({ state }: ActorHost): boolean {

@@ -1,7 +1,7 @@
 import { command } from '../command.ts';
 import { flags } from './action.ts';
 import { exportLogs, importLogs, list, show } from './contents.ts';
-import { accept, giveUp, nodes } from './keepers.ts';
+import { accept, giveUp, nodes, rebalance } from './keepers.ts';
 import { move } from './move.ts';
 import { Verbs } from '../verbs.ts';
 
@@ -11,6 +11,7 @@ const verbs = new Verbs('muster actors', {
   export: exportLogs,
   import: importLogs,
   nodes,
+  rebalance,
   'give-up': giveUp,
   accept,
   move,
@@ -18,7 +19,7 @@ const verbs = new Verbs('muster actors', {
 
 export const actors = command({
   says: 'looks after durable actors and their logs',
-  about: 'looks after durable actors and their logs (see the guide "Durable state").',
+  about: 'looks after durable actors and their logs (see the guide "Where state lives").',
   forms: verbs.forms,
   terms: {
     Arguments: { 'FROM, TO, STORE': 'as for --logs of muster-worker: a directory, or a .json file (mode 0600)' },

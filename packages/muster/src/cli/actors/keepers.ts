@@ -1,5 +1,5 @@
 /** The actions about nodes and their logs. */
-import { printable, table } from '@muster/base/text';
+import { many, printable, table } from '@muster/base/text';
 import { LogKeepers } from '@muster/coordinator';
 import { clusterOf } from '../looking.ts';
 import { ofNodes, type Action } from './action.ts';
@@ -24,6 +24,19 @@ export const nodes: Action = {
   },
 };
 
+export const rebalance: Action = {
+  says: 'spreads idle actors over the nodes, with their logs',
+  flags: ofNodes,
+  async run(args, terminal) {
+    await using cluster = await clusterOf(args);
+    const { moved, stayed } = await new LogKeepers(cluster).rebalance();
+    terminal.out(`Moved the logs of ${many(moved, 'actor')}.\n`);
+    for (const actor of stayed)
+      terminal.out(`${printable(actor)} stays: it is busy, or its node is of an earlier version.\n`);
+    return 0;
+  },
+};
+
 export const giveUp: Action = {
   words: 'NODE...',
   says: 'lets the actors of lost nodes begin anew; their state is lost for good',
@@ -38,7 +51,7 @@ export const giveUp: Action = {
 
 export const accept: Action = {
   words: 'NODE...',
-  says: 'lets nodes go on with a store that lacks their logs; those actors begin anew',
+  says: 'lets nodes go on with a store that lacks logs or was restored; what it lacks is lost',
   flags: ofNodes,
   async run(args, terminal) {
     await using cluster = await clusterOf(args);

@@ -2,9 +2,12 @@
 import { createHash } from 'node:crypto';
 import { badOptions, ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
+import type { Roster } from '@muster/rexi';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
+import type { LogPart } from '../placement/given-logs.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
-import { mark, seal, sealOf } from '../journal/store-identity.ts';
+import { KeptRoster } from '../placement/kept-roster.ts';
+import { identityOf, mark, seal, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
 
@@ -22,7 +25,7 @@ interface Found {
 }
 
 /** Logs that are read at a time. */
-const maxAtOnce = 16;
+const maxAtOnce = 64;
 
 /**
  * Copies the logs of all durable actors, and makes nodes refuse the sources and take the target for them. It may be repeated.
@@ -55,6 +58,37 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
     for (const id of ids.flat()) await mark(target.store, id);
   });
   return found.length;
+}
+
+/**
+ * Copies the logs of a node's earlier store, whose identity is `id`, to its new one, which other nodes may be using. It may be repeated.
+ * Resolves with the roster of the earlier store. Undefined: that is another store, or its logs do not count.
+ * @throws ClusterError `unavailable`; LogError
+ */
+export async function bringLogs(node: string, id: string, store: LogStore, to: Place): Promise<Roster | undefined> {
+  const [from, roster, sealed] = [{ store, label: node }, new KeptRoster(node), await sealOf(store)];
+  if ((await identityOf(store)) !== id || (sealed ?? to.label) !== to.label) return undefined;
+  await roster.open(store, id);
+  if (roster.isRestored || roster.own?.state === 'given-up') return undefined;
+  await expectFinished(store, node);
+  const found = await find([from], to);
+  // After an interruption, the logs that have arrived may have grown.
+  await each(sealed === undefined ? found : [], async ({ actor, isGiven }) => {
+    if (isGiven || (await logsOf(to).holding(actor)) !== 'here') return;
+    if ((await digestOf(to, actor)) === (await digestOf(from, actor))) return;
+    const text =
+      `Node ${node} cannot bring its logs to ${to.label}, which has another log of actor ${actor}. ` +
+      `Start it with its earlier store, or, to go on without the logs of that, run: muster actors accept ${node}`;
+    throw new ClusterError('unavailable', text, { detail: 'log' });
+  });
+  const ids = await seal(store, to.label);
+  await each(found, async ({ actor, isGiven }) => {
+    // Only a search can tell whether a log that had begun to leave has arrived on another node.
+    const leftOn = isGiven ? await logsOf(from).departureOf(actor) : undefined;
+    await copy(actor, from, to, { leftOn, replaces: await logsOf(from).replacedBy(actor) });
+  });
+  for (const brought of ids) await mark(to.store, brought);
+  return roster.entries;
 }
 
 /** Two descriptions may mean the same store, which would then refuse its own logs. */
@@ -113,10 +147,15 @@ async function copyMarks(from: Place, to: Place): Promise<void> {
 }
 
 /** A log that the target has stays as it is. */
-async function copy(actor: string, from: Place, to: Place): Promise<void> {
+async function copy(
+  actor: string,
+  from: Place,
+  to: Place,
+  marks?: Pick<LogPart, 'leftOn' | 'replaces'>,
+): Promise<void> {
   for (let part = 0, after = 0; ; part += 1) {
     const { last, ...rest } = await logsOf(from).part(actor, after);
-    if (!(await logsOf(to).take(actor, { journey: 'move', part, ...rest })) || rest.isLast) return;
+    if (!(await logsOf(to).take(actor, { journey: 'move', part, ...rest, ...marks })) || rest.isLast) return;
     after = last;
   }
 }

@@ -2,6 +2,9 @@ import type { Entropy } from '@muster/base';
 import { ClusterError, systemEntropy } from '@muster/base';
 import type { Log, LogStore, LogStoreConfig } from '@muster/log';
 import { openLogs } from '@muster/log';
+import type { Roster } from '@muster/rexi';
+import { sharedStoreOf } from '@muster/rexi';
+import { bringLogs } from '../archive/move-logs.ts';
 import type { Holding } from '../placement/given-logs.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
 import { KeptRoster } from '../placement/kept-roster.ts';
@@ -29,7 +32,7 @@ interface Checked {
 
 /**
  * The logs of a node's durable actors. The store is opened on first use, and again after an error. The node uses no other store
- * than the one that has its actors, since they would begin anew there.
+ * than the one that has its actors, since they would begin anew there. Logs on its own disk it brings along to a new store.
  */
 export class ActorLogs {
   /** The node's ID. */
@@ -52,6 +55,7 @@ export class ActorLogs {
   readonly #halves: Set<string> = new Set();
   #store: Promise<LogStore> | undefined;
   #checked: Promise<Checked> | undefined;
+  #bringing: Promise<unknown> | undefined;
   /** What the memory says, once it has been read. */
   #remembered: string | undefined;
 
@@ -108,12 +112,19 @@ export class ActorLogs {
 
   /** Logs that are this node's alone; undefined: all nodes share them. @throws like `of` */
   async own(): Promise<GivenLogs | undefined> {
+    await this.#bringing;
     return this.isShared ? undefined : this.given();
+  }
+
+  /** Begins at once to bring the logs of an earlier store. After a failure, the next use tries again, and reports it. */
+  bringAlong(): void {
+    const bring = async (): Promise<unknown> => (await this.#memory?.earlier?.()) && this.#check();
+    if (this.lasts) this.#bringing = bring().catch(() => undefined);
   }
 
   async holding(actor: string): Promise<Holding> {
     const given = await this.given();
-    if (this.isGivenUp) return 'none';
+    if (this.isGivenUp || this.roster.isRestored) return 'none';
     return this.#begun.get(actor) ? 'here' : given.holding(actor);
   }
 
@@ -138,7 +149,7 @@ export class ActorLogs {
 
   /** No other node has the log of the actor, so it may start here. */
   async begin(actor: string): Promise<void> {
-    if (this.isShared) return this.#begun.set(actor, true);
+    if (this.isShared && (await this.holding(actor)) !== 'given') return this.#begun.set(actor, true);
     await (await this.receiving(actor)).begin(actor);
   }
 
@@ -146,7 +157,8 @@ export class ActorLogs {
   async receiving(actor: string): Promise<GivenLogs> {
     const { id, given } = await this.#checkAgain();
     await this.#remember(id);
-    await this.roster.become('holds', [kindOf(actor)]);
+    const { kinds = [], node } = this.roster.own ?? {};
+    if (node !== this.node || !kinds.includes(kindOf(actor))) await this.roster.become('holds', [kindOf(actor)]);
     return given;
   }
 
@@ -154,6 +166,25 @@ export class ActorLogs {
   willDelete(actor: string): Promise<void> | undefined {
     if (!this.lasts || !this.isShared) return undefined;
     return this.store().then((store) => allowDeletions(store, actor));
+  }
+
+  /** Stores what other nodes know, and adds what only this one does. `kinds`: the durable kinds among its jobs. */
+  async learn(other: Roster, kinds: ReadonlySet<string>): Promise<void> {
+    const { roster } = this;
+    await roster.merge(other);
+    const shared = sharedStoreOf(this.node);
+    if (!this.isShared && roster.entries.some(({ store }) => store === shared))
+      await roster.become('drained', [], shared);
+    if (!this.lasts || !roster.entries.some((entry) => entry.kinds.some((kind) => kinds.has(kind)))) return;
+    if (this.isShared) await roster.become('holds', [], shared);
+    await this.#retireCopied(await this.store());
+  }
+
+  /** Nobody should miss a store whose logs were copied to this one. */
+  async #retireCopied(store: LogStore): Promise<void> {
+    for (const entry of this.roster.entries)
+      if (entry.kinds.length > 0 && entry.store !== this.roster.id && (await hasLogsOf(store, entry.store)))
+        await this.roster.merge([{ ...entry, state: 'given-up' }]);
   }
 
   /** The store has no logs that count. So the node may start with any other. */
@@ -164,6 +195,11 @@ export class ActorLogs {
   /** An operator says that the store is right as it is. Returns what was missing: an earlier store, or single logs. */
   async accept(): Promise<'store' | 'logs' | undefined> {
     const [store, used] = [await this.#open(), await this.#memory?.read()];
+    if (this.roster.isRestored) {
+      await this.roster.countMove();
+      this.#checked = undefined;
+      return this.#check().then(() => 'store');
+    }
     const wasUnfinished = (await finish(store)) || this.#halves.size > 0;
     for (const actor of this.#halves) await new GivenLogs(store, this.node).dropHalf(actor);
     this.#halves.clear();
@@ -217,15 +253,18 @@ export class ActorLogs {
     const target = this.lasts ? await sealOf(store) : undefined;
     if (target !== undefined) throw moved(this.node, target);
     if (this.lasts) await expectFinished(store, this.node);
-    if (used !== undefined && !isAccepted && !(await hasLogsOf(store, used))) throw anotherStore(this.node, store);
+    const isOther = used !== undefined && !isAccepted && !(await hasLogsOf(store, used));
+    const brought = isOther ? await this.#bring(used, store) : undefined;
     const given = new GivenLogs(store, this.node);
-    const id = this.lasts ? await identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex')) : undefined;
+    const id = this.lasts ? await this.#identityOf(store) : undefined;
     if (id !== undefined && !this.isShared) {
       await roster.open(store, id);
       // Earlier builds make logs without a word to the roster. A node that has drained is back.
       const kinds = [...new Set(given.actors().map(kindOf))];
       if (kinds.length > 0 || roster.own !== undefined || used !== undefined) await roster.become('holds', kinds);
     }
+    await roster.merge(brought ?? (used === undefined ? await this.#earlierRoster() : []));
+    await this.#retireCopied(store);
     // Its logs were copied or given up, so they are outdated from now on.
     if (used !== undefined && used !== id) await roster.become('given-up', [], used);
     if (this.isGivenUp) await this.forget();
@@ -233,17 +272,44 @@ export class ActorLogs {
     return { store, given, id };
   }
 
+  #identityOf(store: LogStore): Promise<string> {
+    return identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex'));
+  }
+
+  /** Resolves with the roster of the earlier store. @throws ClusterError `unavailable` if that is not on this node */
+  async #bring(used: string, store: LogStore): Promise<Roster> {
+    const roster = await this.#withEarlier(async (earlier) => {
+      const label = `the store "${store.name}" (${await this.#identityOf(store)})`;
+      return bringLogs(this.node, used, earlier, { store, label });
+    });
+    if (roster === undefined) throw anotherStore(this.node, store);
+    return roster;
+  }
+
+  /** A node that has drained has no logs to bring, but it may be the only one that knows where they went. */
+  async #earlierRoster(): Promise<Roster> {
+    const roster = new KeptRoster(this.node);
+    await this.#withEarlier((earlier) => roster.open(earlier, '')).catch(() => undefined);
+    return roster.entries.filter(({ node, state }) => node !== this.node || state !== 'holds');
+  }
+
+  async #withEarlier<T>(work: (store: LogStore) => Promise<T>): Promise<T | undefined> {
+    const config = this.lasts ? await this.#memory?.earlier?.() : undefined;
+    const store = config && (await opened(config));
+    return store && work(store).finally(() => store.close());
+  }
+
   #open(): Promise<LogStore> {
-    this.#store ??= this.#opened().catch((error: unknown) => {
+    this.#store ??= opened(this.#config).catch((error: unknown) => {
       this.#store = undefined;
       throw error;
     });
     return this.#store;
   }
+}
 
-  async #opened(): Promise<LogStore> {
-    return 'kind' in this.#config ? openLogs(this.#config) : this.#config;
-  }
+async function opened(config: LogStoreConfig | LogStore): Promise<LogStore> {
+  return 'kind' in config ? openLogs(config) : config;
 }
 
 function kindOf(actor: string): string {
@@ -270,5 +336,12 @@ function moved(node: string, target: string): ClusterError {
   const text =
     `The logs of node ${node} were moved to ${target}. Start the node with that store as --logs. ` +
     `To go on with the old logs, and lose what was recorded since, run: muster actors accept ${node}`;
+  return new ClusterError('unavailable', text, { detail: 'log' });
+}
+
+export function restored(node: string): ClusterError {
+  const text =
+    `The logs of node ${node} are an older copy, such as a restored backup: logs have left it or arrived there since. Bring its newest data back. ` +
+    `To go on with this copy for the actors that no other node has, run: muster actors accept ${node}`;
   return new ClusterError('unavailable', text, { detail: 'log' });
 }

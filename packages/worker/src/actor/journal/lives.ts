@@ -2,6 +2,7 @@ import type { Clock } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole } from '../../contract/executor.ts';
 import type { ActorLogs } from './actor-logs.ts';
+import { restored } from './actor-logs.ts';
 import { BlankLogs } from './blank-logs.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import type { JournalLoss } from './journal.ts';
@@ -116,8 +117,8 @@ export class Lives {
   }
 
   /** The node gets an order about a log. */
-  notice({ kind, order }: ActorRole, key: string): void {
-    if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(`${kind}/${key}`);
+  notice(order: string, actor: string): void {
+    if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(actor);
     if (order === 'give') this.#gaveAt = this.#options.clock.now();
   }
 
@@ -134,6 +135,7 @@ export class Lives {
     if (rules?.durable === false) throw notDurable(kind, 'listed');
     if (rules === undefined && (logs.isUnused || isShared)) return { reason: 'none' };
     const store = await logs.store();
+    if (logs.roster.isRestored) throw restored(logs.node);
     if (logs.isGivenUp) return { reason: 'none' };
     const cursor = args.length === 0 ? undefined : codec.unpack(args);
     const page = await this.#lists.page(store, kind, cursor as never);
@@ -161,7 +163,7 @@ export class Lives {
     const { logs, isLive } = this.#options;
     const [actor, own] = [`${kind}/${key}`, await logs.own()];
     if (own === undefined || isLive(actor)) return true;
-    if (logs.turns.has(actor) || logs.isGivenUp) return false;
+    if (logs.turns.has(actor) || logs.isGivenUp || logs.roster.isRestored) return false;
     return logs.turns.take(actor, async () => {
       if ((await own.holding(actor)) !== 'none') return true;
       if (!(await own.hasPartOf(actor))) await index.mark(key, Infinity, index.idsOf(key));

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { ClusterError } from '@muster/base';
 import { flush, replaceFile, whenFree } from '@muster/base/files';
-import type { LogStoreConfig } from '@muster/log';
+import type { LogStore, LogStoreConfig } from '@muster/log';
 
 /** Where a node remembers which log store has its actors. That has to be outside the store. */
 export interface StoreMemory {
@@ -13,15 +13,28 @@ export interface StoreMemory {
   write(store: string | undefined): Promise<void>;
   /** Whether the node certainly has no store yet. Then it need not make one to say that it has no logs. */
   isUnused(): boolean;
+  /** The store on its own disk that the node has used before its present one, if there is one. */
+  earlier?(): Promise<LogStoreConfig | LogStore | undefined>;
 }
 
 /** The file `log-store` of the data directory. */
 export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig): StoreMemory {
   const path = join(dataDir, 'log-store');
+  const present = kind === 'lmdb' && typeof directory === 'string' ? resolve(directory) : undefined;
+  const usual = resolve(dataDir, 'logs');
   return {
-    read: async () => (existsSync(path) ? parse(path, await readFile(path, 'utf8')) : undefined),
+    read: async () => (existsSync(path) ? parse(path, await readFile(path, 'utf8')).store : undefined),
+    async earlier() {
+      const { directory: used = usual } = existsSync(path) ? parse(path, await readFile(path, 'utf8')) : {};
+      if (used === present || !existsSync(join(used, 'logs.mdb'))) return undefined;
+      return { kind: 'lmdb', directory: used, alone: true };
+    },
     async write(store) {
-      if (store !== undefined) return replaceFile(path, JSON.stringify({ version: 1, store }));
+      if (store !== undefined)
+        return replaceFile(
+          path,
+          JSON.stringify({ version: 1, store, ...(present !== usual && { directory: present }) }),
+        );
       await whenFree(() => rm(path, { force: true }));
       await flush(dataDir);
     },
@@ -29,11 +42,15 @@ export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig)
   };
 }
 
-function parse(path: string, text: string): string {
+function parse(path: string, text: string): { store: string; directory: string | undefined } {
   let cause: unknown;
   try {
-    const { version, store } = JSON.parse(text) as { version?: unknown; store?: unknown };
-    if (version === 1 && typeof store === 'string') return store;
+    const { version, store, directory } = JSON.parse(text) as {
+      version?: unknown;
+      store?: unknown;
+      directory?: string;
+    };
+    if (version === 1 && typeof store === 'string') return { store, directory };
   } catch (error) {
     cause = error;
   }

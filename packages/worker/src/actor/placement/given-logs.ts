@@ -17,6 +17,8 @@ export interface LogPart {
   readonly isLast: boolean;
   /** The departures of the copies that are outdated once it has arrived. */
   readonly replaces?: readonly string[] | undefined;
+  /** It is a copy that had begun to leave on this journey, and counts as given here too. */
+  readonly leftOn?: string | undefined;
 }
 
 /** Beside the log of an actor there may be one of these, whose last entry says which journey it is on. No kind has such a name. */
@@ -35,7 +37,7 @@ const nameless = 'leaving';
  * the log remembers the departure wherever it goes, until the copy is removed.
  */
 export class GivenLogs {
-  readonly #store: LogStore & { names?(): string[] };
+  readonly #store: LogStore & { names?(): string[]; has?(name: string): boolean };
   readonly #node: string;
 
   constructor(store: LogStore, node: string) {
@@ -44,8 +46,8 @@ export class GivenLogs {
   }
 
   async holding(actor: string): Promise<Holding> {
-    if ((await this.#endOf(actor)) === 0 || (await this.isHalf(actor))) return 'none';
-    return (await this.#endOf(leaving(actor))) > 0 ? 'given' : 'here';
+    if (!(await this.#has(actor)) || (await this.isHalf(actor))) return 'none';
+    return (await this.#has(leaving(actor))) ? 'given' : 'here';
   }
 
   /** The names of the actors that have a log here, or a part of one. */
@@ -66,12 +68,12 @@ export class GivenLogs {
 
   /** Whether any entry of the log is here, also while it arrives. */
   async hasPartOf(actor: string): Promise<boolean> {
-    return (await this.#endOf(actor)) > 0;
+    return this.#has(actor);
   }
 
   /** Whether the log has begun to arrive, and is not whole. */
   async isHalf(actor: string): Promise<boolean> {
-    return (await this.#endOf(arriving(actor))) > 0;
+    return this.#has(arriving(actor));
   }
 
   /** Keys of the actors of a kind. */
@@ -124,8 +126,25 @@ export class GivenLogs {
     return this.part(actor, after);
   }
 
+  /** Gives a log in one part. Undefined, and nothing changes: it is not here, or has more than `maxBytes`. */
+  async giveWhole(
+    actor: string,
+    journey: string,
+    maxBytes: number,
+  ): Promise<Pick<LogPart, 'values' | 'replaces'> | undefined> {
+    if ((await this.holding(actor)) !== 'here') return undefined;
+    const { values, isLast } = await this.part(actor, 0, maxBytes);
+    if (!isLast || values.reduce((sum, { length }) => sum + length, 0) > maxBytes) return undefined;
+    await this.depart(actor, journey);
+    return { values, replaces: [...(await this.replacedBy(actor)), journey] };
+  }
+
   /** Like `give`, but it changes nothing. */
-  async part(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
+  async part(
+    actor: string,
+    after: number,
+    maxBytes: number = pieceBytes,
+  ): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
     const log = this.#store.open(actor);
     try {
       const end = await log.end();
@@ -137,7 +156,7 @@ export class GivenLogs {
         if (after === 0 && values.length === 0 && position > 1) values.push(packEntry(entryKinds.trimmed));
         values.push(value);
         last = position;
-        if ((bytes += value.length) >= pieceBytes) break;
+        if ((bytes += value.length) >= maxBytes) break;
       }
       return { values, last, isLast: last >= end };
     } finally {
@@ -147,7 +166,7 @@ export class GivenLogs {
 
   /** False: the log is here already, or another journey has begun. `isOwn`: whether it comes from this store, if that is known. */
   async take(actor: string, piece: LogPart, isOwn?: boolean): Promise<boolean> {
-    const { journey, part, values, isLast, replaces = [] } = piece;
+    const { journey, part, values, isLast, replaces = [], leftOn } = piece;
     const holding = await this.holding(actor);
     if (holding === 'here') return false;
     if (holding === 'given') {
@@ -159,10 +178,11 @@ export class GivenLogs {
     if (part > 0 && (await this.#newest(arriving(actor))) !== `${journey} ${part - 1}`) return false;
     // The mark comes first: without any, an old copy or half a log would count as here.
     await this.#append(arriving(actor), [Buffer.from(`${journey} ${part}`)]);
-    if (part === 0) for (const name of [actor, leaving(actor), replacing(actor)]) await this.#store.remove(name);
+    if (part === 0) await this.drop(actor);
     if (values.some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
     await this.#append(actor, values);
     if (isLast && replaces.length > 0) await this.#noteReplaced(actor, replaces);
+    if (isLast && leftOn !== undefined) await this.depart(actor, leftOn || nameless);
     if (isLast) await this.#store.remove(arriving(actor));
     return true;
   }
@@ -201,12 +221,18 @@ export class GivenLogs {
   async gone(actor: string, journey?: string): Promise<void> {
     if ((await this.holding(actor)) !== 'given') return;
     if (journey !== undefined && journey !== (await this.journeyOf(actor))) return;
-    for (const name of [actor, leaving(actor), replacing(actor)]) await this.#store.remove(name);
+    await this.drop(actor);
+  }
+
+  /** Removes this copy of the log, with its marks. */
+  async drop(actor: string): Promise<void> {
+    for (const name of [actor, leaving(actor), replacing(actor)])
+      if (await this.#has(name)) await this.#store.remove(name);
   }
 
   /** Removes what is left of a log that does not count. */
   async #clear(actor: string): Promise<void> {
-    if ((await this.#endOf(leaving(actor))) > 0) await this.#store.remove(leaving(actor));
+    if (await this.#has(leaving(actor))) await this.#store.remove(leaving(actor));
     await this.dropHalf(actor);
   }
 
@@ -227,16 +253,17 @@ export class GivenLogs {
     await withLog(this.#store, dueLog(actor.slice(0, at)), mark);
   }
 
-  async #endOf(name: string): Promise<number> {
-    const log = this.#store.open(name);
-    return log.end().finally(() => log.close());
+  /** An embedded store tells that without opening the log. */
+  async #has(name: string): Promise<boolean> {
+    return this.#store.has?.(name) ?? (await withLog(this.#store, name, (log) => log.end())) > 0;
   }
 
   async #newest(name: string): Promise<string | undefined> {
     return (await this.#textsOf(name)).at(-1);
   }
 
-  #textsOf(name: string): Promise<string[]> {
+  async #textsOf(name: string): Promise<string[]> {
+    if (this.#store.has?.(name) === false) return [];
     return withLog(this.#store, name, async (log) => {
       const texts: string[] = [];
       for await (const { value } of log.read()) texts.push(String(value));

@@ -7,6 +7,8 @@ import { newestOf, withLog } from '../journal/whole-log.ts';
 
 /** The newest entry of this log is the roster. No kind has such a name. */
 const rosterLog = '/roster';
+/** The newest entry of this log is the store's own count of `moves`. Earlier builds would drop it from the roster. */
+const movesLog = '/moves';
 
 /** A node's copy of the roster. It is in the node's own log store; without such a store, only in memory. */
 export class KeptRoster {
@@ -16,6 +18,9 @@ export class KeptRoster {
   readonly #turns: Turns = new Turns();
   #store: LogStore | undefined;
   #entries: Roster = [];
+  #moves = 0;
+  #hasMoved = false;
+  #address: string | undefined;
 
   constructor(node: string) {
     this.#node = node;
@@ -24,6 +29,7 @@ export class KeptRoster {
   /** @throws LogError; ClusterError `version_mismatch` */
   async open(store: LogStore, id: string): Promise<void> {
     this.#entries = parse((await withLog(store, rosterLog, newestOf))?.value);
+    this.#moves = await movesOf(store);
     [this.#store, this.id] = [store, id];
   }
 
@@ -36,6 +42,43 @@ export class KeptRoster {
     return this.#entries.find(({ store }) => store === this.id);
   }
 
+  /** Whether the store is an older copy of itself: it may have logs that have left since, and lack some that have arrived. */
+  get isRestored(): boolean {
+    const { moves = 0, state } = this.own ?? {};
+    return moves > this.#moves && state !== 'given-up';
+  }
+
+  /** A log leaves or arrives. One count stands for all that do so until the next `update`. */
+  noteMove(): void {
+    this.#hasMoved = true;
+  }
+
+  /** Brings the node's own entry up to date. Services may know the node by different addresses, so the first one stays. */
+  async update(address?: string): Promise<void> {
+    this.#address ??= address;
+    if (this.#hasMoved && !this.isRestored) await this.countMove();
+    await this.#change((entries) => {
+      const { own } = this;
+      return own?.node === this.#node ? changeRoster(entries, { ...own, ...this.#facts() }) : entries;
+    });
+  }
+
+  /** All other copies of the store are older ones from now on. The store has the count before anybody hears of it. */
+  countMove(): Promise<void> {
+    this.#hasMoved = false;
+    return this.#turns.take(rosterLog, async () => {
+      if (this.#store === undefined) return;
+      const moves = Math.max(await movesOf(this.#store), this.own?.moves ?? 0) + 1;
+      await write(this.#store, movesLog, { moves });
+      this.#moves = moves;
+    });
+  }
+
+  #facts(): Pick<RosterEntry, 'moves' | 'address'> {
+    const [moves, address] = [this.#moves, this.#address];
+    return { ...(moves > (this.own?.moves ?? 0) && { moves }), ...(address && { address }) };
+  }
+
   /** Resolves when the result is durable. */
   async merge(other: Roster): Promise<void> {
     await this.#change((entries) => mergeRosters(entries, other));
@@ -45,22 +88,40 @@ export class KeptRoster {
 
   /** Changes the entry of a store of this node; default: the present one. */
   async become(state: RosterEntry['state'], kinds: readonly string[] = [], store: string = this.id): Promise<void> {
-    if (store !== '') await this.#change((entries) => changeRoster(entries, { store, node: this.#node, state, kinds }));
+    if (store !== '')
+      await this.#change((entries) =>
+        changeRoster(entries, {
+          store,
+          node: this.#node,
+          state,
+          kinds,
+          ...(this.#address && { address: this.#address }),
+        }),
+      );
   }
 
   #change(change: (entries: Roster) => Roster): Promise<void> {
     return this.#turns.take(rosterLog, async () => {
       const entries = change(this.#entries);
       if (digestOfRoster(entries) === digestOfRoster(this.#entries)) return;
-      if (this.#store !== undefined) await write(this.#store, entries);
+      if (this.#store !== undefined) {
+        await write(this.#store, rosterLog, { entries });
+        // Nodes of one machine may share a directory.
+        this.#moves = await movesOf(this.#store);
+      }
       this.#entries = entries;
     });
   }
 }
 
-function write(store: LogStore, entries: Roster): Promise<void> {
-  return withLog(store, rosterLog, async (log) => {
-    const last = await log.append([Buffer.from(JSON.stringify({ version: 1, entries }))]);
+async function movesOf(store: LogStore): Promise<number> {
+  const entry = await withLog(store, movesLog, newestOf);
+  return entry === undefined ? 0 : (JSON.parse(Buffer.from(entry.value).toString()) as { moves: number }).moves;
+}
+
+function write(store: LogStore, name: string, fields: object): Promise<void> {
+  return withLog(store, name, async (log) => {
+    const last = await log.append([Buffer.from(JSON.stringify({ version: 1, ...fields }))]);
     // If this fails, the next change removes them.
     await log.trim(last - 1).catch(() => undefined);
   });

@@ -20,6 +20,8 @@ function processOn({ logs: store, memory }: NodeDisk) {
     clock,
     sessions: () => sessions,
     end: async () => undefined,
+    isBusy: () => false,
+    notice: () => undefined,
     endAll: () => undefined,
     kinds: () => new Set(['account']),
   });
@@ -111,5 +113,5 @@ it('A draining node says that a log stays, also if its coordinator was done befo
   await ask('roster', { leave: true });
   const drained = orders.givenAway(new AbortController().signal).catch((error: Error) => error.message);
   await clock.pass(2_000);
-  expect(await drained).toContain('stay on this node');
+  expect(await drained).toContain('stay on this node: account/ada.');
 });

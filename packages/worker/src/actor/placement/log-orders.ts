@@ -3,6 +3,7 @@ import type { Clock } from '@muster/rexi';
 import { digestOfRoster, isRoster, ValueCodec } from '@muster/rexi';
 import type { JobView, SessionView } from '../../contract/views.ts';
 import type { ActorLogs } from '../journal/actor-logs.ts';
+import { restored } from '../journal/actor-logs.ts';
 import type { LogOrder } from '../../contract/actor-order.ts';
 import { Carriers } from './carriers.ts';
 import type { GivenLogs, LogPart } from './given-logs.ts';
@@ -23,6 +24,10 @@ export interface LogOrdersOptions {
   readonly sessions: () => readonly SessionView[];
   /** Ends the actor if it lives here; resolves when nothing of it is left. */
   readonly end: (actor: string) => Promise<void>;
+  /** Whether a message to the actor runs or waits. */
+  readonly isBusy: (actor: string) => boolean;
+  /** Hears of each order about a log. */
+  readonly notice: (order: string, actor: string) => void;
   /** Ends all durable actors. */
   readonly endAll: () => void;
   /** The durable kinds among the jobs of the node. */
@@ -44,6 +49,10 @@ interface Args extends Partial<LogPart> {
   readonly accept?: boolean;
   readonly listed?: string;
   readonly after?: unknown;
+  readonly address?: string;
+  readonly ifIdle?: boolean;
+  readonly step?: 'expect' | 'give' | 'take' | 'gone' | 'drop';
+  readonly logs?: readonly (Args & { readonly actor: string })[];
 }
 
 interface Answer {
@@ -60,6 +69,10 @@ const carryingMs = 15_000;
 const recentMs = 10_000;
 /** Names in one answer. */
 const maxNames = 1_000;
+/** Bytes of a log that moves in a batch. */
+const maxBatchedBytes = 32 * 1024;
+/** Names in the warning about logs that stay. */
+const maxNamed = 20;
 
 /** What coordinators ask about the logs of a node, and do with them. */
 export class LogOrders {
@@ -90,31 +103,80 @@ export class LogOrders {
       if (order === 'held') this.#finished.delete(session);
       if (order === 'roster' && args.leave === true) this.#finish(session);
       if (order === 'roster') return await this.#roster(session, args);
+      if (order === 'batch') return await this.#batch(session, args);
+      this.#options.notice(order, `${kind}/${key}`);
       return await this.#perform(order, kind, `${kind}/${key}`, args, session);
     } catch (error) {
       return { reason: 'unknown', cause: error instanceof ClusterError ? error.text : String(error) };
     }
   }
 
+  /** The logs share their writes to the disk. One that fails is answered `unknown`, and moves alone later. */
+  async #batch(session: SessionView, { logs: all = [], ...common }: Args): Promise<Answer> {
+    const { logs, clock } = this.#options;
+    const given = await logs.given();
+    if (logs.isGivenUp || logs.roster.isRestored !== (common.step === 'drop')) return { reason: 'none' };
+    this.#askedAt = clock.now();
+    const answers = all.map(({ actor, ...own }) =>
+      logs.turns
+        .take(actor, () => this.#step(actor, given, { ...common, ...own }, session))
+        .catch(() => ({ reason: 'unknown' })),
+    );
+    return { reason: 'batch', answers: await Promise.all(answers) };
+  }
+
+  async #step(actor: string, given: GivenLogs, args: Args, session: SessionView): Promise<Answer> {
+    const { logs, end, isBusy, notice } = this.#options;
+    const { step = '', journey = '', removed } = args;
+    const none = { reason: 'none' };
+    if (step === 'expect') return { ...none, ticket: this.#ticketFor(actor, true) };
+    if (step === 'drop') return given.drop(actor).then(() => none);
+    if (removed !== undefined) return given.forget(actor, removed).then(() => none);
+    if (step !== 'gone') notice(step, actor);
+    if (step === 'take') return this.#receive(step, actor.slice(0, actor.indexOf('/')), actor, args);
+    if (step === 'gone') return this.#part(step, actor, given, args, session);
+    if (step !== 'give' || logs.isShared || isBusy(actor)) return none;
+    await end(actor);
+    const whole = await given.giveWhole(actor, journey, maxBatchedBytes);
+    if (whole === undefined) return none;
+    this.#carriers.gives(actor, session);
+    logs.roster.noteMove();
+    return { reason: 'here', ...whole };
+  }
+
+  #ticketFor(actor: string, isHome: boolean): number | undefined {
+    const ticket = isHome ? (this.#tickets.get(actor) ?? (this.#lastTicket += 1)) : undefined;
+    this.#tickets.set(actor, ticket);
+    return ticket;
+  }
+
   async #perform(order: LogOrder, kind: string, actor: string, args: Args, session: SessionView): Promise<Answer> {
     const { logs, end, clock, kinds } = this.#options;
     // It opens no store for the sake of a kind that it never had.
-    if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
+    if ((logs.isUnused || logs.isShared) && !kinds().has(kind))
+      return { reason: 'none', ...this.#facts(args, session) };
     const given = await logs.given();
+    if (logs.roster.isRestored && args.accept !== true)
+      return { reason: 'unknown', cause: restored(logs.node).text, ...this.#facts(args, session) };
     const { removed } = args;
     if (order === 'gone' && removed !== undefined)
       return logs.turns.take(actor, () => given.forget(actor, removed)).then(() => ({ reason: 'none' }));
-    if (logs.isShared && order !== 'take' && (args.digest ?? args.ticket) === undefined)
+    if (
+      logs.isShared &&
+      order !== 'take' &&
+      (args.digest ?? args.ticket ?? (order === 'gone' ? args.seen : undefined)) === undefined
+    )
       // Nobody has to give what all of them have.
       return { reason: order === 'where' || order === 'begin' ? 'here' : 'none' };
     if (order !== 'where') this.#askedAt = clock.now();
     if (order === 'keys') return { reason: 'keys', keys: logs.isGivenUp ? [] : given.keys(kind) };
     if (order === 'held') return { reason: 'keys', ...pageOf(logs.isGivenUp ? [] : given.actors(), args.after) };
     // A handler may take long, and questions about the log should not wait for it.
-    if (order === 'give') await end(actor);
+    if (order === 'give' && args.ifIdle !== true) await end(actor);
     if (order === 'give' && !args.after) await this.#carriers.waitFor(actor, session);
     return logs.turns.take(actor, async () => {
-      if (order === 'where') return this.#where(actor, args);
+      if (order === 'where') return this.#where(actor, args, session);
+      if (args.ifIdle === true && this.#options.isBusy(actor)) return { reason: 'none' };
       if (logs.isGivenUp) throw givenUp(logs.node);
       return order === 'give' || order === 'gone'
         ? this.#part(order, actor, given, args, session)
@@ -122,14 +184,13 @@ export class LogOrders {
     });
   }
 
-  async #where(actor: string, args: Args): Promise<Answer> {
+  async #where(actor: string, args: Args, session: SessionView): Promise<Answer> {
     const { logs, clock } = this.#options;
     const reason = await logs.holding(actor);
     // An earlier coordinator would take it back, although the log may have grown on a node that now drains or is away.
     const isLeftCopy = reason === 'given' && !this.#carriers.has(actor);
     if (args.digest === undefined) return { reason: isLeftCopy ? 'unknown' : reason };
-    const ticket = args.isHome === true ? (this.#tickets.get(actor) ?? (this.#lastTicket += 1)) : undefined;
-    this.#tickets.set(actor, ticket);
+    const ticket = this.#ticketFor(actor, args.isHome === true);
     const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
     const given = await logs.given();
     const leaves = reason === 'given' && {
@@ -141,7 +202,7 @@ export class LogOrders {
       reason,
       ...leaves,
       ...(replaces.length > 0 && { replaces }),
-      ...this.#facts(args),
+      ...this.#facts(args, session),
       ...(ticket !== undefined && { ticket }),
       ...(hasLeft && { hasLeft }),
     };
@@ -171,6 +232,7 @@ export class LogOrders {
       await given.depart(actor, journey);
     }
     this.#carriers.gives(actor, session);
+    this.#options.logs.roster.noteMove();
     const part = await given.give(actor, Number(after));
     const departure = await given.departureOf(actor);
     const replaces = [...(await given.replacedBy(actor)), departure].filter(Boolean);
@@ -187,6 +249,7 @@ export class LogOrders {
     if (order !== 'take') await logs.begin(actor);
     else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart, isOwn))) return { reason: 'none' };
     this.#carriers.end(actor);
+    if (order === 'take') roster.noteMove();
     if (order !== 'take' || args.isLast === true) this.#tickets.set(actor, undefined);
     return { reason: 'here' };
   }
@@ -198,7 +261,9 @@ export class LogOrders {
     const keeps = !logs.isUnused || (kinds().size > 0 && args.roster !== undefined);
     try {
       if (keeps) await logs.own();
-      if (keeps && isRoster(args.roster)) await logs.roster.merge(args.roster);
+      if (keeps && isRoster(args.roster)) await logs.learn(args.roster, kinds());
+      await logs.roster.update(typeof args.address === 'string' ? args.address : undefined);
+      if (logs.roster.isRestored) endAll();
       if (logs.isGivenUp) await (endAll(), logs.forget());
     } finally {
       if (args.introduces === true) this.introductions.end(session);
@@ -211,7 +276,7 @@ export class LogOrders {
       args.joins === true && logs.roster.own?.state === 'holds' && (await (await logs.own())?.departed());
     return {
       reason: accepted ? 'accepted' : 'roster',
-      ...this.#facts(args),
+      ...this.#facts(args, session),
       ...(waits && { waits }),
       ...(departed && departed.length > 0 && { keys: departed.slice(0, maxNames) }),
     };
@@ -243,10 +308,16 @@ export class LogOrders {
     return !this.#carriers.isEmpty && this.#options.sessions().some(mayCarry) ? carryingMs : quietMs;
   }
 
+  /** Whether the others would begin no new actor while this node is away. They also miss one that the roster does not name. */
+  #isMissed(): boolean {
+    const { id, own, entries, isRestored } = this.#options.logs.roster;
+    return id !== '' && entries.length > 0 && !isRestored && (own?.state ?? 'holds') === 'holds';
+  }
+
   /** If the node has no logs, its roster says so from now on. */
   async #leave(): Promise<void> {
     const { logs } = this.#options;
-    if (logs.roster.own?.state !== 'holds') return;
+    if (!this.#isMissed()) return;
     this.#leaving += 1;
     try {
       await logs.turns.idle();
@@ -257,30 +328,44 @@ export class LogOrders {
   }
 
   /** What the node says of its store, and its roster unless the coordinator has the same. */
-  #facts({ digest }: Args): object {
+  #facts({ digest }: Args, session: SessionView): object {
     const { roster, isShared } = this.#options.logs;
-    const isSame = digest === digestOfRoster(roster.entries);
-    return { store: roster.id, ...(isShared && { isShared }), ...(!isSame && { roster: roster.entries }) };
+    const isSame = digest === digestOfRoster(roster.entries, session.supports('log-batches'));
+    const { isRestored } = roster;
+    return {
+      store: roster.id,
+      ...(isShared && { isShared }),
+      ...(isRestored && { isRestored }),
+      ...(!isSame && { roster: roster.entries }),
+    };
   }
 
-  /** The node drains: waits while coordinators take its logs away, and until one has heard that none is left. */
-  async givenAway(deadline: AbortSignal): Promise<void> {
+  /** The node drains: waits while coordinators take its logs away, and until one has heard that none is left. `quiet`: its jobs have ended. */
+  async givenAway(deadline: AbortSignal, quiet?: Promise<void>): Promise<void> {
     const { logs, clock } = this.#options;
     const own = logs.isUnused ? undefined : await logs.own().catch(() => undefined);
     if (own === undefined || logs.isGivenUp) return;
-    const holds = (): boolean => (logs.lasts ? Boolean(logs.roster.own?.kinds.length) : own.actors().length > 0);
+    const holds = (): boolean =>
+      logs.lasts
+        ? Boolean(logs.roster.own?.kinds.length) || (this.#isMissed() && this.#isAwaiting())
+        : own.actors().length > 0;
+    // While it runs anyway, a node may come that takes its logs.
+    let hasJobs = quiet !== undefined;
+    void quiet?.then(() => (hasJobs = false));
     this.#askedAt = clock.now();
     // A quick coordinator has finished already.
     const isExpected = this.#movers().length > 0;
     const goesOn = (): boolean =>
-      !deadline.aborted && (this.#isAwaiting() || clock.now() - this.#askedAt <= this.#patience());
+      !deadline.aborted && (hasJobs || this.#isAwaiting() || clock.now() - this.#askedAt <= this.#patience());
     // The last pause lets the answer leave.
     for (let waits = holds(); waits && goesOn(); await pause(quietMs / 10, { clock, signal: deadline }))
       waits = holds();
-    const left = own.actors().length;
+    const left = own.actors();
     await this.#leave().catch(() => undefined);
-    if (isExpected && left > 0)
-      throw new ClusterError('unavailable', `The logs of ${left} durable actors stay on this node. Keep its data.`);
+    if (!isExpected || left.length === 0) return;
+    const more = left.length > maxNamed ? ', and more, which "muster actors list --logs" shows' : '';
+    const text = `The logs of ${left.length} durable actors stay on this node: ${left.slice(0, maxNamed).join(', ')}${more}. Keep its data.`;
+    throw new ClusterError('unavailable', text);
   }
 }
 

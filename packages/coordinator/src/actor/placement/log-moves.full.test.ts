@@ -1,0 +1,163 @@
+import { FragileLogs, NodeDisk, overriding } from '@muster/worker/testing';
+import { describe, expect, it } from 'vitest';
+import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
+import { told } from '../../../test/durable-scene.ts';
+import type { Cluster } from '../../api/cluster.ts';
+
+const countOn = async (scene: DiskScene, id: string) => (await scene.disk(id).logs.list?.('account/'))?.length;
+const refusals = (text: string): unknown[] => keys.map(() => expect.stringContaining(text) as unknown);
+
+async function backUp(scene: DiskScene, id: string): Promise<() => Promise<void>> {
+  const [disk, copy] = [scene.disk(id), NodeDisk.emptyLogs()];
+  for (const name of (await disk.logs.list?.('')) ?? [])
+    for await (const { value } of disk.logs.open(name).read()) await copy.open(name).append([value]);
+  return () => ((disk.logs = copy), scene.start(id));
+}
+
+function startWith(scene: DiskScene, id: string, logs: NodeDisk['logs']): Promise<void> {
+  Object.assign(scene.disk(id), { earlier: scene.disk(id).logs, logs });
+  return scene.start(id);
+}
+
+/** No log arrives at the node until the result is called. */
+function refuseArrivals(disk: NodeDisk): () => void {
+  const real = disk.logs;
+  let broken: object = { append: () => Promise.reject(new Error('the disk fails')) };
+  disk.logs = overriding(real, {
+    open: (name: string) => overriding(real.open(name), name.startsWith('/arriving/') ? broken : {}),
+  });
+  return () => void (broken = {});
+}
+
+/** Deposits in old and new accounts all the time. Returns the errors and the wrong balances. */
+async function underLoad({ world }: DiskScene, services: Cluster[], work: () => Promise<unknown>): Promise<unknown[]> {
+  const [wrong, over] = [[] as unknown[], new AbortController()];
+  const loops = [...keys, 'new'].map(async (key, at) => {
+    for (let n = 2; !over.signal.aborted; n += 1) {
+      const [name, expected] = key === 'new' ? [`new ${n}`, 1] : [key, n];
+      const balance = await services[n % services.length]?.actor('account', name).call('deposit', 1).catch(told);
+      if (balance !== expected) return void wrong.push([name, expected, balance]);
+      await new Promise<void>((resolve) => void world.clock.after(3 + at * at, resolve));
+    }
+  });
+  await work();
+  over.abort();
+  await world.run(Promise.all(loops));
+  return wrong;
+}
+
+describe('A node with a restored backup', () => {
+  it('hides no log that has left it since, also after an operator has accepted it', async () => {
+    const scene = await DiskScene.with('ab');
+    const restore = await backUp(scene, 'b');
+    const cluster = await scene.array('ab');
+    await scene.drain('b');
+    await scene.deposit(cluster);
+    await restore();
+    await scene.expectBalances('ab', 3);
+    expect(await scene.operate('ab', (keepers) => keepers.list())).toMatchObject([
+      { state: 'present' },
+      { state: 'restored' },
+    ]);
+    expect(await scene.operate('ab', (keepers) => keepers.accept('b'))).toBe(true);
+    await scene.expectBalances('ab', 4);
+  });
+
+  it('begins no actor anew whose log has arrived since, until an operator accepts that', async () => {
+    const scene = await DiskScene.with('ab');
+    const restore = await backUp(scene, 'a');
+    const cluster = await scene.array('ab');
+    await scene.drain('b');
+    await scene.world.run(cluster.close());
+    await scene.stop('a');
+    await scene.start('b').then(restore);
+    expect(await scene.deposit(await scene.array('ab'))).toEqual(refusals('muster actors accept a'));
+    await scene.operate('ab', (keepers) => keepers.accept('a'));
+    expect(new Set(await scene.deposit(await scene.array('ab')))).toEqual(new Set([1, 2]));
+  });
+});
+
+describe('A drain', () => {
+  it('lets new actors begin at once, also for a service that starts while the node is away', async () => {
+    const scene = await DiskScene.with('ab');
+    const first = await scene.array('ab');
+    await scene.drain('b');
+    for (const [at, cluster] of [first, await scene.array('ab', { minNodes: 1 })].entries())
+      expect(await scene.world.run(cluster.actor('account', `new ${at}`).call('deposit', 1, { timeout: 1_500 }))).toBe(
+        1,
+      );
+  });
+
+  it('waits for a node that restarts, and tries again while that fails', async () => {
+    const scene = await DiskScene.with('ab');
+    const { world } = scene;
+    await scene.array('ab');
+    await scene.drain('a');
+    const drained = world.nodes
+      .get('b')
+      ?.agent.drain(30_000)
+      .then(() => world.nodes.get('b')?.close());
+    await world.clock.pass(3_000);
+    world.clock.after(12_000, refuseArrivals(scene.disk('a')));
+    await scene.start('a');
+    await world.run(Promise.resolve(drained));
+    await scene.expectBalances('a', 2);
+  });
+});
+
+describe('A node that starts with a shared store', () => {
+  it('brings its logs along, which no other node begins anew before', async () => {
+    const [scene, { store }] = [await DiskScene.with('ab'), new FragileLogs()];
+    const cluster = await scene.array('ab');
+    await scene.drain('a');
+    await scene.world.run(cluster.close());
+    await scene.stop('b');
+    await startWith(scene, 'a', store);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(refusals('may be on b'));
+    await startWith(scene, 'b', store);
+    await scene.expectBalances('ab', 2);
+  });
+
+  it('brings logs along that had begun to leave, and is missed while no other node has that store', async () => {
+    const scene = await DiskScene.with('a');
+    refuseArrivals(scene.disk('b'));
+    await scene.start('b');
+    await scene.array('ab');
+    await scene.world.run(Promise.resolve(scene.world.nodes.get('a')?.agent.drain(200)));
+    await scene.stop('a');
+    await startWith(scene, 'a', new FragileLogs().store);
+    await scene.expectBalances('ab', 2);
+    await scene.stop('a');
+    expect(await scene.deposit(await scene.listing('b'))).toEqual(refusals('may be on a'));
+  });
+});
+
+it('An operator spreads idle actors over a new node, also those with large logs', async () => {
+  const scene = await DiskScene.with('a');
+  const cluster = await scene.array('a');
+  for (const key of keys.slice(6))
+    await scene.world.run(cluster.actor('account', key).call('deposit', ' '.repeat(40_000)));
+  await scene.start('b');
+  const moved = await countOn(await DiskScene.with('ab'), 'b');
+  expect(await scene.operate('ab', (keepers) => keepers.rebalance())).toEqual({ moved, stayed: [] });
+  expect(await countOn(scene, 'b')).toBe(moved);
+});
+
+it('No caller sees an error in a rolling restart, a rebalancing, and the move to a shared store', async () => {
+  const [scene, { store }] = [await DiskScene.with('ab'), new FragileLogs()];
+  const services = [await scene.array('ab'), await scene.listing('ab')];
+  const roll = async (start: (id: string) => Promise<void>): Promise<void> => {
+    for (const id of 'ab') {
+      await scene.drain(id).then(() => start(id));
+      await scene.world.clock.pass(200);
+      await scene.world.run(Promise.all(services.map((service) => service.whenUp(2))));
+    }
+  };
+  const wrong = await underLoad(scene, services, async () => {
+    await roll((id) => scene.start(id));
+    expect((await scene.operate('ab', (keepers) => keepers.rebalance())).moved).toBeGreaterThan(0);
+    await roll((id) => startWith(scene, id, store));
+    await scene.world.clock.pass(200);
+  });
+  expect(wrong).toEqual([]);
+});
