@@ -1,6 +1,6 @@
 import { FragileLogs, NodeDisk, overriding } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
-import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
+import { DiskScene, keys } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
 import type { Cluster } from '../../api/cluster.ts';
 

@@ -53,9 +53,9 @@ export class KeptRoster {
     this.#hasMoved = true;
   }
 
-  /** Brings the node's own entry up to date. Services may know the node by different addresses, so the first one stays. */
+  /** Brings the node's own entry up to date. Services may know the node by different addresses, so the first with the widest reach stays. */
   async update(address?: string): Promise<void> {
-    this.#address ??= address;
+    if (reachOf(address) > reachOf(this.#address)) this.#address = address;
     if (this.#hasMoved && !this.isRestored) await this.countMove();
     await this.#change((entries) => {
       const { own } = this;
@@ -112,6 +112,13 @@ export class KeptRoster {
       this.#entries = entries;
     });
   }
+}
+
+/** Greater for an address that more services can dial: a local socket, the loopback, the network. */
+function reachOf(address: string | undefined): number {
+  if (address === undefined) return 0;
+  if (!/^wss?:\/\//.test(address)) return 1;
+  return /\/\/(localhost|127\.[\d.]+|\[::1\])([:/]|$)/.test(address) ? 2 : 3;
 }
 
 async function movesOf(store: LogStore): Promise<number> {
