@@ -16,6 +16,7 @@ export const pages: readonly string[] = [
   '',
   'docs',
   'docs/guides',
+  'docs/guarantees',
   'docs/reference',
   ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}`),
   'examples',

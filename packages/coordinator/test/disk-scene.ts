@@ -51,8 +51,8 @@ export class DiskScene {
     for (const id of ids) await this.world.run((this.world.nodes.get(id) as MemoryNode).close());
   }
 
-  async drain(id: string): Promise<void> {
-    await this.world.run((this.world.nodes.get(id) as MemoryNode).agent.drain(30_000));
+  async drain(id: string, ms = 30_000): Promise<void> {
+    await this.world.run((this.world.nodes.get(id) as MemoryNode).agent.drain(ms));
     await this.stop(id);
   }
 

@@ -17,7 +17,7 @@ async function whileFailing(scene: DiskScene, id: string, what: 'remove' | 'arri
 
 async function drain(scene: DiskScene, id: string, ids: string): Promise<void> {
   const cluster = await scene.array(ids);
-  await scene.drain(id);
+  await scene.drain(id, 1_000);
   await scene.world.run(cluster.close());
 }
 

@@ -1,6 +1,6 @@
 import { FragileLogs, NodeDisk, overriding } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
-import { DiskScene, keys } from '../../../test/disk-scene.ts';
+import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
 import type { Cluster } from '../../api/cluster.ts';
 
@@ -98,10 +98,10 @@ describe('A drain', () => {
       ?.agent.drain(30_000)
       .then(() => world.nodes.get('b')?.close());
     await world.clock.pass(3_000);
-    world.clock.after(12_000, refuseArrivals(scene.disk('a')));
+    world.clock.after(8_000, refuseArrivals(scene.disk('a')));
     await scene.start('a');
     await world.run(Promise.resolve(drained));
-    await scene.expectBalances('a', 2);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(2));
   });
 });
 
@@ -123,8 +123,7 @@ describe('A node that starts with a shared store', () => {
     refuseArrivals(scene.disk('b'));
     await scene.start('b');
     await scene.array('ab');
-    await scene.world.run(Promise.resolve(scene.world.nodes.get('a')?.agent.drain(200)));
-    await scene.stop('a');
+    await scene.drain('a', 200);
     await startWith(scene, 'a', new FragileLogs().store);
     await scene.expectBalances('ab', 2);
     await scene.stop('a');

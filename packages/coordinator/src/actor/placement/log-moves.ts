@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/base';
-import { ClusterError, pause, systemClock } from '@muster/base';
+import { backoffDelay, ClusterError, pause, systemClock } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
 import { hasActors, hasKind, homeOf, kindsOf, mayRun } from './actor-place.ts';
 import type { Holders } from './holders.ts';
@@ -13,7 +13,7 @@ const batchSize = 128;
 /** Batches, or single logs, that are on their way at a time. */
 const [maxBatches, maxSingles] = [4, 8];
 /** Milliseconds between two attempts of a drain. */
-const retryMs = 250;
+const backoff = { first: 100, max: 2_000 };
 /** Milliseconds that a drain waits for a node that was away when it began. That one may be restarting, or the cluster is shutting down. */
 const restartMs = 10_000;
 
@@ -41,9 +41,10 @@ export class LogMoves {
     const away = rosters.nodes.filter(({ state }) => state === 'dialling' || state === 'opening');
     const until = clock.now() + restartMs;
     const waitWhile = async (holds: () => boolean): Promise<void> => {
-      while (node.state === 'draining' && holds()) await pause(retryMs, { clock });
+      while (node.state === 'draining' && holds()) await pause(backoff.first, { clock });
     };
-    for (; node.state === 'draining'; await pause(retryMs, { clock })) {
+    for (let attempt = 0; node.state === 'draining'; attempt += 1) {
+      if (attempt > 0) await pause(backoffDelay(backoff, attempt - 1), { clock });
       const left = await this.#empty(node).catch(() => undefined);
       if (left === undefined) continue;
       const isStuck = (): boolean => left.every((kind) => this.#takers(kind).length === 0);
@@ -54,6 +55,7 @@ export class LogMoves {
       if (knowsRosters(node)) await rosters.ask('roster', noActor, node, { leave: true }).then(() => rosters.spread());
       if (left.length === 0) return;
       await waitWhile(isStuck);
+      attempt = 0;
     }
   }
 
