@@ -1,4 +1,4 @@
-/* oxlint-disable vitest/no-conditional-tests -- CI refuses skipped tests, and two concern only one database */
+/* oxlint-disable vitest/no-conditional-tests -- CI refuses skipped tests, and some concern only one database */
 // One suite for all adapters. Three shards must answer as the shard `whole` does, which has all rows and runs plain SQL.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';
 import fc from 'fast-check';
 import { duckdb, postgres, sqlite } from 'muster/sql';
+import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { skipsFor } from '../harness/skips.ts';
@@ -147,7 +148,12 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
       beforeAll(async () => {
         lab = new Lab({ spares: 0, timeouts: 'real' });
         if (kind === 'postgres')
-          server = await startPostgres(['fsync=off', 'timezone=Asia/Kolkata', 'datestyle=German']);
+          server = await startPostgres([
+            'fsync=off',
+            'max_connections=40',
+            'timezone=Asia/Kolkata',
+            'datestyle=German',
+          ]);
         const env = { DATABASE: kind, DATABASE_URL: server?.url, TZ: 'America/Lima' };
         const nodes = await lab.nodes(['a', 'b', 'c'], { jobs, env, args: ['--executors', '4'] });
         cluster = await lab.cluster(
@@ -205,9 +211,41 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
       });
 
       it('refuse an order whose values change while its rows are read', async () => {
-        const text = `${numbers(300)}, drawn AS MATERIALIZED (SELECT i, random() AS luck FROM n) SELECT * FROM drawn`;
+        const text = `${numbers(300)}, drawn(i, luck) AS MATERIALIZED (SELECT i, random() FROM n) SELECT * FROM drawn`;
         await expect(merged(text, ['luck', 'i'], { over: [0] }).toArray()).rejects.toThrow(/change each time/);
       });
+
+      it('refuse the clock and chance in an order or a replicated write, but not elsewhere', async () => {
+        const page = (text: string, ...fields: string[]) => merged(text, fields, { limit: 1 }).toArray();
+        for (const value of ['random() AS', 'current_date'])
+          await expect(page(`SELECT id, ${value} x FROM items`, 'x', 'id')).rejects.toThrow(/between pages/);
+        expect(await page('SELECT id, random() AS x FROM items', 'id')).toHaveLength(1);
+        expect(await page("SELECT id AS x, 'now()' AS y FROM items WHERE (random() <> 2)", 'x')).toHaveLength(1);
+        await expect(write(0, "UPDATE items SET made = datetime('now')")).rejects.toThrow(/between replicas/);
+      });
+
+      if (kind === 'postgres')
+        it('take turns if a merge needs more connections than the server has', async () => {
+          const text = `${numbers(40)} SELECT i, id, repeat('x', 8000) AS filler FROM items, n`;
+          const expected = await plain(`SELECT i, id FROM (${text}) AS wide ORDER BY i, id`);
+          const found: Row[] = [];
+          // Of the 30 connections that jobs may have, two are left for three shards.
+          await sql(
+            server as TestServer,
+            "SELECT pg_terminate_backend(pid, 20000) FROM pg_stat_activity WHERE application_name = 'muster/sql'",
+          );
+          const others = Array.from(
+            { length: 28 },
+            () => new pg.Client({ connectionString: server?.url, application_name: 'muster/sql' }),
+          );
+          try {
+            for (const other of others) await other.connect();
+            for await (const { i, id } of merged(text, ['i', 'id']) as AsyncIterable<Row>) found.push({ i, id });
+            expect(found).toEqual(expected);
+          } finally {
+            await Promise.all(others.map((other) => other.end()));
+          }
+        }, 120_000);
 
       if (kind === 'postgres')
         it('keep their connections', async () => {

@@ -172,7 +172,16 @@ export { changeRoster, digestOfRoster, isRoster, mergeRosters, sharedStoreOf } f
 export type { Roster, RosterEntry } from './roster.ts';
 export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './parts/queued-part.ts';
 export type { Queued, QueuedPart } from './parts/queued-part.ts';
-export { mayBeStoredPart, shardKey, shardMoved, shardMoving, shardPartOf, storedPart } from './parts/stored-shards.ts';
+export {
+  mayBeStoredPart,
+  replicatedPart,
+  replicasKey,
+  shardKey,
+  shardMoved,
+  shardMoving,
+  shardPartOf,
+  storedPart,
+} from './parts/stored-shards.ts';
 export type { Holdings, ShardOrder, ShardPart, StoredMap } from './parts/stored-shards.ts';
 export { workHandler } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';

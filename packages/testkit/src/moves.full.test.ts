@@ -9,7 +9,7 @@ import { job } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
 import { memoryNode } from '@muster/worker/testing';
 import assert from 'node:assert/strict';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Random } from './simulation/random.ts';
 
 const names = ['a', 'b', 'c', 'd'];
@@ -144,7 +144,11 @@ class Stage {
       return disk.get(shard?.id)?.push(row);
     };
     return {
-      ...(this.hasWriter && { add: job({ writes: true, run: add }) }),
+      ...(this.hasWriter && {
+        add: job({ writes: 'commutative', run: add }),
+        push: job({ writes: true, run: add }),
+        put: job({ writes: 'commutative', run: async (row: string, ctx: JobContext) => (await add(row, ctx), row) }),
+      }),
       ignore: async () => undefined,
       async *returnRows(_: unknown, { shard }: JobContext) {
         yield* [];
@@ -169,6 +173,8 @@ class Stage {
         (await (cluster as unknown as Cluster).all('count', undefined, options)).map(({ shard }) => shard),
       append: ({ rows }: { rows: string[] }, { shard }: JobContext) =>
         write(() => disk.set(shard?.id, [...(disk.get(shard?.id) ?? []), ...rows])),
+      compact: ({ rows }: { rows: string[] }, { shard }: JobContext) =>
+        write(() => disk.set(shard?.id, [...new Set([...(disk.get(shard?.id) ?? []), ...rows])])),
       drop: (_: unknown, { shard }: JobContext) => write(() => disk.delete(shard?.id)),
     };
   }
@@ -434,6 +440,17 @@ describe('The only replica of a shard', () => {
     expect(stage.disks.get('b')?.get(0)).toEqual([...rowsOf(0), 'new']);
   });
 
+  it('moves without a check if its import compacts it, but not if nothing arrives', async () => {
+    const stage = await Stage.open(0, single);
+    const service = await stage.service(single);
+    stage.disks
+      .get('a')
+      ?.get(0)
+      ?.push(...rowsOf(0));
+    await expect(stage.run(stage.moveTo(service, ['b'], { import: 'ignore' }))).rejects.toThrow(/has 0 of/);
+    stage.expectDisks((await stage.run(stage.moveTo(service, ['b'], { import: 'compact' }))).plan);
+  });
+
   it.each([8, 16, 22, 28, 34, 38, 42, 46])(
     'keeps every acknowledged write if the mover crashes at step %i',
     async (step) => {
@@ -494,12 +511,20 @@ describe('The replicas of a shard that is written', () => {
   const mapAt = (...nodes: string[]): ShardMap => ({ version: nodes.length, shards: [{ id: 0, nodes }] });
   const [two, three] = [mapAt('a', 'b'), mapAt('a', 'b', 'c')];
 
-  it.each([true, false])('get simultaneous writes in one order (nodes are up: %s)', async (waits) => {
+  it('refuse a write whose order may matter', async () => {
     const stage = await Stage.open(0, two, { hasWriter: true });
-    const { cluster } = await stage.service(two, { waits });
+    const { cluster } = await stage.service(two);
+    await expect(stage.run(cluster.quorum('push', 'x', { shard: 0 }))).rejects.toThrow(/writes: 'commutative'/);
+    stage.expectDisks({ from: two, map: two, moves: [] });
+  });
+
+  it.each([true, false])('are all loaded by a map with keys (nodes are up: %s)', async (waits) => {
+    const stage = await Stage.open(0, first, { hasWriter: true });
+    const { cluster } = await stage.service(first, { waits });
     const rows = ['u', 'v', 'w', 'x', 'y', 'z'];
-    await stage.run(Promise.all(rows.map((row) => cluster.quorum('add', row, { shard: 0 }))));
-    for (const node of ['a', 'b']) expect(stage.disks.get(node)?.get(0)).toEqual([...rowsOf(0), ...rows]);
+    expect(await stage.run(cluster.map('put', rows, { key: String }).toArray())).toEqual(rows);
+    for (const node of ['a', 'b'])
+      expect([...(stage.disks.get(node)?.values() ?? [])].flat().sort()).toEqual([...everything, ...rows]);
   });
 
   it('must all give the same answer', async () => {
@@ -509,21 +534,25 @@ describe('The replicas of a shard that is written', () => {
     await expect(stage.run(cluster.quorum('add', 'x', { shard: 0 }))).rejects.toHaveProperty('replies.length', 3);
   });
 
-  it('include one that another service has just added', async () => {
-    const stage = await Stage.open(0, two, { hasWriter: true });
-    const [mover, { cluster }] = [await stage.service(two), await stage.service(two)];
-    await stage.run(cluster.followShards());
-    await stage.run(mover.cluster.moveShards({ from: two, map: three, moves: [] }, jobs));
-    expect(await stage.run(cluster.quorum('add', 'x', { shard: 0 }))).toMatchObject({ agreed: 3 });
+  it.each([mapAt('a'), two, mapAt('a', 'd')])('all get the write of a service that still has %j', async (from) => {
+    const stage = await Stage.open(0, from, { hasWriter: true });
+    const [mover, { cluster }, caller] = [
+      await stage.service(from),
+      await stage.service(from),
+      await stage.service(from),
+    ];
+    await stage.run(mover.cluster.moveShards({ from, map: three, moves: [] }, jobs));
+    await expect(stage.run(caller.cluster.call('add', 'y', { shard: 0 }))).rejects.toThrow(/every replica/);
+    expect(await stage.run(cluster.quorum('add', 'x', { shard: 0 }))).toMatchObject({ agreed: 3, value: 4 });
   });
 });
 
-it('A service warns of the shards of its plain list that the stored map replaces', async () => {
+it('A stored map replaces a plain list from before a split, unless that has a new shard', async () => {
   const listOf = (version: number, ...ids: number[]) => ({ version, shards: ids.map((id) => ({ id, nodes: ['a'] })) });
-  const map = listOf(2, 10, 11);
+  const [old, longer, map] = [listOf(1, 1), listOf(1, 1, 2), listOf(2, 10, 11)];
   const stage = await Stage.open(0, map);
-  await stage.run((await stage.service(map)).cluster.moveShards({ from: map, map, moves: [] }, jobs));
-  using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  await stage.run((await stage.service(listOf(1, 1, 2))).cluster.followShards());
-  expect(String(warned.mock.calls)).toMatch(/leave out the shards 1, 2/);
+  const { cluster } = await stage.service(old);
+  for (let move = 0; move < 2; move++) await stage.run(cluster.moveShards({ from: map, map, moves: [] }, jobs));
+  expect(await stage.run((await stage.service(old)).cluster.followShards())).toEqual(map);
+  expect(await stage.run((await stage.service(longer)).cluster.followShards())).toEqual(longer);
 });

@@ -1,10 +1,10 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Clock, Timer } from '@muster/base';
-import { ClusterError, warn } from '@muster/base';
+import { ClusterError } from '@muster/base';
 import type { StoredMap, ValueCodec } from '@muster/rexi';
 import type { MapSource } from '../placement/placement.ts';
 import { checkedMapOf } from '../placement/ring.ts';
-import type { ShardMap } from '../placement/shard-map.ts';
+import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { Incarnation } from './incarnation.ts';
 
@@ -30,34 +30,39 @@ export interface MapAnswer {
 export const followInterval = 1_000;
 const maxUnpacked = 2 ** 24;
 
-export function packMap(map: ShardMap, codec: ValueCodec): Uint8Array {
-  return deflateRawSync(codec.pack(map, 'the shard map'));
+/** The shards that moves have taken out of a plain list. Undefined: it is a ring, or an earlier release has moved it. */
+type Former = readonly Shard['id'][] | undefined;
+
+export function packMap(map: ShardMap, codec: ValueCodec, former?: Former): Uint8Array {
+  return deflateRawSync(codec.pack({ ...map, ...(former && { former }) }, 'the shard map'));
 }
 
-export function unpackMap({ bytes }: StoredMap, codec: ValueCodec): ShardMap {
-  return checkedMapOf(codec.unpack(inflateRawSync(bytes, { maxOutputLength: maxUnpacked })) as ShardMap);
+export function unpackMap({ bytes }: StoredMap, codec: ValueCodec): { map: ShardMap; former: Former } {
+  const { former, ...map } = codec.unpack(inflateRawSync(bytes, { maxOutputLength: maxUnpacked })) as ShardMap & {
+    former: Former;
+  };
+  return { map: checkedMapOf(map), former };
+}
+
+/** What is stored with `next`, so that a service can tell a shard that is gone from one that is new. */
+export function formerShards(next: ShardMap, before: ReturnType<typeof unpackMap>): Former {
+  if (next.hash !== undefined || before.former === undefined) return undefined;
+  const kept = new Set(next.shards.map(({ id }) => id));
+  return [...before.former, ...before.map.shards.map(({ id }) => id)].filter((id) => !kept.has(id));
 }
 
 export function keepsMaps({ state, session }: ClusterNode): boolean {
   return (state === 'up' || state === 'draining') && session.supports('stored-shards');
 }
 
-/** Every plain list has version 1, so a further shard decides, unless a later map has pieces in its place. A ring has all keys whatever its shards. */
-function isNewer(own: ShardMap, stored: ShardMap): boolean {
+/** Every plain list has version 1, so a further shard decides, unless a move has taken it out. A ring has all keys whatever its shards. */
+function isNewer(own: ShardMap, stored: ShardMap, former: Former): boolean {
   if (own.version > stored.version || stored.hash !== undefined) return own.version > stored.version;
   const known = new Set(stored.shards.map(({ id }) => id));
   const further = own.shards.filter(({ id }) => !known.delete(id));
+  if (former !== undefined) return further.some(({ id }) => !former.includes(id));
+  // Without that record, further shards count as split if a later map has as many others.
   return further.length > (own.version === stored.version ? 0 : known.size);
-}
-
-/** In a plain list, a shard that was split looks like one that was added. */
-function warnOfLeftOut(own: ShardMap, stored: ShardMap): void {
-  const known = new Set(stored.shards.map(({ id }) => id));
-  const left = own.shards.map(({ id }) => id).filter((id) => !known.has(id));
-  if (left.length > 0)
-    warn(
-      `Requests leave out the shards ${left.join(', ')}, which the stored map lacks. Unless they were split, add them with moveShards.`,
-    );
 }
 
 /** Keeps a service on the newest map that nodes have stored. Only speed depends on it: nodes refuse what an old map gets wrong. */
@@ -142,11 +147,10 @@ export class MapFollower implements MapSource {
   /** Returns whether the map was newer. */
   offer(stored: StoredMap | undefined): boolean {
     if (stored === undefined || stored.term <= this.#term) return false;
-    const [map, used] = [unpackMap(stored, this.#options.codec), this.#options.used()];
+    const [{ map, former }, used] = [unpackMap(stored, this.#options.codec), this.#options.used()];
     this.#term = stored.term;
     // Nodes refuse the shards that they do not know, so requests fail instead of leaving them out.
-    if (used !== this.map && isNewer(used, map)) return false;
-    if (used !== this.map && map.hash === undefined) warnOfLeftOut(used, map);
+    if (used !== this.map && isNewer(used, map, former)) return false;
     this.map = map;
     this.#options.adopt(this.map);
     return true;

@@ -2,7 +2,7 @@ import { ClusterError, pause, shown } from '@muster/base';
 import type { StoredMap } from '@muster/rexi';
 import { isSameValue, storedPart } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
-import { followInterval, packMap, unpackMap } from '../hub/map-follower.ts';
+import { followInterval, formerShards, packMap, unpackMap } from '../hub/map-follower.ts';
 import { callAt } from '../operations/call.ts';
 import { streamAt } from '../operations/scatter.ts';
 import type { PartSpec } from '../placement/placement.ts';
@@ -87,13 +87,14 @@ class Move {
     const stored = newest && unpackMap(newest, codec);
     const { copies, nodes } = stepsOf({
       plan: this.#plan,
-      stored,
+      stored: stored?.map,
       used: placement.map,
       stocks: claim.holdings,
       loaded,
     });
     this.#checkJobs(copies, nodes);
     this.#total = copies.length + nodes.flatMap(({ drop }) => drop).length;
+    const former = formerShards(this.#plan.map, stored ?? { map: placement.map, former: [] });
     const guard = new WriteGuard(claim);
     try {
       // The pieces of a split shard may share its data.
@@ -107,20 +108,12 @@ class Move {
       await guard.undo();
       throw error;
     }
-    await this.#switch(nodes, { term: claim.term, bytes: packMap(this.#plan.map, codec) });
-    if (nodes.some(({ forget }) => forget.length > 0) || this.#addsWrittenReplica(guard)) await this.#awaitFollowers();
+    await this.#switch(nodes, { term: claim.term, bytes: packMap(this.#plan.map, codec, former) });
+    if (nodes.some(({ forget }) => forget.length > 0)) await this.#awaitFollowers();
     await this.#atEach(nodes, (steps) => this.#retire(steps));
     await this.#atEach(nodes, ({ node }) => guard.thaw(node));
     await this.#atEach(nodes, (steps) => this.#clear(steps));
     return { copied: copies.length, dropped: this.#done - copies.length, left: [...claim.absent].sort() };
-  }
-
-  /** If a shard gains a replica and loses none, no node would refuse a write that goes by the old map. */
-  #addsWrittenReplica(guard: WriteGuard): boolean {
-    const before = new Map(this.#plan.from.shards.map(({ id, nodes }) => [id, nodes.length]));
-    return this.#plan.map.shards.some(
-      ({ id, nodes }) => nodes.length > (before.get(id) ?? Infinity) && nodes.some((node) => guard.guards(node)),
-    );
   }
 
   /** A wrong name should not show only after hours of copying. */
@@ -207,7 +200,9 @@ class Move {
       const found = await this.#export(copy);
       // Without rows, an import may have created nothing that an export could open.
       if (found instanceof Error && (size > 0 || found.code !== 'job_failed')) throw found;
-      if (found instanceof Error || found >= size) return;
+      // An import may compact. Shards that take writes cannot be loaded again, so only `check` can vouch for a smaller copy of them.
+      const isWritten = [...this.#claim.holdings.values()].some(({ guardsWrites }) => guardsWrites === true);
+      if (found instanceof Error || found >= size || (found > 0 && !isWritten)) return;
       throw badCopy(
         copy,
         `its export has ${found} of ${size} rows or bytes. Correct the import, or compare replicas with the option check`,

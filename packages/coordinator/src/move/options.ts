@@ -17,7 +17,8 @@ export interface MoveOptions {
   readonly drop: string;
   /**
    * A function that sums up a replica as your queries see it, e.g. by counts and a checksum. It runs at the source and at the copy, and the
-   * move fails with `incomplete` if the values differ. Default: the copy is exported, and must not be smaller than the source's export.
+   * move fails with `incomplete` if the values differ. Default: the copy is exported, and must have rows if the source has.
+   * If any job declares `writes`, that export must not be smaller than the source's.
    */
   readonly check?: string;
   /** How many replicas are copied at a time. Default: 2. */

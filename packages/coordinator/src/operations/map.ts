@@ -3,12 +3,14 @@ import type { BatchReply, MapPort, Settled } from '@muster/rexi';
 import { batchPart, keyOfItem, MapStream, noticesOf, withConversion } from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
-import type { ByKey, MapOptions, RetryPolicy } from '../contract/options.ts';
+import type { ByKey, CallOptions, MapOptions, QuorumOptions, RetryPolicy } from '../contract/options.ts';
 import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { asClusterError, exitError } from '../request/exit-error.ts';
+import type { RequestTarget } from '../request/request-spec.ts';
 import { callAt } from './call.ts';
 import { MapWindow } from './map-window.ts';
+import { askReplicas } from './replies.ts';
 
 // `Mapping` of rexi decides what is called when. Here, its items and batches become calls.
 
@@ -23,6 +25,7 @@ export function mapItems(
   const { retry: _, key, ...ofCalls } = options;
   const { clock } = coordinator.current();
   const window = new MapWindow(coordinator, job, options);
+  const send = key === undefined ? callAt : callShard;
   const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
   /** The options of the latest call. V8 gives each such copy a shape of its own, which makes every read of it slow. */
   let given: Omit<MapOptions, 'key'> | undefined;
@@ -39,9 +42,9 @@ export function mapItems(
       const part = value === undefined ? best : { ...best, value };
       if (given?.signal !== signal || given.retry !== retry || hasListeners)
         given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
-      if (options.concurrency !== undefined) return callAt(coordinator, job, args, given, { parts: [part] });
+      if (options.concurrency !== undefined) return send(coordinator, job, args, given, { parts: [part] });
       const [placed, ofMap] = [window.place(part), window.mark];
-      const result = callAt(coordinator, job, args, given, { parts: [placed], ofMap });
+      const result = send(coordinator, job, args, given, { parts: [placed], ofMap });
       const ended = (): void => window.ended(placed, ofMap, clock.now());
       window.began(placed, ofMap);
       result.then(ended, ended);
@@ -68,6 +71,25 @@ export function mapItems(
   // A node would keep the values of a batch under one key, and items with keys go to different shards.
   const manner = key === undefined && inlineUpToOf(options.result) === undefined ? options : { ...options, batch: 1 };
   return new MapStream(job, items, manner, port);
+}
+
+/** A call that goes to every replica if its job writes. */
+function callShard(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: CallOptions,
+  target: RequestTarget,
+): Promise<unknown> {
+  const { shard, nodes = [] } = target.parts[0] ?? {};
+  const atAll = async (): Promise<unknown> =>
+    (await askReplicas(coordinator, job, args, { ...options, shard } as QuorumOptions<unknown>)).value;
+  if (shard !== undefined && nodes.length > 1 && coordinator.current().members.jobs.writes(job)) return atAll();
+  // The service may learn only during the call that the job writes, or that the shard has gained a replica.
+  return callAt(coordinator, job, args, options, target).catch((error: ClusterError) => {
+    if (error.code === 'bad_options' && error.detail === 'replicas') return atAll();
+    throw error;
+  });
 }
 
 /** @throws ClusterError `protocol_error`: the node has not checked what is inside the reply */

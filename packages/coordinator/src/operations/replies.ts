@@ -1,5 +1,6 @@
 import type { ErrorContext, Trace } from '@muster/base';
 import { badOptions, ClusterError, isObject } from '@muster/base';
+import { shardMoved } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { AllOptions, BroadcastOptions, ByKey, QuorumOptions, RequestOptions } from '../contract/options.ts';
 import { inlineUpToOf } from '../contract/options.ts';
@@ -13,7 +14,6 @@ import { startRequest } from '../request/request.ts';
 import { QuorumError } from './quorum-error.ts';
 import type { QuorumState } from './quorum.ts';
 import { addOutcome, quorumOf, resultOf } from './quorum.ts';
-import { turnToWrite } from './write-order.ts';
 
 // Operations that get one reply from each of several parts. Each one folds the outcomes of one request.
 
@@ -25,17 +25,23 @@ export async function quorum<Value>(
   options: QuorumOptions<Value>,
 ): Promise<QuorumResult<Value>> {
   checkRequest('quorum', job, options);
-  const parts = coordinator.placement.replicas(options, options.copies);
+  return askReplicas(coordinator, job, args, options);
+}
+
+/** A quorum whose options were checked. */
+export async function askReplicas<Value>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: QuorumOptions<Value>,
+): Promise<QuorumResult<Value>> {
+  const { placement } = coordinator;
+  const parts = placement.replicas(options, options.copies);
   const { read = Math.floor(parts.length / 2) + 1, partial = false, trace } = options;
   // Without any node, the request says why there is none.
   if (parts.length > 0 && read > parts.length) throw tooFewReplicas(job, read, parts);
   const digest = digestOf(job, options.digest);
-  using turn = turnToWrite(coordinator, job, parts);
-  const request = requestOutcomes<Value>(coordinator, job, args, options, {
-    parts,
-    settles: partial,
-    after: turn?.after,
-  });
+  const request = requestOutcomes<Value>(coordinator, job, args, options, { parts, settles: partial });
   const { jobs } = coordinator.current().members;
   let state: QuorumState<Value> = quorumOf(parts.length, read);
   let decided: ReturnType<typeof addOutcome>[1];
@@ -52,6 +58,11 @@ export async function quorum<Value>(
       if (isOver()) break;
     }
     request.end();
+    if (writes() && state.missing.some(({ error }) => error.detail === shardMoved)) {
+      if (coordinator.placement === placement) await coordinator.follower.look();
+      const ranNowhere = outcomes.every(({ error }) => error?.detail === shardMoved || error?.code === 'unreachable');
+      if (ranNowhere && coordinator.placement !== placement) return await askReplicas(coordinator, job, args, options);
+    }
     if (writes() && !partial && options.read === undefined) {
       if (state.missing.length > 0) throw new ScatterError(job, state.missing, trace);
       if (state.groups.length > 1) [state, decided] = [{ ...state, read: parts.length }, 'impossible'];
@@ -124,18 +135,14 @@ function requestOutcomes<Value>(
   job: string,
   args: unknown,
   options: RequestOptions & Partial<ByKey>,
-  {
-    parts,
-    limit = Infinity,
-    ...rest
-  }: Pick<RequestSpec<unknown>, 'parts' | 'settles' | 'after'> & { readonly limit?: number },
+  { parts, limit = Infinity, settles }: Pick<RequestSpec<unknown>, 'parts' | 'settles'> & { readonly limit?: number },
 ): Request<PartOutcome<Value>> {
   const replyFormat: ReplyFormat<PartOutcome<Value>> = {
     reply: (value, shard, node) => ({ shard, node, value: value as Value }),
     missing: (missing) => missing,
   };
   const inlineUpTo = inlineUpToOf(options.result);
-  const overrides = { parts, inlineUpTo, stream: false, single: false, limit, replyFormat, partial: true, ...rest };
+  const overrides = { parts, inlineUpTo, stream: false, single: false, limit, replyFormat, partial: true, settles };
   return startRequest(coordinator, job, args, options, overrides);
 }
 

@@ -1,7 +1,7 @@
 import type { ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, fitting } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
-import { backoff, castTrace, chance, shardMoved, shardMoving, traceOf, verdictOf } from '@muster/rexi';
+import { backoff, castTrace, chance, replicatedPart, shardMoved, shardMoving, traceOf, verdictOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';
@@ -15,7 +15,7 @@ import type { PlanEffect } from './attempt-plan.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
 import { positionOf, rowAt, valueAfter } from './bookmark.ts';
-import { asClusterError } from './exit-error.ts';
+import { asClusterError, lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
 import type { GatherStats, RequestSpec } from './request-spec.ts';
@@ -69,6 +69,9 @@ export interface SentCast {
 /** How long a write without a timeout waits for a move, in ms. The mover may have crashed. */
 const maxMoveWait = 60_000;
 
+/** How often a part may find its database full while no rows arrive. It has waited a second each time. */
+const maxConnectionWaits = 30;
+
 const settled = Promise.resolve();
 
 /** Carries out the attempt plans of a request: casts attempts, starts the chosen ones, kills the others. */
@@ -89,6 +92,7 @@ export class Attempts {
   #over = false;
   /** When writes stop waiting for a move. */
   #waitsUntil: number | undefined;
+  #connectionWaits = 0;
 
   constructor(options: AttemptsOptions) {
     this.options = options;
@@ -313,10 +317,12 @@ export class Attempts {
 
   #castAt(name: string, casts: readonly PendingCast[]): void {
     if (this.#over) return;
-    if (this.#incarnation.members.jobs.writes(this.#spec.job) && casts.some(({ part }) => this.#missesReplica(part)))
+    const writes = this.#incarnation.members.jobs.writes(this.#spec.job);
+    if (writes && casts.some(({ part }) => this.#missesReplica(part)))
       return this.options.request.fail(
         'bad_options',
         `"${this.#spec.job}" writes, and would not reach every replica of its shard; call it with quorum and a key or shard, without copies.`,
+        { detail: 'replicas' },
       );
     const node = this.#incarnation.node(name);
     if (node === undefined || !this.#takes(node)) {
@@ -329,7 +335,7 @@ export class Attempts {
     }
     const now = this.#incarnation.clock.now();
     const parts = casts.map(({ part, ordinal }) => ({
-      shard: this.#valueOf(part),
+      shard: writes ? this.#valueOfWrite(part) : this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
     const { args, inlineUpTo, isKeyed, ofQueue, ofMap, priority } = this.#spec;
@@ -359,6 +365,22 @@ export class Attempts {
   #missesReplica({ spec: { map, maps, shard } }: Part): boolean {
     const replicas = (maps?.map ?? map)?.shards.find(({ id }) => id === shard)?.nodes.length ?? 0;
     return replicas > (maps === undefined ? this.#spec.parts.length : 1);
+  }
+
+  /** The write of a quorum names its replicas, so that each can refuse it if the stored map has others. */
+  #valueOfWrite(part: Part): Uint8Array {
+    const [{ map, maps, value }, { parts }, { codec }] = [part.spec, this.#spec, this.#incarnation];
+    if (map === undefined || maps !== undefined || parts.length === 1) return this.#valueOf(part);
+    return codec.pack(
+      replicatedPart(
+        codec.unpack(value) as object,
+        parts.flatMap(({ nodes }) => nodes),
+      ),
+    );
+  }
+
+  #waitsForConnection(error: ClusterError): boolean {
+    return lacksConnection(error) && (this.#connectionWaits += 1) <= maxConnectionWaits * this.#spec.parts.length;
   }
 
   /** A quorum cannot wait, since another replica may have its write already. A child cannot, since the move may wait for its parent. */
@@ -456,13 +478,18 @@ export class Attempts {
   }
 
   #changed(part: Part, attempt: PartAttempt): void {
+    if (attempt.received > 0) this.#connectionWaits = 0;
     this.#record?.arrived(attempt, attempt.hasRows);
     if (part.plan.chosen === attempt.ordinal) this.options.events.changed(part, attempt);
   }
 
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
-    if (this.options.events.mayWait(attempt, error) || this.#waitsForMove(part, error))
+    if (
+      this.options.events.mayWait(attempt, error) ||
+      this.#waitsForMove(part, error) ||
+      this.#waitsForConnection(error)
+    )
       return this.postpone(part, attempt);
     part.failed = attempt;
     const { count = 0, first = attempt.counter } = part.failures ?? {};

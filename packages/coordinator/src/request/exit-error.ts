@@ -96,6 +96,11 @@ export function asClusterError(error: unknown, job: string): ClusterError {
   });
 }
 
+/** Whether a query of muster/sql has not begun, because its database had no connection to spare. */
+export function lacksConnection({ cause }: ClusterError): boolean {
+  return (cause as Partial<ClusterError> | undefined)?.detail === 'database-full';
+}
+
 /** More causes than any error of ours has. */
 const maxCauses = 4;
 

@@ -13,7 +13,7 @@ export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know. */
   pageKey(): Buffer;
-  /** The digest of the arguments to which the tokens of a unique merge are tied. */
+  /** The digest of the arguments to which the bookmarks and tokens of a unique merge are tied. */
   readonly argsDigest?: string;
 }
 
@@ -26,7 +26,7 @@ export function keeperFor<T>(keeper: BookmarkKeeper, args: unknown, merge: Merge
 /** Unlike packed bytes, it does not depend on the order of fields. */
 function digestOf(args: unknown): string {
   const plain = (_: string, value: unknown): unknown => {
-    if (typeof value === 'bigint') return String(value);
+    if (typeof value === 'bigint' || value instanceof RegExp) return String(value);
     if (value instanceof Set || value instanceof Map) return [...value];
     return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
   };
@@ -40,9 +40,16 @@ function digestOf(args: unknown): string {
   }
 }
 
+/** The bookmark as callers get it: `unique` has the digest of the arguments behind the fingerprint of the order. */
+export function tiedToArgs(bookmark: Bookmark | undefined, keeper: BookmarkKeeper | undefined): Bookmark | undefined {
+  if (bookmark?.unique === undefined || !keeper?.argsDigest) return bookmark;
+  return { ...bookmark, unique: `${bookmark.unique.split('.')[0]}.${keeper.argsDigest}` };
+}
+
 interface Opened extends Pick<Bookmark, 'parts'> {
   /** The fingerprint of its merge. Undefined: it fits any order. */
   readonly order: string | undefined;
+  readonly digest: string | undefined;
   readonly isUnique: boolean;
 }
 
@@ -66,14 +73,20 @@ export function bookmarkIn<T>(
   merge?: MergeBy<T>,
 ): Bookmark | undefined {
   if (given === undefined || given === null) return undefined;
-  const { parts, order, isUnique }: Opened =
+  const { parts, order, digest, isUnique }: Opened =
     typeof given === 'string'
       ? openToken(given, job, keeper)
       : {
           parts: given.parts.map((part) => unpacked(part, job, keeper.readingCodec)),
-          order: given.unique,
+          order: given.unique?.split('.')[0],
+          digest: given.unique?.split('.')[1],
           isUnique: given.unique !== undefined,
         };
+  if (digest && keeper.argsDigest && digest !== keeper.argsDigest) {
+    const text =
+      'startAfter is from a request with other arguments; pass the same for every page, or start again without it.';
+    throw new ClusterError('bad_options', text, { job, detail: 'token' });
+  }
   if (order === undefined || (!isUnique && merge === undefined)) return { parts };
   if (merge !== undefined && order === fingerprintOf(merge)) {
     if (!isUnique) return { parts };
@@ -160,14 +173,8 @@ function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
     string?,
     string?,
   ][];
-  const digest = list[0]?.[4];
-  if (digest && keeper.argsDigest && digest !== keeper.argsDigest) {
-    const text =
-      'startAfter is from a request with other arguments; pass the same for every page, or start again without it.';
-    throw new ClusterError('bad_options', text, { job, detail: 'token' });
-  }
   const parts = list.map(([shard, range, after]) => ({ shard, ...(range && { range }), after }));
-  return { parts, order: list[0]?.[3], isUnique: version === versions.unique };
+  return { parts, order: list[0]?.[3], digest: list[0]?.[4], isUnique: version === versions.unique };
 }
 
 function tagOf(key: Buffer, version: number, job: string, plain: Buffer): Buffer {

@@ -5,7 +5,7 @@ import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GatherStats } from './request-spec.ts';
 import { givesRows } from './exit-error.ts';
 import type { BookmarkKeeper } from './kept-bookmark.ts';
-import { tokenOf } from './kept-bookmark.ts';
+import { tiedToArgs, tokenOf } from './kept-bookmark.ts';
 import type { Request } from './request.ts';
 
 /**
@@ -47,7 +47,7 @@ export class RowStream<Row> extends RowReader<Row> {
    * after an error. It is plain data. Undefined: the job is not declared `resumable`, or no node was reached yet for the first page.
    */
   get bookmark(): Bookmark | undefined {
-    return this.#rewound ?? this.#source.request.bookmark(this.unread);
+    return tiedToArgs(this.#rewound ?? this.#source.request.bookmark(this.unread), this.#keeper);
   }
 
   /** Returns all rows. If it fails, none of them counts as read for the bookmark. */

@@ -1,4 +1,5 @@
 import type { ClusterError } from '@muster/base';
+import { lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 
 export interface TurnsOptions {
@@ -38,7 +39,9 @@ export class Turns {
   }
 
   /** Whether the attempt was refused for lack of an executor, and one will be free. Makes room if that is necessary. */
-  mayWait(refused: PartAttempt, { code, detail }: ClusterError): boolean {
+  mayWait(refused: PartAttempt, error: ClusterError): boolean {
+    const { code, detail } = error;
+    if (lacksConnection(error)) this.#freeConnections();
     if (code !== 'overloaded' || detail !== 'executors' || refused.part.attempt === refused) return false;
     if (this.#excused?.has(refused) === true) return true;
     const { isMerged, needed, mayInterrupt, parts, stop } = this.#options;
@@ -52,6 +55,13 @@ export class Turns {
     this.#excused = new Set(attempts.filter(({ state }) => state === 'cast'));
     for (const attempt of stoppable) stop(attempt);
     return true;
+  }
+
+  /** Merges that kept their cursors while they wait for more could wait for each other for ever. */
+  #freeConnections(): void {
+    const { isMerged, mayInterrupt, parts } = this.#options;
+    this.#isCrowded ||= isMerged && mayInterrupt;
+    for (const { attempt } of parts) if (attempt?.received) this.arrived(attempt);
   }
 }
 

@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import { badOptions, pause, retry, systemClock, whenAborted } from '@muster/base';
+import { badOptions, ClusterError, pause, retry, systemClock, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Access, Connection, Driver, Replica } from './driver.ts';
 
@@ -29,7 +29,8 @@ export class Connections {
     this.#driver = driver;
   }
 
-  async begin(ctx: JobContext, access: Access): Promise<Transaction> {
+  /** `takesTurns`: the job may run again, so it gives up soon. Its merge then frees the connections of its other parts, and asks again. */
+  async begin(ctx: JobContext, access: Access, { takesTurns = false } = {}): Promise<Transaction> {
     const [driver, replica, { signal }] = [this.#driver, replicaOf(ctx), ctx];
     const key = JSON.stringify([replica, access]);
     // What starts in this scope belongs to the process, and is no leftover of the job.
@@ -39,11 +40,16 @@ export class Connections {
       clock: systemClock,
       signal,
       backoff: { first: 10, max: 250 },
-      deadline: systemClock.now() + busyTimeout,
-      isTemporary: (error) => driver.isBusy(error) && (this.#closeIdle(), true),
+      deadline: systemClock.now() + (takesTurns ? 1_000 : busyTimeout),
+      isTemporary: (error) => driver.isBusy(error) && (this.#closeUnwanted(), true),
     }).catch((error: unknown) => {
       this.#count(key, -1);
-      throw error;
+      if (!takesTurns || !driver.isBusy(error)) throw error;
+      throw new ClusterError(
+        'overloaded',
+        'The database has no connection to spare; allow it more, or read fewer streams at once.',
+        { cause: error, detail: 'database-full' },
+      );
     });
     // Each full page cancels its jobs. They keep their connections if they end before the first interrupt.
     // It is repeated, since one that comes between two statements may be forgotten.
@@ -110,8 +116,8 @@ export class Connections {
     this.#idle.set(connection, { key, timer });
   }
 
-  #closeIdle(): void {
-    for (const connection of this.#idle.keys()) this.#remove(connection).close();
+  #closeUnwanted(): void {
+    for (const [connection, { key }] of this.#idle) if (this.#users.get(key) === 0) this.#remove(connection).close();
   }
 
   #remove(connection: Connection): Connection {

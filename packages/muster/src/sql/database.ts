@@ -1,4 +1,4 @@
-import { aFunction, anObject, anything, badOptions, checkOptions, type Rule } from '@muster/base';
+import { aFunction, anObject, anything, badOptions, checkOptions, oneOf, type Rule } from '@muster/base';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import { job, type Job, type JobContext, partials } from '@muster/worker/jobs';
 import { Connections } from './connections.ts';
@@ -7,6 +7,7 @@ import { type AnyRow, groupingOf, type Measures, type Results, type SqlGrouping 
 import { type OrderField, orderOf, sorted, type SqlOrder } from './keyset.ts';
 import { type Moves, movesOf } from './moves.ts';
 import { checked, type Sql } from './statement.ts';
+import { checkSameAtReplicas } from './volatile.ts';
 
 /** The other options are those of `job`. */
 interface QueryOptions<Args, Query = Sql> extends Partial<Pick<Job, 'args' | 'lane' | 'limits' | 'isolation'>> {
@@ -17,6 +18,11 @@ interface QueryOptions<Args, Query = Sql> extends Partial<Pick<Job, 'args' | 'la
 interface SelectOptions<Args> extends QueryOptions<Args> {
   /** Sorts the rows, so that they can be merged, paged, and continued on another replica. Default: the query runs as it is. */
   readonly order?: SqlOrder | ((args: Args) => SqlOrder);
+}
+
+interface WriteOptions<Args> extends Omit<QueryOptions<Args, Sql | readonly Sql[]>, 'isolation'> {
+  /** States that such writes give the same rows in any order, as inserts with ids of your own do. Shards with several replicas refuse others. */
+  readonly writes?: 'commutative';
 }
 
 type Groups<Of> = AsyncGenerator<GroupPart<GroupKey, Results<Of>>, void, undefined>;
@@ -51,7 +57,9 @@ export class Database {
       ...manner,
       resumable: order !== undefined,
       run: (args: Args, ctx: JobContext) =>
-        this.rows<Found>(ctx, query(args, ctx), typeof order === 'function' ? order(args) : order),
+        this.#rows<Found>(ctx, query(args, ctx), typeof order === 'function' ? order(args) : order, {
+          takesTurns: order !== undefined,
+        }),
     });
   }
 
@@ -69,13 +77,13 @@ export class Database {
   }
 
   /** Makes a job that runs one statement or a list in a transaction. It creates a database that is missing. */
-  write<Args = undefined>(
-    options: Omit<QueryOptions<Args, Sql | readonly Sql[]>, 'isolation'>,
-  ): Job<Args, Promise<Written>> {
+  write<Args = undefined>(options: WriteOptions<Args>): Job<Args, Promise<Written>> {
     return job({
-      ...this.#manner('write', 'write', options, {}),
+      ...this.#manner('write', 'write', options, { writes: oneOf('commutative') }),
+      writes: options.writes ?? true,
       run: async (args: Args, ctx: JobContext) => {
         const statements = [options.query(args, ctx)].flat().map(checked);
+        if (options.writes) statements.forEach(checkSameAtReplicas);
         await using transaction = await this.#connections.begin(ctx, 'write');
         const results: Written[] = [];
         for (const statement of statements) results.push(await transaction.connection.run(statement));
@@ -89,9 +97,18 @@ export class Database {
   }
 
   /** Does what `select` does, in a job of your own. With an order, it continues after `ctx.startAfter`. For SQLite and DuckDB, make that job `exclusive`. */
-  async *rows<Found = AnyRow>(ctx: JobContext, query: Sql, order?: SqlOrder): AsyncGenerator<Found, void> {
+  rows<Found = AnyRow>(ctx: JobContext, query: Sql, order?: SqlOrder): AsyncGenerator<Found, void> {
+    return this.#rows(ctx, query, order);
+  }
+
+  async *#rows<Found>(
+    ctx: JobContext,
+    query: Sql,
+    order?: SqlOrder,
+    manner?: { takesTurns: boolean },
+  ): AsyncGenerator<Found, void> {
     checked(query);
-    await using transaction = await this.#connections.begin(ctx, 'read');
+    await using transaction = await this.#connections.begin(ctx, 'read', manner);
     const batches = order
       ? sorted(transaction, query, order, ctx.startAfter as Row | undefined)
       : transaction.connection.read(query);
@@ -116,6 +133,6 @@ export class Database {
     if (options.query === undefined) throw badOptions(`${of} needs query, a function that returns sql\`…\`.`);
     // Most limits need a process of their own.
     const { args, lane, limits, isolation = limits ? 'exclusive' : this.#driver.isolation[access] } = options;
-    return { args, lane, limits, isolation, ...(reads ? { stream: true, idempotent: true } : { writes: true }) };
+    return { args, lane, limits, isolation, ...(reads && { stream: true, idempotent: true }) };
   }
 }

@@ -5,6 +5,7 @@ import { checkCollation, columnOf } from './columns.ts';
 import type { Transaction } from './connections.ts';
 import type { Column, Driver, Row } from './driver.ts';
 import { identifier, sql, type Sql, subquery } from './statement.ts';
+import { checkStableOrder } from './volatile.ts';
 
 /** A column to sort by. */
 export interface OrderField<Field extends string = string> {
@@ -56,6 +57,10 @@ export async function* sorted(
   after?: Row,
 ): AsyncGenerator<Row[]> {
   const keys = await keysOf(transaction, query, order);
+  checkStableOrder(
+    query,
+    keys.map(({ name }) => name),
+  );
   const cut = yield* rowsAfter(transaction, query, keys, after, firstRows);
   if (cut === undefined) return;
   // The query runs a second time, and must go on with the row that the first has held back.

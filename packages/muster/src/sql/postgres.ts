@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { anything, badOptions, checkOptions } from '@muster/base';
+import { anything, badOptions, checkOptions, pause, systemClock } from '@muster/base';
 import { Database } from './database.ts';
-import type { Replica, Row } from './driver.ts';
+import type { Access, Connection, Replica, Row } from './driver.ts';
 import { connect, watchClient } from './postgres-connection.ts';
 import { identifier, numbered, sql, type Sql } from './statement.ts';
 
@@ -41,7 +41,7 @@ export function postgres(options: PostgresOptions): Database {
     isBusy: (error) => [codes.tooManyClients, ...codes.duplicates].includes(codeOf(error)),
     async open(replica, access) {
       const url = urlOf(options, replica);
-      return connect(url, access).catch(async (error: unknown) => {
+      return connectWithinShare(url, access).catch(async (error: unknown) => {
         if (access === 'read' || codeOf(error) !== codes.noDatabase) throw error;
         await atServer(url, sql`CREATE DATABASE ${identifier(nameIn(url))}`);
         return connect(url, access);
@@ -62,6 +62,40 @@ export function postgres(options: PostgresOptions): Database {
       await atServer(url, sql`DROP DATABASE IF EXISTS ${identifier(nameIn(url))} WITH (FORCE)`);
     },
   });
+}
+
+/** How many connections this process is opening. */
+let opening = 0;
+/** The refusal of each server that was full just now. Every further try would cost it a process. */
+const refusals = new Map<string, unknown>();
+
+/** All executors together keep at most three quarters of a server's connections, so that other programs can still connect. */
+async function connectWithinShare(url: URL, access: Access): Promise<Connection> {
+  // A burst would fill the server before anybody has counted. The wait is bounded, since the others may hang at another server.
+  const isBurst = (): boolean => opening >= 4;
+  for (let looks = 400; looks > 0 && isBurst(); looks--) await pause(5, { clock: systemClock });
+  if (refusals.has(url.host)) throw refusals.get(url.host);
+  opening += 1;
+  let connection: Connection | undefined;
+  try {
+    connection = await connect(url, access);
+    const { rows } =
+      await connection.run(sql`SELECT 4 * count(*) > 3 * current_setting('max_connections')::int AS crowded
+      FROM pg_stat_get_activity(NULL) WHERE application_name = 'muster/sql'`);
+    if (rows[0]?.['crowded'] !== true) return connection;
+    throw Object.assign(new Error('Jobs have three quarters of max_connections already.'), {
+      code: codes.tooManyClients,
+    });
+  } catch (error) {
+    connection?.close();
+    if (codeOf(error) === codes.tooManyClients && !refusals.has(url.host)) {
+      refusals.set(url.host, error);
+      setTimeout(() => refusals.delete(url.host), 500).unref();
+    }
+    throw error;
+  } finally {
+    opening -= 1;
+  }
 }
 
 function urlOf({ url: given }: PostgresOptions, replica: Replica): URL {

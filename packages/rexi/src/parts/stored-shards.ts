@@ -17,7 +17,7 @@ export const shardMoving = 'moving';
 export interface StoredMap {
   /** The term of the mover that has stored it. */
   readonly term: number;
-  /** Packed and deflated. Nodes do not look inside. */
+  /** Packed and deflated. Nodes look inside only to check writes. */
   readonly bytes: Uint8Array;
 }
 
@@ -52,6 +52,16 @@ export function storedPart(id: number | string, range: unknown, term = 0): objec
   return { id, term, range };
 }
 
+/** The same for the same nodes, in any order. */
+export function replicasKey(nodes: readonly string[]): string {
+  return JSON.stringify(nodes.toSorted());
+}
+
+/** The part of a shard for a write that goes to each of these nodes. */
+export function replicatedPart({ range, ...first }: { readonly range?: unknown }, nodes: readonly string[]): object {
+  return { ...first, replicas: replicasKey(nodes), range };
+}
+
 /** Whether a packed part may be one of `storedPart`, by the length of its second key. */
 export function mayBeStoredPart(packed: Uint8Array): boolean {
   return packed.length > 8 && packed[8] === termKey[0];
@@ -63,17 +73,20 @@ export interface ShardPart {
   readonly key: string;
   /** As in `storedPart`. Undefined: the map is the service's own. */
   readonly term: number | undefined;
+  /** As in `replicatedPart`. */
+  readonly replicas?: string;
 }
 
 /** How the definition of a record begins, and its first keys. They follow the byte of the version. */
-const [record, idKey, termKey] = [
+const [record, idKey, termKey, replicasField] = [
   Buffer.from('d47240', 'hex'),
   Buffer.from('\xa2id', 'latin1'),
   Buffer.from('\xa4term', 'latin1'),
+  Buffer.from('\xa8replicas', 'latin1'),
 ];
 
 /**
- * Reads the first fields of a packed part, `{ id }` or `{ id, term }`. The others may be large, and the agent decodes nothing that a peer
+ * Reads the first fields of a packed part, `id`, `term` and `replicas`. The others may be large, and the agent decodes nothing that a peer
  * has sent for a job. Undefined: the part has no shard.
  */
 export function shardPartOf(packed: Uint8Array): ShardPart | undefined {
@@ -84,8 +97,10 @@ export function shardPartOf(packed: Uint8Array): ShardPart | undefined {
     let at = 5;
     for (let keys = bytes.readUInt8(4) & 0x0f; keys > 0; keys -= 1) at = scalarAt(bytes, at).end;
     const { value: id, end } = scalarAt(bytes, at);
-    const term = has(termKey, 8) ? Number(scalarAt(bytes, end).value) : undefined;
-    return { key: shardKey(id), term };
+    const term = has(termKey, 8) ? scalarAt(bytes, end) : undefined;
+    const part = { key: shardKey(id), term: term && Number(term.value) };
+    if (!has(replicasField, term ? 8 + termKey.length : 8)) return part;
+    return { ...part, replicas: String(scalarAt(bytes, term?.end ?? end).value) };
   } catch {
     return { key: '', term: undefined };
   }

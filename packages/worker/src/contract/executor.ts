@@ -51,7 +51,7 @@ export interface JobEntry {
   /** Declared: it handles the key range that it gets. Default: only its whole shard. */
   readonly ranged?: boolean | undefined;
   /** Declared: it changes its shard. Default: no. */
-  readonly writes?: boolean | undefined;
+  readonly writes?: boolean | 'commutative' | undefined;
 }
 
 /** Limits that can only be set at the start of an executor. Absent: no limit. */

@@ -29,7 +29,12 @@ function isEntry(value: unknown): value is JobEntry {
   if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes) return false;
   if (limits !== undefined && !isLimits(limits)) return false;
   if (actor !== undefined && !isRole(actor, name)) return false;
-  if ([idempotent, resumable, ranged, writes].some((declared) => typeof declared !== 'boolean')) return false;
+  if (
+    [idempotent, resumable, ranged, writes === 'commutative' || writes].some(
+      (declared) => typeof declared !== 'boolean',
+    )
+  )
+    return false;
   return typeof stream === 'boolean' && isIsolation(isolation) && typeof lane === 'string';
 }
 

@@ -22,7 +22,7 @@ export interface Job<Input = unknown, Result = unknown, Args = never, Context = 
   readonly idempotent: boolean | undefined;
   readonly resumable: boolean | undefined;
   readonly ranged: boolean | undefined;
-  readonly writes?: boolean | undefined;
+  readonly writes?: boolean | 'commutative' | undefined;
   readonly stream: boolean | undefined;
   /** The job's own function, for unit tests. It checks no schema, and fetches no references. */
   readonly run: (args: Args, ctx: Context) => Result;
@@ -56,9 +56,10 @@ interface Manner {
   readonly ranged?: boolean;
   /**
    * The job changes its shard. A move waits for such jobs before it copies the shard, and until it has switched, new ones wait.
-   * A shard with several replicas needs `quorum`. A call without a shard is refused while any shard of its node moves. Default: no.
+   * A shard with several replicas takes only `'commutative'` jobs, through `quorum` or `map` with a key. Each replica runs them on its own,
+   * so they must give the same result in any order and at any time. A call without a shard is refused while any shard of its node moves. Default: no.
    */
-  readonly writes?: boolean;
+  readonly writes?: boolean | 'commutative';
   /**
    * Whether the job yields rows. Set it to `true` if `run` is not an `async function*` but returns an async generator, such as after a
    * decorator or an older compiler. Default: what the function shows.

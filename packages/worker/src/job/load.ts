@@ -159,7 +159,7 @@ function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): Loaded
     idempotent: idempotent === true,
     resumable: resumable === true,
     ranged: ranged === true,
-    ...(writes === true && { writes }),
+    ...(writes && { writes }),
     schema: typeof args === 'object' ? args : undefined,
     refs,
     run: refs === 'values' ? withValues(streamed, stream) : streamed,
@@ -176,7 +176,9 @@ function checkOptions(name: string, described: Partial<Job>): void {
   const { lane, idempotent, resumable, ranged, writes, stream } = described as Readonly<Record<string, unknown>>;
   if (lane !== undefined && (typeof lane !== 'string' || lane === ''))
     throw badOptions(`The job "${name}": lane must be the name of a lane; got ${JSON.stringify(lane)}.`);
-  for (const [option, value] of Object.entries({ idempotent, resumable, ranged, writes, stream })) {
+  if (writes !== undefined && typeof writes !== 'boolean' && writes !== 'commutative')
+    throw badOptions(`The job "${name}": writes must be true, false or 'commutative'; got ${JSON.stringify(writes)}.`);
+  for (const [option, value] of Object.entries({ idempotent, resumable, ranged, stream })) {
     if (value !== undefined && typeof value !== 'boolean')
       throw badOptions(`The job "${name}": ${option} must be true or false; got ${JSON.stringify(value)}.`);
   }

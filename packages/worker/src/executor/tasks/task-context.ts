@@ -31,7 +31,15 @@ interface JobPart {
 }
 
 function partOf(decoded: unknown): JobPart {
-  const { after, groupLevel, part, shuffle, term: _, ...rest } = decoded as Partial<JobPart> & { term?: number };
+  const {
+    after,
+    groupLevel,
+    part,
+    shuffle,
+    term: _,
+    replicas: _replicas,
+    ...rest
+  } = decoded as Partial<JobPart> & { term?: number; replicas?: string };
   // A part without a shard only has options.
   const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
   // Released callers of `reduce` leave out a level that is undefined.

@@ -1,5 +1,14 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
-import { ClusterError, formatRef, isLarge, largeValues, shardMoved, shardMoving, traceOf } from '@muster/rexi';
+import {
+  ClusterError,
+  formatRef,
+  isLarge,
+  largeValues,
+  shardMoved,
+  shardMoving,
+  shardPartOf,
+  traceOf,
+} from '@muster/rexi';
 import { joinsActor } from '../../actor/address.ts';
 import type { Executor, JobEntry } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
@@ -108,6 +117,13 @@ export class Admission {
         'unavailable',
         moved,
         entry.writes && this.#jobs.replicas.isFrozen(shard) ? shardMoving : shardMoved,
+      );
+    if (entry.writes === true && shardPartOf(shard)?.replicas !== undefined)
+      return this.#refuse(
+        arrival,
+        part,
+        'bad_options',
+        `"${name}" writes to a shard with several replicas, which may get writes in different orders. If it gives the same result in any order and at any time, declare it with writes: 'commutative'. Otherwise keep one replica.`,
       );
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
     if (poison !== undefined) return this.#refuse(arrival, part, 'poisoned', poison);

@@ -114,7 +114,7 @@ export class Jobs implements JobsContext {
     this.port = port;
     this.admission = new Admission(this, options.limits, options.room);
     this.parents = new Parents(options.lanes, executors);
-    this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes === true ? name : []));
+    this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes ? name : []));
     this.replicas = new Replicas(
       () => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : { part: task.shard, writes: entry.writes })),
       options.holdings,

@@ -1,6 +1,7 @@
+import { inflateRawSync } from 'node:zlib';
 import { ClusterError } from '@muster/base';
-import type { Holdings, ShardOrder, ShardPart } from '@muster/rexi';
-import { mayBeStoredPart, shardPartOf } from '@muster/rexi';
+import type { Holdings, ShardOrder, ShardPart, StoredMap } from '@muster/rexi';
+import { mayBeStoredPart, replicasKey, shardKey, shardPartOf, ValueCodec } from '@muster/rexi';
 import type { HoldingsStore } from './holdings-file.ts';
 import { holdingsAfter, noHoldings } from './holdings.ts';
 
@@ -14,7 +15,7 @@ export interface Mover {
 
 interface RunningJob {
   readonly part: Uint8Array;
-  readonly writes?: boolean | undefined;
+  readonly writes?: boolean | 'commutative' | undefined;
 }
 
 const inMemory: HoldingsStore = { found: undefined, write: async () => undefined };
@@ -34,6 +35,7 @@ export class Replicas {
   #held: ReadonlySet<string> | undefined;
   /** Undefined: the last mover has finished, or the node has started since. */
   #mover: Mover | undefined;
+  #replicated: ReadonlyMap<string, string> | undefined;
   #orders: Promise<unknown> = Promise.resolve();
 
   constructor(running: () => RunningJob[], store: HoldingsStore = inMemory, hasWriters: () => boolean = () => false) {
@@ -49,10 +51,12 @@ export class Replicas {
   }
 
   /** Why no job may begin for this packed part. Undefined: one may. */
-  refusal(packed: Uint8Array, writes = false): string | undefined {
+  refusal(packed: Uint8Array, writes: RunningJob['writes'] = false): string | undefined {
     if (writes && this.isFrozen(packed))
       return 'The job writes, and its shard is moving; it has not begun. Try again after the move. If that was interrupted, call moveShards again.';
     const part = this.#held !== undefined || mayBeStoredPart(packed) ? shardPartOf(packed) : undefined;
+    if (writes && part !== undefined && this.#missesReplica(part))
+      return `The job writes, and would not reach the replicas that shard ${part.key} has in the stored shard map; it has not begun.`;
     if (part === undefined || this.#allows(part)) return undefined;
     if (part.term) return 'Another call of moveShards has taken over.';
     return `The node has no whole replica of shard ${part.key}: it has moved, was lost, or is not in the stored shard map.`;
@@ -97,6 +101,7 @@ export class Replicas {
     await this.#store.write(next).catch((cause: unknown) => {
       throw new ClusterError('unavailable', `The node cannot record its shards: ${String(cause)}`, { cause });
     });
+    if (next.map !== this.#holdings.map) this.#replicated = undefined;
     this.#holdings = next;
     this.#held = next.held && new Set(next.held);
   }
@@ -106,9 +111,25 @@ export class Replicas {
     return this.#running().filter(({ part, writes }) => this.refusal(part, writes) !== undefined).length;
   }
 
+  #missesReplica({ key, term, replicas }: ShardPart): boolean {
+    const { map } = this.#holdings;
+    return !term && map !== undefined && (this.#replicated ??= replicatedIn(map)).get(key) !== replicas;
+  }
+
   /** Whole replicas are only read. The others are only touched by the present mover. */
   #allows({ key, term }: ShardPart): boolean {
     const isHeld = this.#held?.has(key) === true;
     return !term ? isHeld : term === this.#holdings.term && !isHeld;
+  }
+}
+
+/** The `replicasKey` of each shard that has several replicas. */
+function replicatedIn({ bytes }: StoredMap): Map<string, string> {
+  try {
+    const packed = inflateRawSync(bytes, { maxOutputLength: 2 ** 24 });
+    const { shards } = new ValueCodec().unpack(packed) as { shards: { id: number | string; nodes: string[] }[] };
+    return new Map(shards.flatMap(({ id, nodes }) => (nodes.length > 1 ? [[shardKey(id), replicasKey(nodes)]] : [])));
+  } catch {
+    return new Map(); // No service can follow such a map either.
   }
 }
