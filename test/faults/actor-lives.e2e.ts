@@ -1,6 +1,6 @@
 import { collect } from '@muster/rigs/collect';
 import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
@@ -77,6 +77,18 @@ it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
     );
   },
 );
+
+it('A node with peers delivers reminders and messages without a service, and reports a call that nobody awaited', async () => {
+  const node = await lab.node('alone', { jobs, args: ['--peers', 'none'] });
+  const cluster = await lab.cluster([node.address], { reminders: false });
+  const [courier, file] = [cluster.actor('courier', 'one'), join(lab.dir, 'delivered')];
+  await courier.call('forget');
+  await courier.call('remind', { ms: 0, note: file });
+  await cluster.close();
+  await until('the message has arrived', () => existsSync(file), 60_000);
+  expect(node.errors).toMatch(/courier\.forget.* without awaiting its call of .*courier\.all/);
+  node.signal('SIGKILL');
+}, 90_000);
 
 it('A service ends by itself while it delivers a reminder', async () => {
   const node = await lab.node('kept', { jobs });

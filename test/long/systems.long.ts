@@ -69,7 +69,7 @@ for (const platform of platforms)
       dir = realpathSync.native(mkdtempSync(join(tmpdir(), 'muster-')));
       system = await openSystem(platform, dir);
       project = await install(system, platform, dir);
-      for (const page of ['durable-state', 'run-from-a-terminal']) copyPrograms(`docs/guides/${page}.md`, project);
+      copyPrograms('docs/guides/run-from-a-terminal.md', project);
       cpSync(fixtures, project, { recursive: true });
       writeFileSync(join(project, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     }, 900_000);

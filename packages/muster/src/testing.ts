@@ -38,6 +38,8 @@ interface Seen {
   readonly lateWork: PromiseLike<unknown>[];
   /** Those that are set now, by name. */
   readonly reminders: Map<string, { readonly when: number | Date; readonly message: unknown }>;
+  /** The messages of `ctx.send`. */
+  readonly sent: { readonly kind: string; readonly key: string; readonly handler: string; readonly args: unknown }[];
   /** What `ctx.after` has planned, and nobody has cancelled. The test calls `run`. */
   readonly timers: { readonly ms: number; readonly run: () => unknown }[];
   isDeleted: boolean;
@@ -107,6 +109,7 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
     events: [],
     lateWork: [],
     reminders: new Map(),
+    sent: [],
     timers: [],
     isDeleted: false,
   };
@@ -143,6 +146,7 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
     },
     saved: () => Promise.resolve(),
     remind: (name, when, message) => void seen.reminders.set(name, { when, message: stored(message) }),
+    send: ({ kind, key }, handler, args) => void seen.sent.push({ kind, key, handler, args: stored(args) }),
     cancelReminder: (name) => void seen.reminders.delete(name),
     delete() {
       seen.isDeleted = true;

@@ -188,3 +188,4 @@ export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-p
 export { isFoundBy } from './failure-search.ts';
 export { failureCodes, verdictOf } from './verdict.ts';
 export type { AttemptEnd } from './verdict.ts';
+export type { Delivery, Receipt, WakeArgs } from './parts/actor-mail.ts';

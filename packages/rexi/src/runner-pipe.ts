@@ -15,6 +15,8 @@ export interface RunnerSetup {
   readonly secret: string;
   readonly tls: (TlsOptions & { readonly id: string }) | undefined;
   readonly constants: Constants;
+  /** Whether it delivers reminders and messages of actors while no service does. Default: no. */
+  readonly wakes?: boolean;
 }
 
 export type ToRunner =

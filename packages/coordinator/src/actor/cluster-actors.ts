@@ -1,9 +1,10 @@
 import type { Clock } from '@muster/base';
 import { badOptions, ClusterError } from '@muster/base';
-import type { ValueCodec } from '@muster/rexi';
+import type { Delivery, ValueCodec, WakeArgs } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
+import { ChildArgs } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 import { keysOf } from './placement/actor-keys.ts';
@@ -123,7 +124,7 @@ export class ClusterActors {
         if (handler === '$delete') for (const node of this.#options.nodes().all) expectLives(node, kind, 'delete');
         const [target, { idempotencyKey }] = [this.#followingTarget(name), options];
         if (idempotencyKey === undefined) return value(job, args, options, target);
-        return value(job, args, options, withKey(target, name, idempotencyKey, this.#options.codec()));
+        return value(job, args, options, withKey(target, name, { idempotencyKey }, this.#options.codec()));
       },
       stream: (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;
@@ -164,10 +165,22 @@ export class ClusterActors {
   }
 
   /** Sends a message on behalf of the actor itself. */
-  async wake(name: ActorName, message: '$wake' | '$remind'): Promise<unknown> {
+  async wake(name: ActorName, message: '$wake' | '$remind', args?: WakeArgs): Promise<unknown> {
     const isOrder = message === '$wake';
     const target = { ...this.#followingTarget(name), isOrder, isBackground: true };
-    return this.#options.value(`${name.kind}.${message}`, undefined, isOrder ? { timeout: 60_000 } : {}, target);
+    return this.#options.value(`${name.kind}.${message}`, args, isOrder ? { timeout: 60_000 } : {}, target);
+  }
+
+  /** Resolves when a durable message has taken effect at its receiver, now or earlier. */
+  async deliver({ from, to }: Delivery, { number, handler, message }: Delivery['messages'][number]): Promise<void> {
+    const { nodes, codec, value } = this.#options;
+    const name = { kind: to.slice(0, to.indexOf('/')), key: to.slice(to.indexOf('/') + 1) };
+    // An older node would remember only the key, and only for a day.
+    for (const node of nodes().all) expectLives(node, name.kind, 'receive messages of', 'actor-messages');
+    const idempotencyKey = `${from} ${number}`;
+    const target = withKey(this.#followingTarget(name), name, { idempotencyKey, serial: [from, number] }, codec());
+    const args = new ChildArgs(message, false, undefined);
+    await value(`${name.kind}.${handler}`, args, { idempotencyKey }, { ...target, isBackground: true });
   }
 
   /** @throws ClusterError `bad_options` */
@@ -273,8 +286,13 @@ export class ClusterActors {
 const nothing = (): void => undefined;
 
 /** @throws ClusterError `version_mismatch` */
-function expectLives({ name, state, jobs, session }: ActorHost, kind: string, verb: string): void {
-  if (!linked.has(state) || !hasKind(jobs, kind) || session?.supports('actor-lives') === true) return;
+function expectLives(
+  { name, state, jobs, session }: ActorHost,
+  kind: string,
+  verb: string,
+  needs: 'actor-lives' | 'actor-messages' = 'actor-lives',
+): void {
+  if (!linked.has(state) || !hasKind(jobs, kind) || session?.supports(needs) === true) return;
   const text = `Node ${name} runs an older version that cannot ${verb} actors; upgrade it.`;
   throw new ClusterError('version_mismatch', text, { node: name });
 }

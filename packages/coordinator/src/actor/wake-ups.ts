@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '@muster/base';
-import { Slots, within } from '@muster/base';
+import { messageOf, Slots, within } from '@muster/base';
+import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 
 export interface WakeUpsOptions {
@@ -9,7 +10,8 @@ export interface WakeUpsOptions {
   /** Begins the next incarnation, if this one was declared dead. @throws ClusterError `closed` */
   readonly revive: () => void;
   /** Sends a message that keeps no process alive. */
-  readonly send: (name: ActorName, message: '$wake' | '$remind') => Promise<unknown>;
+  readonly send: (name: ActorName, message: '$wake' | '$remind', args?: WakeArgs) => Promise<unknown>;
+  readonly deliver: (delivery: Delivery, message: Delivery['messages'][number]) => Promise<void>;
 }
 
 interface DueActors {
@@ -23,6 +25,11 @@ const [pollMs, minPollMs] = [500, 10];
 const maxWaking = 48;
 /** Milliseconds for which a handle that is being closed waits for the reminders that it is delivering. */
 const closingMs = 10_000;
+/** The receivers of one sender that begin to get their messages at a time. Each receipt takes another. */
+const maxReceivers = 8;
+/** Milliseconds for which they count as waking. Receivers that hang must not stop all others. */
+const carryingMs = 250;
+const maxErrorLength = 500;
 
 /** A node that is being asked. */
 interface Watch {
@@ -40,12 +47,15 @@ interface Watch {
  *     coordinator ── actors-due ──> node     names actors from its index
  *                 ── $wake ───────> home     expires the actor, corrects the index, or answers `due`
  *                 ── $remind ─────> home     runs `onReminder`; then `$wake` again
+ *                 ── handler ─────> other    a message of `ctx.send` from the answer to `$wake`; then `$wake` with a receipt
  */
 export class WakeUps {
   readonly #options: WakeUpsOptions;
   readonly #watches: Map<ActorHost, Watch> = new Map();
   readonly #waking: Set<string> = new Set();
   readonly #reminding: Set<Promise<unknown>> = new Set();
+  /** The senders and receivers between which a message is on its way. */
+  readonly #carrying: Set<string> = new Set();
   readonly #stopping: AbortController = new AbortController();
 
   constructor(options: WakeUpsOptions) {
@@ -121,8 +131,52 @@ export class WakeUps {
     }
   }
 
+  /** Whether a reminder is due. The actor's messages begin their way meanwhile. */
   async #isDue(name: ActorName): Promise<boolean> {
-    return ((await this.#options.send(name, '$wake')) as { readonly reason: string }).reason === 'due';
+    const { reason, deliveries } = await this.#visit(name, maxReceivers);
+    if (deliveries !== undefined) {
+      const carried = Promise.allSettled(deliveries.map((delivery) => this.#carry(name, delivery)));
+      this.#reminding.add(carried);
+      void carried.then(() => this.#reminding.delete(carried));
+      if (reason !== 'due') await within(carried, { ms: carryingMs, clock: this.#options.clock });
+    }
+    return reason === 'due';
+  }
+
+  #visit(name: ActorName, max: number, receipt?: Receipt): Promise<{ reason: string; deliveries?: Delivery[] }> {
+    const takes = this.#stopping.signal.aborted ? 0 : max;
+    return this.#options.send(name, '$wake', { takes, ...(receipt && { receipt }) }) as Promise<never>;
+  }
+
+  /** Without a receipt, the sender hands the messages out again, and their receiver ignores those that it has had. */
+  async #carry(sender: ActorName, first: Delivery): Promise<void> {
+    for (let next: Delivery | undefined = first; next !== undefined;) {
+      const line: string = `${next.from} ${next.to}`;
+      const receipt: Receipt | undefined = this.#carrying.has(line) ? undefined : await this.#pass(line, next);
+      next = (await this.#visit(sender, 1, receipt)).deliveries?.[0];
+    }
+  }
+
+  /** One after the other, since a receiver remembers only the highest number. */
+  async #pass(line: string, delivery: Delivery): Promise<Receipt> {
+    const receipt = { from: delivery.from, to: delivery.to, done: 0 };
+    this.#carrying.add(line);
+    try {
+      for (const message of delivery.messages) {
+        await this.#options.deliver(delivery, message);
+        receipt.done = message.number;
+        if (this.#stopping.signal.aborted) break;
+      }
+      return receipt;
+    } catch (error) {
+      return {
+        ...receipt,
+        why: messageOf(error).slice(0, maxErrorLength),
+        code: (error as { readonly code?: string }).code,
+      };
+    } finally {
+      this.#carrying.delete(line);
+    }
   }
 
   /** Delivers one reminder. Returns whether the next one is due. */

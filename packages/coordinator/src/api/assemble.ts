@@ -97,10 +97,17 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   logMovesOf.set(cluster, actors.logMoves);
   const wakeUps = new WakeUps({
     clock: seams.clock,
-    ask: (node) =>
-      coordinator.nodeRequests.ask(node as Parameters<Coordinator['nodeRequests']['ask']>[0], 'actors-due'),
+    ask: async (node) =>
+      options.seams?.standsBy?.(node.name) === false
+        ? undefined
+        : coordinator.nodeRequests.ask(
+            node as Parameters<Coordinator['nodeRequests']['ask']>[0],
+            'actors-due',
+            options.seams?.standsBy && { standsBy: true },
+          ),
     revive: () => void coordinator.current(),
-    send: (name, message) => actors.wake(name, message),
+    send: (name, message, args) => actors.wake(name, message, args),
+    deliver: (delivery, message) => actors.deliver(delivery, message),
   });
   const { unread, constants } = coordinator;
   followSessions();

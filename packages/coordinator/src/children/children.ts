@@ -59,7 +59,7 @@ export class Children {
 
   constructor(options: ChildrenOptions) {
     this.#options = options;
-    this.#parents = new Parents(options.isLeaving);
+    this.#parents = new Parents(options.isLeaving, options.clock);
     this.#single = new ValueCodec({ refs: errorHook(options.refs) });
     this.#gathered = gatheredCodec(options.refs);
     this.#marking = gatheredCodec(passingSole(options.refs));
@@ -69,14 +69,15 @@ export class Children {
   handle(node: ClusterNode, { counter, id, head, body }: Ask): void {
     // Nobody holds this result any more. If the drop fails, it ends with its session.
     if (id === 0) return void this.#options.drop(String(this.#single.unpack(head))).catch(() => {});
-    // The job has ended or was cancelled, so nobody waits for an answer.
-    if (!node.session.casts.has(counter)) return;
-    const parent = this.#parents.of(node, counter);
     const sent = checked(this.#single.unpack(head));
+    if (sent.do === 'finish') return this.#parents.finish(node, counter, Number(sent.ms) || 0);
+    // The job has ended or was cancelled, so nobody waits for an answer.
+    if (!this.#parents.listens(node, counter)) return;
+    const parent = this.#parents.of(node, counter);
     const ask = sent.do === 'begin-pieces' ? checked(this.#gathered.unpack(parent.pieces.take(sent.request))) : sent;
     if (ask.do === 'piece') parent.pieces.add(ask.request, this.#single.unpack(body), this.#gathered.limits.bytes);
     void this.#answer(parent, ask, body).then((reply) => {
-      if (node.session.casts.has(counter))
+      if (this.#parents.listens(node, counter))
         node.session.send({ type: 'answer', counter, id, ...this.#packed(parent, ask.request, reply) });
     });
   }

@@ -1,3 +1,4 @@
+import type { Clock, Timer } from '@muster/base';
 import type { ChildBegin } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
 import type { ChildRequest } from './child-request.ts';
@@ -13,6 +14,10 @@ export class Parent {
   /** Whether it can fetch answers in pieces. */
   fetches = false;
   holds: ChildBegin['holds'];
+  /** How long its requests may go on after its cast, in ms. */
+  finishMs = 0;
+  /** Exists during that time. */
+  finishing: Timer | undefined;
 
   constructor(node: ClusterNode, counter: number) {
     this.node = node;
@@ -34,9 +39,11 @@ export class Parents {
   /** The latest holder of each actor, on whichever node. */
   readonly #latest: Map<string, Parent> = new Map();
   readonly #isLeaving: IsLeaving;
+  readonly #clock: Clock;
   #holders = 0;
 
-  constructor(isLeaving: IsLeaving) {
+  constructor(isLeaving: IsLeaving, clock: Clock) {
+    this.#clock = clock;
     this.#isLeaving = isLeaving;
   }
 
@@ -68,8 +75,23 @@ export class Parents {
     if (known !== undefined) return known;
     const parent = new Parent(node, counter);
     this.#at(node).byCounter.set(counter, parent);
-    void node.session.casts.whenOver(counter).then(() => this.#ended(parent));
+    void node.session.casts.whenOver(counter).then(() => {
+      if (parent.finishMs === 0 || !node.session.isOpen) this.#ended(parent);
+      else parent.finishing = this.#clock.after(parent.finishMs, () => this.#ended(parent));
+    });
     return parent;
+  }
+
+  /** Lets the requests of a job outlive its cast by so many ms. 0: the job has ended. */
+  finish(node: ClusterNode, counter: number, ms: number): void {
+    const parent = this.of(node, counter);
+    parent.finishMs = ms;
+    if (ms === 0 && parent.finishing !== undefined) this.#ended(parent);
+  }
+
+  /** Whether the job waits for answers. */
+  listens(node: ClusterNode, counter: number): boolean {
+    return node.session.casts.has(counter) || (node.session.isOpen && (this.find(node, counter)?.finishMs ?? 0) > 0);
   }
 
   hold(parent: Parent, holds: ChildBegin['holds']): void {
@@ -86,6 +108,7 @@ export class Parents {
   #ended(parent: Parent): void {
     const { node, counter, holds, requests } = parent;
     const { byCounter, byActor } = this.#at(node);
+    parent.finishing?.cancel();
     byCounter.delete(counter);
     if (holds !== undefined) this.#holders -= 1;
     if (holds !== undefined && this.holderOf(node, holds) === parent) byActor.delete(nameOf(holds));

@@ -262,7 +262,8 @@ export type ActorCallOptions = RequestOptions &
   Pick<CallOptions, 'result'> & {
     /**
      * A name for this message to a durable actor, of 1 to 256 bytes. A later call of the same handler with the same key is not handled
-     * again, and gets the same reply. An actor remembers its latest 10,000 keys for 24 hours. Default: none.
+     * again, and gets the same reply. An actor remembers its latest 10,000 keys for 24 hours, and 16 MiB of their replies. A repetition whose
+     * reply is gone, or had an owned or borrowed object, fails with `job_failed` and the `detail` `forgotten`. Default: none.
      */
     readonly idempotencyKey?: string | undefined;
   };

@@ -78,7 +78,7 @@ export interface ConnectOptions {
    * missed it for so many milliseconds. They then begin anew, and their state is lost. Default: only `muster actors give-up` does that.
    */
   readonly giveUpActorsAfter?: number;
-  /** `false`: this handle delivers no reminders and expires no actors. For scripts, whose end would cut a reminder off. Default: true. */
+  /** `false`: this handle delivers no reminders or messages of actors, and expires no actors. For scripts, whose end would cut a reminder off. Default: true. */
   readonly reminders?: boolean;
   /** Protocol constants that differ from the defaults: see "Constants and options". */
   readonly constants?: Partial<Constants>;
@@ -106,6 +106,8 @@ export interface Seams {
   readonly willFinish?: () => void;
   /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. @internal */
   readonly finishing?: (ms: number) => Promise<void>;
+  /** For a node's runner: whether it wakes the actors of this node while no service does. @internal */
+  readonly standsBy?: (node: string) => boolean;
   /** Called by `close()` at once, before it waits for reminders. Default: none. */
   readonly willClose?: () => void;
   /** Called before a handle that closes ends its jobs, which waits for the result. Default: none. */

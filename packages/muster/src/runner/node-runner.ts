@@ -11,7 +11,7 @@ import { Predecessors } from './predecessors.ts';
 
 const lookMs = 100;
 
-/** Works off all queues of one node, as a coordinator that starts jobs only there. */
+/** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
 export class NodeRunner {
   readonly #setup: RunnerSetup;
   readonly #name: string;
@@ -94,7 +94,8 @@ export class NodeRunner {
       constants: { ...constants, vouch: this.#vouch },
       minNodes: 0,
       rest: false,
-      reminders: false,
+      reminders: this.#setup.wakes === true,
+      seams: { standsBy: (name) => name === node && this.#isUp && !this.#isRedialling && this.#finished === undefined },
     });
     const cluster = await this.#connecting;
     this.#link = { cluster, errands: new Errands(cluster) };

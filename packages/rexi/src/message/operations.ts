@@ -61,8 +61,9 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
   'actors-due': {
     from: coordinators,
     changes: false,
-    says: 'Durable actors that have a due reminder or may have expired. The node leaves each out of its answers for a while afterwards.',
-    takes: '`{max?}`: default 16',
+    says: 'Durable actors that have a due reminder or message, or may have expired. The node leaves each out of its answers for a while afterwards.',
+    takes:
+      '`{max?, standsBy?}`: `max` is 16 by default. With `standsBy`, only kinds for which no other client has asked lately',
     answers: '`{due, nextIn}`: a list of `{kind, key, isLive}`, and the ms until the next one',
   },
   'object-forget': {

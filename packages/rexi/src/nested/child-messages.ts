@@ -79,6 +79,8 @@ export type ChildAsk =
   | { readonly do: 'begin-pieces'; readonly request: number }
   /** Asks for the next bytes of a `large` answer. */
   | { readonly do: 'fetch'; readonly request: number; readonly answer: number }
+  /** From the agent: the job's requests go on for at most `ms` after its cast. 0: it has ended. Not answered; needs `actor-messages`. */
+  | { readonly do: 'finish'; readonly request: 0; readonly ms: number }
   /** Cancels the request and kills its jobs. */
   | { readonly do: 'leave'; readonly request: number };
 

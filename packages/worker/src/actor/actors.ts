@@ -7,7 +7,7 @@ import type { Draining, HandOver } from '../contract/hand-over.ts';
 import type { JobView } from '../contract/views.ts';
 import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
-import { Lives, notDurable, wakes } from './journal/lives.ts';
+import { Lives, notDurable } from './journal/lives.ts';
 import type { DueActors } from './journal/lives.ts';
 import { readAddress } from './address.ts';
 import { givenUp, LogOrders } from './placement/log-orders.ts';
@@ -16,6 +16,7 @@ import { logOrders } from '../contract/actor-order.ts';
 import type { ActorDown } from '../contract/orders.ts';
 import { orderEntry, readExit } from '../contract/orders.ts';
 import type { ActorRules } from '../contract/actor-rules.ts';
+import { wakes } from '../contract/actor-rules.ts';
 
 // The agent's side of actors. Their code runs in executor/actor/, and job/actor.ts defines them.
 //
@@ -146,11 +147,15 @@ export class Actors implements HandOver {
     this.#of.delete(job);
   }
 
-  /** The actors that a coordinator should wake. @throws ClusterError `unavailable` */
-  async due(max: number): Promise<DueActors> {
+  /** The actors that a coordinator should wake. `delivers`: it knows durable messages. @throws ClusterError `unavailable` */
+  async due(
+    max: number,
+    { delivers = true, standsBy = false }: { delivers?: boolean; standsBy?: boolean } = {},
+  ): Promise<DueActors> {
     const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
-    const kinds = new Set(roles.flatMap((role) => (role && wakes(role.rules) && !this.#closing ? [role.kind] : [])));
-    return this.#lives.due([...kinds], max).catch((cause: unknown) => {
+    const isAsked = (rules: ActorRules): boolean => wakes(rules) && (delivers || rules.sends !== true);
+    const kinds = new Set(roles.flatMap((role) => (role && isAsked(role.rules) && !this.#closing ? [role.kind] : [])));
+    return this.#lives.due([...kinds], max, standsBy).catch((cause: unknown) => {
       throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
     });
   }
@@ -260,11 +265,11 @@ export class Actors implements HandOver {
     if (!role.rules.durable) throw notDurable(role.kind, 'deleted');
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const name = `${role.kind}/${key}`;
-    const visit = (): Promise<void> => this.#settle(job, name, this.#lives.tend(role, key));
+    const visit = (): Promise<void> => this.#settle(job, name, this.#lives.tend(role, key, job.task.args));
     const run = (): Promise<void> | void => {
       const actor = this.#live.get(name);
       if (actor === undefined) return visit();
-      if (role.order === 'wake') return void this.#settle(job, name, actor.wake());
+      if (role.order === 'wake') return void this.#settle(job, name, actor.wake(job.task.args));
       // A deletion waits for earlier messages. It is also the way out for an actor that cannot start.
       const refuse = (error: ClusterError): void =>
         error.detail === 'gave up' ? void this.#options.logs.turns.take(name, visit) : listener.refuse(error);

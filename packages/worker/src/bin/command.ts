@@ -100,6 +100,7 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
       isStoreFile(options.snapshots) && { snapshots: readStoreFile('snapshots', options.snapshots) }),
     ...(options.logs !== undefined && isStoreFile(options.logs) && { logs: readStoreFile('logs', options.logs) }),
     ...(hasParent(options) && {
+      hasService: true,
       peers: new Promise((resolve) => fromParent('peers', ({ peers = [] }) => resolve(peers))),
     }),
     savesAtClose: hasParent(options) && options.snapshots !== undefined,

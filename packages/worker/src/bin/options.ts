@@ -49,7 +49,7 @@ const flags = {
     ),
     peers: option(
       'NODES',
-      'the nodes of the cluster, needed if the jobs module has a queue: addresses separated by commas, file:PATH, dns:NAME or dns:NAME:PORT, as services have them; none for a single node',
+      'the nodes of the cluster, needed for a queue, and for reminders and messages of actors without a service: addresses separated by commas, file:PATH, dns:NAME or dns:NAME:PORT, as services have them; none for a single node',
     ),
     plaintext: toggle('allows connections from other machines without encryption'),
   }),

@@ -56,13 +56,24 @@ export interface ActorManner {
   readonly stopMs?: number;
   /**
    * Time in ms for a handler to finish after its caller has left, even if the caller's service has ended. Its signal is aborted at
-   * once, and the actor crashes only after this time. Default: the time that any job has.
+   * once, and the actor crashes only after this time. While that service lives, the requests of a handler that returns one
+   * value go on for nine tenths of it; give `ctx.signal` to those that should not. Default: the time that any job has.
    */
   readonly finishMs?: number;
   /** Interval between snapshots in ms, for kinds with `snapshot` and `restore`. Default: 60,000. */
   readonly snapshotMs?: number;
-  /** Time without messages in ms after which a durable actor without reminders is deleted. Default: it stays. */
+  /**
+   * Time without messages in ms after which a durable actor is deleted, or up to an eighth later. Reminders and unsent messages keep it.
+   * A new value counts from an actor's next message. Default: it stays.
+   */
   readonly expireMs?: number;
+  /** Allows `ctx.send`, and has the cluster look for waiting messages of this kind. Requires `durable`. Default: false. */
+  readonly sends?: boolean;
+  /**
+   * The version of the kind's events and snapshots. Raise it when older code would misread them or leave a part out. Such code then
+   * refuses the actors that have stored anything with this version, with `unavailable`, and their state stays. Default: 1.
+   */
+  readonly version?: number;
 }
 
 /** The same options as plain data with all defaults, as an executor sends them to its agent. */
@@ -95,6 +106,10 @@ export interface ActorRules {
   readonly expireMs?: number;
   /** Whether it has `onReminder`. Default: no. */
   readonly reminds?: boolean;
+  /** Default: no. */
+  readonly sends?: boolean;
+  /** Default: 1. */
+  readonly version?: number;
 }
 
 /** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
@@ -124,6 +139,8 @@ const checks: Rules<ActorRules> = {
   finishMs: optional(someTime),
   expireMs: optional({ ...anInteger(1, Number.MAX_SAFE_INTEGER), is: someTime.is }),
   reminds: aMark,
+  sends: optional(aSwitch),
+  version: optional(whole(1, 'a whole number, 1 or more')),
   isOwn: aMark,
 };
 
@@ -143,6 +160,7 @@ const known = {
   '': [
     ...['durable', 'isolation', 'limits', 'mailbox', 'restart', 'throws'],
     ...['idleMs', 'startMs', 'stopMs', 'finishMs', 'snapshotMs', 'expireMs'],
+    ...['sends', 'version', 'migrate', 'migrateEvent'],
     ...[
       'init',
       'handlers',
@@ -206,6 +224,8 @@ export function rulesOf(
     ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
     ...(manner.expireMs !== undefined && { expireMs: manner.expireMs }),
     ...(reminds && { reminds }),
+    ...(manner.sends !== undefined && { sends: manner.sends }),
+    ...(manner.version !== undefined && { version: manner.version }),
     ...(ownMark in manner && { isOwn: true }),
   };
   const wrong = wrongRule(rules);
@@ -226,6 +246,22 @@ function nonZero(ms: number): number {
 export function wrongRule(rules: object): keyof ActorRules | undefined {
   const names = Object.keys(checks) as (keyof ActorRules)[];
   return names.find((name) => !checks[name].holds((rules as Partial<ActorRules>)[name]));
+}
+
+/** How long the requests of a job may outlive its caller, in ms. Undefined: not at all. The reader of a stream leaves on purpose. */
+export function requestsMs({
+  stream,
+  actor,
+}: {
+  readonly stream: boolean;
+  readonly actor?: { readonly rules: ActorRules } | undefined;
+}): number | undefined {
+  return stream || actor?.rules.isOwn === true ? undefined : actor?.rules.finishMs;
+}
+
+/** Whether the actors of a kind are woken without a caller. */
+export function wakes({ reminds, sends, expireMs }: ActorRules): boolean {
+  return reminds === true || sends === true || expireMs !== undefined;
 }
 
 /** Whether the state of such an actor is kept in snapshots alone. */

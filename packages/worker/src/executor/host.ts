@@ -35,6 +35,8 @@ export interface HostedActor extends HostedTask {
   readonly concurrent: readonly string[];
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
   record(by: HostedTask, events: readonly unknown[]): void;
+  /** Sends the durable message that `pack` returns. @throws ClusterError */
+  send(by: HostedTask, pack: () => Uint8Array): void;
   /** Waits for the log. @throws ClusterError */
   saved(by: HostedTask): Promise<void>;
   /** Sets or cancels a reminder, or deletes the actor. @throws ClusterError */

@@ -21,7 +21,7 @@ import { HeldObjects, mayHold } from './held-objects.ts';
 import type { Host, HostedTask } from './host.ts';
 import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor/actor-jobs.ts';
-import { KeyedTask } from './actor/keyed-task.ts';
+import { KeyedTask, type MessageKey } from './actor/keyed-task.ts';
 import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
 import { Counts } from './counts.ts';
@@ -460,8 +460,8 @@ export class Runtime implements Host, Tenants, Crowd {
   #messageOf(order: RunOptions & { readonly actor: ActorTask }): RunningTask | undefined {
     const { message, job, actor } = order;
     if (message.shard.length === 0) return job.stream ? new StreamTask(order) : new FunctionTask(order);
-    const { idempotencyKey } = this.plainCodec.unpack(message.shard) as { readonly idempotencyKey: string };
-    return actor.durable === undefined || job.stream ? undefined : new KeyedTask(order, actor.durable, idempotencyKey);
+    const key = this.plainCodec.unpack(message.shard) as MessageKey;
+    return actor.durable === undefined || job.stream ? undefined : new KeyedTask(order, actor.durable, key);
   }
 
   #refuse({ task, alone }: RunMessage, failed: Failure): void {

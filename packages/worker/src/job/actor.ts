@@ -65,7 +65,7 @@ export interface ActorContext {
 export interface Recorder<Event> {
   /**
    * Records events of a durable actor. `apply` is called with each of them at once, and they are in the log before the
-   * reply is sent. The events of one call are stored together or not at all.
+   * reply is sent. The events of one call are stored together or not at all, and may have 48 MiB.
    * @throws ClusterError `not_serializable`, without any change; `bad_options` if `apply` returns a new state; errors of `apply`, which crash the actor
    */
   record(...events: readonly Event[]): void;
@@ -77,15 +77,24 @@ export interface Recorder<Event> {
   saved(): Promise<void>;
   /**
    * Has `onReminder` called with this message after so many milliseconds, or at that date: also after crashes and restarts, and if the actor
-   * is not running then. It replaces a reminder of the same name, and is in the log before the reply is sent.
+   * is not running then. It replaces a reminder of the same name, and is in the log before the reply is sent. A name may have
+   * 512 bytes, a message 64 KiB, and an actor 10,000 reminders with 16 MiB; a handler that sets more fails with `overloaded`.
    * @throws ClusterError `bad_options`, `not_serializable`
    */
   remind(name: string, when: number | Date, message?: unknown): void;
+  /**
+   * Sends a one-way message to a handler of a durable actor. It takes effect there once, after this actor's earlier messages to the same
+   * receiver, whatever crashes. It is saved with the events that are recorded beside it, with no `await` or request in between, or not at
+   * all. `args` may have 64 KiB. Requires `sends: true`.
+   * @throws ClusterError `bad_options`, `not_serializable`. If events were recorded beside it, the actor crashes, and they are not saved
+   */
+  send(to: { readonly kind: string; readonly key: string }, handler: string, args?: unknown): void;
   /** Cancels the reminder of this name, if there is one. */
   cancelReminder(name: string): void;
   /**
    * Deletes this durable actor with its reminders. Its data has left the log's store before the reply is sent. Nothing can be recorded
-   * afterwards, and the next message begins with `init`.
+   * afterwards, and the next message begins with `init`. What it has sent is still delivered. Concurrent messages that record, or go
+   * on for longer than `stopMs`, fail with `executor_lost`.
    */
   delete(): void;
 }
@@ -121,7 +130,8 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never, 
   readonly args?: Schemas & { readonly [Name in keyof Schemas]: StandardSchema };
   /**
    * Applies a recorded event to the state of a durable actor: at once, and again after each restart. So it must depend
-   * only on its arguments. It changes the state in place, and awaits nothing. Requires `durable`.
+   * only on its arguments. It changes the state in place, and awaits nothing. One that returns the next state instead is refused
+   * with `bad_options`; one that changes the state after an `await` crashes the actor or gets a warning. Requires `durable`.
    */
   readonly apply?: (state: State, event: Event) => void;
   /** The handlers by name. */
@@ -135,6 +145,10 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never, 
   readonly snapshot?: (state: State) => unknown;
   /** Creates the state from the latest snapshot instead of `init`. Its type is the result of `snapshot`. */
   readonly restore?: (key: string, snapshot: Snapshot, ctx: ActorContext) => State | Promise<State>;
+  /** Returns a snapshot of the earlier version `from` as `restore` expects it now. Requires `version`. Default: it stays as it is. */
+  readonly migrate?: (snapshot: never, from: number) => unknown;
+  /** The same for an event and `apply`. It runs at each start, so it must depend only on its arguments. */
+  readonly migrateEvent?: (event: never, from: number) => unknown;
   /**
    * Called between two messages when a linked actor has ended. Without it, this actor ends too. An error crashes the
    * actor.

@@ -2,7 +2,7 @@ import { badOptions } from '@muster/base';
 import type { StandardSchema } from './standard-schema.ts';
 import type { ActorOptions, Handler } from './actor.ts';
 import type { ActorRules } from '../contract/actor-rules.ts';
-import { rulesOf } from '../contract/actor-rules.ts';
+import { rulesOf, wakes } from '../contract/actor-rules.ts';
 
 /** The validated definition of an actor kind. */
 export interface Kind {
@@ -36,6 +36,7 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     throw badOptions(`The actor "${kind}": ${onReminder ? 'onReminder' : 'expireMs'} requires "durable: true".`);
   if ((apply !== undefined) !== (manner.durable === true))
     throw badOptions(`The actor "${kind}" needs both "durable: true" and "apply", or neither.`);
+  checkStoring(kind, options);
   const all = handlersOf(kind, handlers ?? {});
   const schemas = schemasOf(kind, args);
   const check = (names: Iterable<string>, what: string): void => {
@@ -51,9 +52,20 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     traps: trapExit !== undefined,
     reminds: onReminder !== undefined,
   });
-  const isWoken = (onReminder ?? manner.expireMs) !== undefined;
-  const handlersAndOwn = isWoken ? new Map([...all, ['$remind', reminderHandler(kind, options)]]) : all;
+  const handlersAndOwn = wakes(rules) ? new Map([...all, ['$remind', reminderHandler(kind, options)]]) : all;
   return { rules, handlers: handlersAndOwn, concurrent: new Set(concurrent), schemas };
+}
+
+function checkStoring(kind: string, options: ActorOptions<unknown, unknown, unknown>): void {
+  const { init, durable, snapshot, sends, version, migrate, migrateEvent } = options;
+  checkHooks(kind, { init, migrate, migrateEvent });
+  const needs = (option: string, given: unknown, what: string, has: unknown): void => {
+    if (given && !has) throw badOptions(`The actor "${kind}": ${option} requires ${what}.`);
+  };
+  needs('sends', sends, '"durable: true"', durable);
+  needs('version', version, '"durable: true" or "snapshot"', snapshot ?? durable);
+  needs('migrate', migrate, '"version" and "snapshot"', version && snapshot);
+  needs('migrateEvent', migrateEvent, '"version" and "durable: true"', version && durable);
 }
 
 /** The agent chooses the reminder, and passes it as the arguments. */

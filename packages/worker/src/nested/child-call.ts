@@ -24,6 +24,8 @@ export interface ChildPort {
   ask(operation: AskOperation, payload: Uint8Array): Promise<Uint8Array>;
   /** Aborted when the job is aborted, so that its pending requests fail and it can end. */
   readonly ending: () => AbortSignal;
+  /** Its requests go on after that, until the agent ends them. */
+  readonly finishes?: boolean;
   /** Defaults for each request: the job's trace and remaining time. */
   readonly inherited: () => { readonly trace?: unknown; readonly timeout?: number | undefined };
 }
@@ -231,7 +233,7 @@ export class ChildCall {
     const stop = (by: AbortSignal, why?: string): (() => void) =>
       onAbort(by, () => this.#stop?.(this.#cancelled(by, why)));
     const forgets = [
-      stop(ending, 'The job that sent this request was aborted.'),
+      ...(this.#port.finishes === true ? [] : [stop(ending, 'The job that sent this request was aborted.')]),
       ...(signal === undefined ? [] : [stop(signal)]),
     ];
     this.#forget = () => {

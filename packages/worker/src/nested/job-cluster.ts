@@ -42,6 +42,8 @@ type Fold = (result: unknown, row: unknown) => unknown;
  */
 export class JobCluster implements Caller {
   readonly jobs: unknown;
+  /** The open calls of actors, but for those with a signal, whose caller reckons with their end. */
+  readonly openMessages: Set<ChildTarget> = new Set();
   readonly #port: ChildPort;
   #queues: Queues | undefined;
   #requests = 0;
@@ -165,8 +167,13 @@ export class JobCluster implements Caller {
   }
 
   async #valueOf(wanted: ChildTarget, args: unknown, options: Options): Promise<unknown> {
-    const { body } = await this.#begin(wanted, options).begin(args, options);
-    return this.#port.codec.unpack(body);
+    const call = this.#begin(wanted, options);
+    if (wanted.actor !== undefined && options['signal'] === undefined) this.openMessages.add(wanted);
+    try {
+      return this.#port.codec.unpack((await call.begin(args, options)).body);
+    } finally {
+      this.openMessages.delete(wanted);
+    }
   }
 
   #rows(wanted: ChildTarget, args: unknown, options: Options = {}): ChildStream {

@@ -605,6 +605,8 @@ export class Agent {
         this.#asks.over(task);
         this.#objects.endJob(task);
       },
+      cancelRequests: (task) =>
+        this.#asks.over(task, new ClusterError('cancelled', 'The job that sent this request was aborted.')),
       operate: (job, operation, payload) =>
         isAsk(operation) ? this.#asks.ask(job, operation, payload) : this.#objects.operate(job, operation, payload),
       followsJobs: () => isWatched || this.log.has('debug'),

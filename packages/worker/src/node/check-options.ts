@@ -87,7 +87,18 @@ export function checkOptions(options: NodeOptions): void {
 const names = [
   ...(['id', 'jobs', 'secret', 'listen', 'advertise', 'dial', 'peers', 'tls', 'runnerTls', 'plaintext'] as const),
   ...(['dataDir', 'snapshots', 'logs', 'objectBudget', 'lanes', 'limits', 'inline', 'polling', 'pool'] as const),
-  ...(['labels', 'health', 'metrics', 'showJobData', 'constants', 'note', 'log', 'savesAtClose', 'seams'] as const),
+  ...([
+    'labels',
+    'health',
+    'metrics',
+    'showJobData',
+    'constants',
+    'note',
+    'log',
+    'savesAtClose',
+    'hasService',
+    'seams',
+  ] as const),
 ];
 const ofPool = ['limits', 'spares', 'execArgv', 'env', 'directory', 'niceness', 'loadTimeout', 'warn'] as const;
 

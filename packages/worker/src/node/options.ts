@@ -25,7 +25,8 @@ export interface NodeOptions {
   readonly dial?: readonly string[];
   /**
    * The nodes of the cluster, which a node needs if its jobs module has a queue: their addresses, a text as for `--nodes` such as
-   * `dns:nodes.example.org:7101` or `file:PATH`, or `none` for a single node. A promise is for addresses that are known only later. Default:
+   * `dns:nodes.example.org:7101` or `file:PATH`, or `none` for a single node. A promise is for addresses that are known only later. With them,
+   * reminders and messages of actors need no connected service. Default:
    * a node with a queue does not start.
    */
   readonly peers?: string | readonly string[] | Promise<readonly string[]>;
@@ -101,6 +102,8 @@ export interface NodeOptions {
    * @internal
    */
   readonly savesAtClose?: boolean;
+  /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
+  readonly hasService?: boolean;
   /** For tests and simulation. */
   readonly seams?: {
     readonly clock?: Clock;

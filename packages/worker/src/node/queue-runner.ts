@@ -10,6 +10,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { wakes } from '../contract/actor-rules.ts';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import type { Spawned } from '../supervisor/respawner.ts';
@@ -57,7 +58,7 @@ const doubleWords = {
   warning: 'A queue exists twice. Delete no data directory: the log says how to keep the jobs of both.',
 } as const;
 
-/** Keeps the process running that works off the queues of the jobs module, from when there is one. */
+/** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
 export class QueueRunner {
   readonly #options: NodeOptions;
   readonly #around: Around;
@@ -72,6 +73,8 @@ export class QueueRunner {
   /** By queue: the trouble that is in the log. */
   readonly #told: Map<string, QueueTrouble> = new Map();
   #isLeaving = false;
+  /** Whether actors need the runner, and it has what it needs. */
+  #wakes = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: NodeOptions, around: Around) {
@@ -81,7 +84,7 @@ export class QueueRunner {
       clock: around.clock,
       backoff: { first: 100, max: 10_000 },
       checkMs: around.constants.heartbeat,
-      spawn: () => (this.#queues.length === 0 ? undefined : this.#spawn()),
+      spawn: () => (this.#queues.length === 0 && !this.#wakes ? undefined : this.#spawn()),
       isHung: (silentMs) => this.#isHung(silentMs),
       died: (why) => this.#died(why),
     });
@@ -102,12 +105,28 @@ export class QueueRunner {
   /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
   async check(table: Table): Promise<void> {
     const [queue] = queuesIn(table);
-    if (queue === undefined || this.#options.seams?.executors !== undefined) return;
+    if (this.#options.seams?.executors !== undefined) return;
+    await this.#checkWaking(table);
+    if (queue === undefined) return;
     if (this.#options.peers === undefined) {
       const text = `The jobs module has the queue "${queue}", so this node must know the others: give their addresses, dns:NAME:PORT or file:PATH. For a single node, give "none".`;
       throw new ClusterError('bad_options', text, { detail: 'peers' });
     }
     this.#tls = await certificateOf(this.#options, queue);
+  }
+
+  /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
+  async #checkWaking(table: Table): Promise<void> {
+    const { peers, hasService } = this.#options;
+    if (peers === undefined || hasService || ![...table.values()].some(({ actor }) => actor && wakes(actor.rules)))
+      return;
+    try {
+      this.#tls = await certificateOf(this.#options, '');
+      this.#wakes = true;
+    } catch (error) {
+      const why = `The node needs --runner-cert and --runner-key: ${messageOf((error as Error).cause)}`;
+      this.#around.log.write('info', 'reminders and messages of actors wait while no service is connected', { why });
+    }
   }
 
   /** The node listens, and `check` has passed. */
@@ -156,7 +175,7 @@ export class QueueRunner {
   #serve(table: Table): void {
     if (this.#options.seams?.executors !== undefined) return;
     this.#queues = queuesIn(table);
-    if (this.#queues.length === 0 && this.#respawner.current === undefined) return;
+    if (this.#queues.length === 0 && !this.#wakes && this.#respawner.current === undefined) return;
     this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
     if (this.#respawner.current === undefined) this.#respawner.start();
     else send(this.#respawner.current.child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
@@ -167,7 +186,10 @@ export class QueueRunner {
     const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
     const own = { node, address: this.#address, advertise, dataDir: resolve(dataDir), tls: this.#tls };
     const key = Buffer.from(secretBytes(secret)).toString('base64');
-    send(child, { do: 'begin', setup: { ...own, secret: key, constants: this.#around.constants } });
+    send(child, {
+      do: 'begin',
+      setup: { ...own, secret: key, wakes: this.#options.hasService !== true, constants: this.#around.constants },
+    });
     send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
     Promise.resolve(peers).then(
       (known) => send(child, { do: 'peers', peers: known === 'none' ? [] : known }),

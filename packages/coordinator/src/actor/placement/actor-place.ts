@@ -138,10 +138,10 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
 export function withKey(
   target: RequestTarget,
   { key, joins }: ActorName,
-  idempotencyKey: string,
+  identity: { readonly idempotencyKey: string; readonly serial?: readonly [from: string, number: number] },
   codec: ValueCodec,
 ): RequestTarget {
-  const value = codec.pack({ actor: key, idempotencyKey, ...(joins && { joins }) });
+  const value = codec.pack({ actor: key, ...identity, ...(joins && { joins }) });
   return { ...target, parts: target.parts.map((part) => ({ ...part, value })) };
 }
 

@@ -3,6 +3,8 @@ import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { ValueCodec, valueLimits } from '@muster/rexi';
 import { readChange } from '../reminders/agenda.ts';
+import { Outbox, type OutboxChange } from '../reminders/outbox.ts';
+import { readVersion } from '../journal/state-version.ts';
 import { blankEndOf } from '../journal/blank-logs.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
 import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
@@ -129,6 +131,7 @@ const codec = new ValueCodec({
 
 /** What the entries of a log say. Pieces are joined. */
 export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly is: string; readonly value?: unknown }> {
+  const outbox = new Outbox();
   let [events, snapshot]: [Uint8Array[], Uint8Array[]] = [[], []];
   for (const entry of entries) {
     const [kind, bytes] = [entry[0], entry.subarray(1)];
@@ -136,16 +139,28 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
     else if (kind === entryKinds.snapshotPiece) snapshot.push(bytes);
     else if (kind === entryKinds.snapshotEnd) yield { is: 'snapshot', value: unpacked(snapshot) };
     else if (kind === entryKinds.events) yield { is: 'events', value: unpacked([...events.splice(0), bytes]) };
-    else if (kind === entryKinds.keyed) yield* keyedOf(unpacked([...events.splice(0), bytes]));
-    else if (kind === entryKinds.agenda) yield planOf(bytes);
+    else if (kind === entryKinds.keyed || kind === entryKinds.step)
+      yield* keyedOf(unpacked([...events.splice(0), bytes]));
+    else if (kind === entryKinds.agenda) yield* planOf(bytes);
+    else if (kind === entryKinds.outbox) outbox.apply(readChange(bytes) as OutboxChange);
     else if (kind === entryKinds.trimmed) yield { is: 'trimmed' };
     else if (kind === entryKinds.snapshotBegin) {
       snapshot = [];
       yield { is: 'snapshot begins' };
     } else if (kind === entryKinds.life) {
       events = [];
+      outbox.dropStaged();
       yield { is: 'life', value: JSON.parse(Buffer.from(bytes).toString()) };
     } else yield { is: `entry of kind ${kind}`, value: { bytes: bytes.length } };
+  }
+  yield* waitingIn(outbox);
+}
+
+function* waitingIn({ changes }: Outbox): Generator<{ readonly is: string; readonly value: unknown }> {
+  for (const one of changes) {
+    if ('number' in one)
+      yield { is: 'waiting message', value: { to: one.to, handler: one.handler, args: unpacked([one.message]) } };
+    else if ('why' in one) yield { is: 'failed delivery', value: { to: one.to, attempts: one.attempts, why: one.why } };
   }
 }
 
@@ -156,16 +171,18 @@ function* keyedOf(entry: unknown): Generator<{ readonly is: string; readonly val
   if (reply !== undefined) yield { is: 'idempotency key', value: reply.id };
 }
 
-function planOf(bytes: Uint8Array): { readonly is: string; readonly value: unknown } {
+function planOf(bytes: Uint8Array): { readonly is: string; readonly value: unknown }[] {
   const { message, ...change } = readChange(bytes);
-  if ('usedUntil' in change) return { is: 'used', value: change };
-  if ('removed' in change) return { is: 'reminder ends', value: change.removed };
-  return { is: 'reminder', value: { ...change, message: unpacked([message]) } };
+  if ('usedUntil' in change) return [{ is: 'used', value: change }];
+  if ('removed' in change) return change.removed === '' ? [] : [{ is: 'reminder ends', value: change.removed }];
+  return 'name' in change && change.name === ''
+    ? []
+    : [{ is: 'reminder', value: { ...change, message: unpacked([message]) } }];
 }
 
 function unpacked(pieces: readonly Uint8Array[]): unknown {
   try {
-    return codec.unpack(Buffer.concat(pieces));
+    return codec.unpack(readVersion(Buffer.concat(pieces)).packed);
   } catch (error) {
     return `unreadable: ${String(error)}`;
   }

@@ -1,6 +1,8 @@
 import type { Executor, ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { jobOver, packRefusal } from '../../wire/refusal.ts';
+import { readChange } from '../reminders/agenda.ts';
+import type { Outgoing } from '../reminders/outbox.ts';
 import type { Journal } from './journal.ts';
 
 export interface HeldEventsOptions {
@@ -18,8 +20,8 @@ export interface HeldEventsOptions {
 
 /** What a message changes beside the state. */
 export interface MessageLife {
-  /** Writes events, like `Journal.record`. */
-  record(events: Uint8Array, saved: () => void): void;
+  /** Writes events, like `Journal.record`, with the messages that were sent beside them. */
+  record(events: Uint8Array, saved: () => void, sent?: readonly Outgoing[]): void;
   /** Returns why not, if it is refused. Then the message has failed. */
   change(operation: 'remind' | 'delete', payload: Uint8Array): Error | void;
   /** The handler has returned a value. */
@@ -38,6 +40,8 @@ export class HeldEvents implements ExecutorEvents {
   #isGone = false;
   /** Whether its answer is that of an earlier message with the same idempotency key. */
   #isRepetition = false;
+  /** They are saved with its next events. */
+  #sent: Outgoing[] | undefined;
   /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
   hasEffects = false;
 
@@ -103,8 +107,9 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   request(task: number, request: number, operation: string, payload: Uint8Array): void {
-    const { journal, executor, life } = this.#options;
-    if (operation === 'record') return (life ?? journal).record(payload, () => (this.hasEffects = true));
+    const { journal, executor } = this.#options;
+    if (operation === 'record') return this.#record(payload);
+    if (operation === 'send') return void (this.#sent ??= []).push(readChange(payload) as Outgoing);
     if (operation === 'remind' || operation === 'delete') return this.#change(request, operation, payload);
     if (operation === 'repeats') return void (this.#isRepetition = true);
     if (operation === 'saved') return this.#confirm(request);
@@ -119,6 +124,13 @@ export class HeldEvents implements ExecutorEvents {
     if (leaves) journal.whenOwned(send);
     else if (journal.isSaved && !journal.isLost) this.#options.events.request(task, request, operation, payload);
     else journal.whenSaved(send);
+  }
+
+  #record(events: Uint8Array): void {
+    const { journal, life } = this.#options;
+    const saved = (): void => void (this.hasEffects = true);
+    if (life === undefined) journal.record(events, saved);
+    else life.record(events, saved, this.#sent?.splice(0));
   }
 
   /** Request 0 expects no answer. */

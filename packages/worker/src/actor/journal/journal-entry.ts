@@ -19,13 +19,25 @@ export const entryKinds = {
   trimmed: 7,
   /** Like `events`, for a message with an idempotency key: its lists of events with its reply. See keyed-messages.ts. */
   keyed: 16,
+  /** Like `keyed`, with what earlier builds would lose: versions of events, or the numbers of received messages. It may have no reply. */
+  step: 17,
   /** The actor was deleted: nothing before this entry counts. */
   deleted: 20,
   /** A change of its reminders, or of the time of its last use: see `packChange`. */
   agenda: 21,
+  /** A change of the messages that it has sent: see `OutboxChange`. */
+  outbox: 22,
 } as const;
 
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
+
+/** The entries that give an actor a state. */
+export const stateKinds: ReadonlySet<unknown> = new Set([
+  entryKinds.events,
+  entryKinds.keyed,
+  entryKinds.step,
+  entryKinds.snapshotEnd,
+]);
 
 /** The version of this format. Older ones can be read. */
 const journalVersion = 1;
@@ -76,14 +88,15 @@ export function writerOf(value: Uint8Array): string | undefined {
 /** No packed value begins with this byte. */
 const keyedMark = 0xc1;
 
-/** Marks what an executor records as the content of a `keyed` entry. */
-export function keyedRecord(packed: Uint8Array): Uint8Array {
-  return Buffer.concat([Uint8Array.of(keyedMark), packed]);
+/** Marks what an executor records as the content of a `keyed` entry, or twice for a `step`. */
+export function keyedRecord(packed: Uint8Array, isStep: boolean = false): Uint8Array {
+  return Buffer.concat([Buffer.alloc(isStep ? 2 : 1, keyedMark), packed]);
 }
 
 /** The entries for what an executor has recorded. */
 export function entriesOf(record: Uint8Array): Uint8Array[] {
-  const { events, eventsPiece, keyed } = entryKinds;
+  const { events, eventsPiece, keyed, step } = entryKinds;
+  if (record[0] === keyedMark && record[1] === keyedMark) return cut(record.subarray(2), eventsPiece, step);
   return record[0] === keyedMark ? cut(record.subarray(1), eventsPiece, keyed) : cut(record, eventsPiece, events);
 }
 

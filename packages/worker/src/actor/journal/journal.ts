@@ -3,17 +3,20 @@ import { LogError } from '@muster/log';
 import { ClusterError } from '@muster/rexi';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AgendaChange } from '../reminders/agenda.ts';
-import { Agenda, entryOf, readChange } from '../reminders/agenda.ts';
+import { Agenda, entryOf, packChange, readChange, standInFor } from '../reminders/agenda.ts';
+import type { OutboxChange } from '../reminders/outbox.ts';
 import type { EntryKind } from './journal-entry.ts';
 import {
   entriesOf,
   entryKinds,
   lifeEntry,
   maxListBytes,
+  packEntry,
   packPage,
   pieceBytes,
   readEntry,
   snapshotBeginEntry,
+  stateKinds,
   writerOf,
 } from './journal-entry.ts';
 import type { TakeOptions } from './take-log.ts';
@@ -52,6 +55,8 @@ export interface JournalOptions extends TakeOptions {
 const maxWaiting = 64 * 1024 * 1024;
 /** Number of pieces per append. */
 const piecesPerAppend = 3;
+/** As many bytes, if each has the largest size. */
+const messagesPerAppend = 12;
 /** How often a log is read for its owner. */
 const maxReads = 4;
 const empty = new Uint8Array(0);
@@ -70,6 +75,10 @@ export class Journal {
   readonly agenda: Agenda = new Agenda();
   /** Whether the actor has recorded nothing, in this run or before. Known once the log has been read. */
   isBlank = true;
+  /** Whether it was deleted, and has recorded no events since. Its log may have stayed for its messages. */
+  wasDeleted = false;
+  /** Appends wait for it. */
+  #gate: Promise<unknown> | undefined;
   readonly #options: JournalOptions;
   /** The position of the newest entry, which may not be durable yet. */
   #last = 0;
@@ -127,12 +136,54 @@ export class Journal {
   /** Deletes the actor, behind all that was recorded. Output waits until its data has left the store. */
   erase(): void {
     this.agenda.clear();
+    const keptFrom = this.agenda.outbox.size > 0 ? this.#keepOnlyOutbox() : undefined;
     this.isBlank = true;
     const earlier = new Promise<void>((resolve) => (this.#opening ? this.whenOwned(resolve) : this.whenSaved(resolve)));
     const { log } = this.#options;
-    const erased = earlier.then(async () => this.#isLost || this.#opening || eraseLog(log, this.#last, this.#remover));
+    const remove = (): Promise<unknown> =>
+      keptFrom === undefined ? eraseLog(log, this.#last, this.#remover) : log.trim(keptFrom);
+    const erased = earlier.then(async () => this.#isLost || this.#opening || remove());
     this.#erasure = erased.catch(() => undefined);
     this.waitFor(erased);
+  }
+
+  /** Returns the position up to which the log can be trimmed. A log that ended with `deleted` would be removed. */
+  #keepOnlyOutbox(): number {
+    const [{ outbox }, last] = [this.agenda, this.#last];
+    // A store trims only whole writes.
+    this.writeAfter(new Promise<void>((resolve) => this.whenSaved(resolve)));
+    this.#append([packEntry(entryKinds.deleted), standInFor(outbox)]);
+    this.changeOutbox(outbox.changes);
+    return last;
+  }
+
+  changeOutbox(changes: readonly OutboxChange[]): void {
+    if (changes.length > 0) this.#append(this.#stage(changes));
+  }
+
+  /** Writes all but the last of these changes, and returns the entries that complete them. */
+  #stage(changes: readonly OutboxChange[]): Uint8Array[] {
+    if (changes.length === 0) return [];
+    const { outbox } = this.agenda;
+    for (const change of changes) outbox.apply(change);
+    const entries = changes.map((change) => packEntry(entryKinds.outbox, packChange(change)));
+    const last = entries.splice(-1);
+    for (let at = 0; at < entries.length; at += messagesPerAppend)
+      this.#append(entries.slice(at, at + messagesPerAppend));
+    return [...last, standInFor(outbox)];
+  }
+
+  /** Later entries are written after this work. If it fails, the log is lost. */
+  writeAfter(work: Promise<unknown>): void {
+    this.#gate = Promise.all([this.#gate, work]).then(
+      () => undefined,
+      (error: unknown) => void this.#failed(error),
+    );
+  }
+
+  /** The state has events that must not be saved, so the actor crashes. */
+  refuse(cause: string): void {
+    this.#lose({ cause, isTaken: false });
   }
 
   /** Writes a change of the agenda. */
@@ -158,6 +209,9 @@ export class Journal {
   #replayed(value: Uint8Array): void {
     if (value[0] === entryKinds.agenda) this.agenda.apply(readChange(value.subarray(1)) as AgendaChange);
     else if (value[0] === entryKinds.deleted) this.agenda.clear();
+    else if (value[0] === entryKinds.outbox) this.agenda.outbox.apply(readChange(value.subarray(1)) as OutboxChange);
+    else if (value[0] === entryKinds.life) this.agenda.outbox.dropStaged();
+    this.wasDeleted = value[0] === entryKinds.deleted || (this.wasDeleted && !stateKinds.has(value[0]));
     if (value[0] !== entryKinds.life) this.isBlank = value[0] === entryKinds.deleted;
   }
 
@@ -188,19 +242,22 @@ export class Journal {
     return values.length === 0 ? empty : packPage(first, values);
   }
 
-  /** Writes a list of events. `saved` is called when it is durable. `change` is saved with it, or not at all. */
-  record(events: Uint8Array, saved: () => void, change?: AgendaChange): void {
+  /** Writes a list of events. `saved` is called when it is durable. `change` and `sent` are saved with it, or not at all. */
+  record(events: Uint8Array, saved: () => void, change?: AgendaChange, sent: readonly OutboxChange[] = []): void {
+    this.wasDeleted = false;
     this.#waitingBytes += events.length;
     if (this.#waitingBytes > maxWaiting)
       return this.#lose({ cause: `more than ${maxWaiting} bytes of events wait for its log`, isTaken: false });
     const entries = entriesOf(events);
+    const closing = this.#stage(sent);
+    if (change !== undefined) closing.push(this.#applied(change));
     const done = (): void => {
       this.#waitingBytes -= events.length;
       saved();
     };
     for (let at = 0; at < entries.length; at += piecesPerAppend) {
       const isEnd = at + piecesPerAppend >= entries.length;
-      const more = isEnd && change !== undefined ? [this.#applied(change)] : [];
+      const more = isEnd ? closing : [];
       this.#append([...entries.slice(at, at + piecesPerAppend), ...more], isEnd ? done : undefined);
     }
   }
@@ -214,6 +271,7 @@ export class Journal {
     if (isBegin) this.#snapshotAt = this.#last + 1;
     // The agenda is no part of the state, and its entries are about to be trimmed.
     if (kind === entryKinds.snapshotEnd) for (const change of this.agenda.changes) this.change(change);
+    if (kind === entryKinds.snapshotEnd) this.changeOutbox(this.agenda.outbox.changes);
     await this.#write(isBegin ? snapshotBeginEntry(this.#options.node) : Uint8Array.prototype.slice.call(entry));
     // If removing old entries fails, the next snapshot removes them.
     if (kind === entryKinds.snapshotEnd) await this.#options.log.trim(this.#snapshotAt - 1).catch(() => undefined);
@@ -282,6 +340,7 @@ export class Journal {
   async close(): Promise<void> {
     this.#unread = undefined;
     void this.#entries?.return?.();
+    if (this.#gate !== undefined) await this.#gate;
     await this.#erasure;
     while (this.#questions.size > 0) await Promise.all(this.#questions);
     await this.#options.log.close();
@@ -295,6 +354,11 @@ export class Journal {
     this.isBlank = false;
     const after = this.#last;
     this.#last += entries.length;
+    if (this.#gate === undefined) this.#store(entries, after, saved);
+    else void this.#gate.then(() => this.#store(entries, after, saved));
+  }
+
+  #store(entries: readonly Uint8Array[], after: number, saved: (() => void) | undefined): void {
     if (this.#hasFailed) return;
     this.#options.log.append(entries, { after }).then(
       (last) => {

@@ -10,6 +10,7 @@ import { Journal } from './journal.ts';
 import { KeyLists } from './key-lists.ts';
 import type { ActorDown } from '../../contract/orders.ts';
 import type { ActorRules } from '../../contract/actor-rules.ts';
+import { wakes } from '../../contract/actor-rules.ts';
 import { Schedule } from '../reminders/schedule.ts';
 import { withLog } from './whole-log.ts';
 
@@ -19,6 +20,7 @@ export interface LivesOptions {
   /** Milliseconds since the epoch. */
   readonly now: () => number;
   readonly isLive: (actor: string) => boolean;
+  readonly note: (event: string, facts: Record<string, unknown>) => void;
 }
 
 /** The hold of one life on its log. */
@@ -40,6 +42,8 @@ type Role = Pick<ActorRole, 'kind' | 'rules'>;
 const codec = new ValueCodec();
 /** Milliseconds for which a node says that logs have left it: longer than a list takes from one node to the next, as a rule. */
 const recentMs = 600_000;
+/** Milliseconds without a question after which no service counts as connected. */
+const servicesMs = 2_000;
 
 /** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
 export class Lives {
@@ -47,6 +51,8 @@ export class Lives {
   readonly #options: LivesOptions;
   readonly #indexes: Map<string, DueIndex> = new Map();
   readonly #lists: KeyLists;
+  /** By kind: when a service last asked for due actors. */
+  readonly #askedAt: Map<string, number> = new Map();
   #gaveAt = -Infinity;
 
   constructor(options: LivesOptions) {
@@ -69,7 +75,11 @@ export class Lives {
     };
     const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
     const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
-    return { journal, schedule: index && new Schedule({ journal, index, key, expireMs: rules.expireMs, now }) };
+    const undelivered = (facts: object): void => this.#options.note('message-waits', { actor, ...facts });
+    return {
+      journal,
+      schedule: index && new Schedule({ journal, index, key, expireMs: rules.expireMs, now, undelivered }),
+    };
   }
 
   /** Deletes the actor. Output waits for that. */
@@ -83,23 +93,30 @@ export class Lives {
   }
 
   /** The orders `delete` and `wake` for an actor that is not running. Its code does not run, so it need not be able to start. */
-  tend(role: ActorRole, key: string): Promise<ActorDown> {
+  tend(role: ActorRole, key: string, args: Uint8Array): Promise<ActorDown> {
     const actor = `${role.kind}/${key}`;
     return this.#visit(role, key, async (life) => {
       const { journal, schedule } = life;
+      // A deletion needs the outbox, which Muster's own kinds do not use.
+      if (role.order !== 'delete' || role.rules.isOwn !== true) while ((await journal.page()).length > 0);
       if (role.order === 'delete') {
         this.erase(actor, life);
         return journal.saved().then(() => ({ reason: 'deleted' }));
       }
-      while ((await journal.page()).length > 0);
-      if (schedule?.due === 'reminder') return { reason: 'due' };
-      await schedule?.settle(() => schedule.due === 'expiry' && this.erase(actor, life));
-      return { reason: 'none' };
+      return schedule?.wake(args, () => this.erase(actor, life)) ?? { reason: 'none' };
     });
   }
 
+  /** The node's runner leaves a kind to services while they ask for it, since requests of `onReminder` may need their shards and options. */
+  #isFor(kind: string, standsBy: boolean): boolean {
+    const now = this.#options.clock.now();
+    if (!standsBy || !this.#askedAt.has(kind)) this.#askedAt.set(kind, now);
+    return !standsBy || now - (this.#askedAt.get(kind) ?? now) >= servicesMs;
+  }
+
   /** At most `max` actors of these kinds that a coordinator should wake. */
-  async due(kinds: readonly string[], max: number): Promise<DueActors> {
+  async due(all: readonly string[], max: number, standsBy: boolean = false): Promise<DueActors> {
+    const kinds = all.filter((kind) => this.#isFor(kind, standsBy));
     const { now, isLive } = this.#options;
     const due: DueActors['due'] = [];
     let nextAt = Infinity;
@@ -179,11 +196,6 @@ export class Lives {
     }
     return this.#indexes.get(kind) as DueIndex;
   }
-}
-
-/** Whether the actors of a kind are woken without a caller. */
-export function wakes({ reminds, expireMs }: ActorRules): boolean {
-  return reminds === true || expireMs !== undefined;
 }
 
 export function notDurable(kind: string, what: string): ClusterError {

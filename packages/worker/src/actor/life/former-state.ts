@@ -1,7 +1,7 @@
 import { within } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { ActorsOptions } from '../actors-options.ts';
-import { entryKinds, readPage } from '../journal/journal-entry.ts';
+import { entryKinds, readPage, stateKinds } from '../journal/journal-entry.ts';
 import type { SnapshotWriter } from '../snapshots/keeping.ts';
 
 export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
@@ -12,8 +12,6 @@ export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note'
 
 /** How long a start waits for a store that its kind does not use, in ms. */
 const patienceMs = 2_000;
-
-const stateKinds: ReadonlySet<unknown> = new Set([entryKinds.events, entryKinds.keyed, entryKinds.snapshotEnd]);
 
 /**
  * Keeps an actor from beginning with `init` because its kind has changed where it stores its state. It refuses only if it finds

@@ -139,10 +139,13 @@ export class LiveActor {
   }
 
   /** The index has named it. If it is starting or ending, the index names it again. */
-  wake(): Promise<ActorDown> {
-    const { phase, running, waiting } = this.#core;
+  wake(args: Uint8Array): Promise<ActorDown> {
+    const { phase } = this.#core;
     if (phase !== 'ready' && phase !== 'busy') return Promise.resolve({ reason: 'none' });
-    return this.#persistence.wake(running + waiting > 0);
+    return this.#persistence.wake(
+      args,
+      () => this.#core.phase !== 'ready' || this.#core.running + this.#core.waiting > 0,
+    );
   }
 
   /** Whether it is not running at all. */

@@ -77,7 +77,7 @@ export class Persistence {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
-    return codec.pack({ key, confirms: true, plans: true });
+    return codec.pack({ key, confirms: true, plans: true, steps: true });
   }
 
   /** Handles a request of the actor's own task to its log. */
@@ -98,6 +98,13 @@ export class Persistence {
     if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
       this.#journal.change({ usedUntil: null });
     this.#life?.schedule?.begin();
+    const waiting = this.#journal?.agenda.outbox.size ?? 0;
+    if (waiting > 0 && this.#life?.schedule === undefined)
+      this.#options.note('message-waits', {
+        actor: this.#options.name,
+        waiting,
+        cause: 'Its kind needs "sends: true".',
+      });
   }
 
   /** Gives the message its turn, unless the log alone answers it. The output of a durable actor waits for the log. */
@@ -125,9 +132,10 @@ export class Persistence {
   #effectsOf(job: JobView, life: Life, reminder: Reminder | undefined): MessageLife {
     const { journal, schedule } = life;
     return {
-      record: (events, saved) => {
+      record: (events, saved, sent) => {
         if (schedule === undefined) return journal.record(events, saved);
-        schedule.useUp(reminder, (end) => journal.record(events, saved, end));
+        const changes = sent?.length ? schedule.send(sent) : undefined;
+        schedule.useUp(reminder, (end) => journal.record(events, saved, end, changes));
         schedule.use();
       },
       change: (operation, payload) => {
@@ -141,15 +149,11 @@ export class Persistence {
   }
 
   /** The answer is `due` if a reminder is. An actor that has expired is deleted. */
-  async wake(isInUse: boolean): Promise<ActorDown> {
+  async wake(args: Uint8Array, isInUse: () => boolean): Promise<ActorDown> {
     const life = this.#life;
     if (life?.schedule === undefined || life.journal.isErased) return { reason: 'none' };
-    const { schedule } = life;
-    if (schedule.due === 'reminder') return { reason: 'due' };
-    if (isInUse) schedule.use();
-    if (schedule.due === 'expiry') this.#erase(life);
-    await schedule.settle();
-    return { reason: 'none' };
+    if (isInUse()) life.schedule.use();
+    return life.schedule.wake(args, () => isInUse() || life !== this.#life || this.#erase(life));
   }
 
   whenSaved(then: () => void): void {

@@ -1,4 +1,5 @@
 import { entryKinds, packEntry } from '../journal/journal-entry.ts';
+import { Outbox } from './outbox.ts';
 
 /** A message that an actor has asked to get later. */
 export interface Reminder {
@@ -34,8 +35,18 @@ export function entryOf(change: AgendaChange): Uint8Array {
   return packEntry(entryKinds.agenda, packChange(change));
 }
 
-/** What the log of an actor says about its future: its reminders, and its last use, from which its expiry counts. */
+/**
+ * A reminder without a name is in the log while messages wait. So whatever copies the log puts the actor into the index. And earlier builds,
+ * which cannot start such an actor, neither expire it nor take it out of the index.
+ */
+export function standInFor({ size }: Outbox): Uint8Array {
+  return entryOf(size > 0 ? { name: '', at: 0, attempts: 0, dueAt: 0, message: new Uint8Array(0) } : { removed: '' });
+}
+
+/** What the log of an actor says about its future: its reminders, its messages, and its last use, from which its expiry counts. */
 export class Agenda {
+  /** It outlives a deletion. */
+  readonly outbox: Outbox = new Outbox();
   readonly reminders: Map<string, Reminder> = new Map();
   /** No message has run later. Undefined: the kind had no expiry. */
   usedUntil: number | undefined;
@@ -47,7 +58,7 @@ export class Agenda {
     const name = 'removed' in change ? change.removed : change.name;
     this.bytes -= this.reminders.get(name)?.message.length ?? 0;
     this.reminders.delete(name);
-    if ('removed' in change) return;
+    if ('removed' in change || name === '') return;
     this.reminders.set(name, change);
     this.bytes += change.message.length;
   }
@@ -70,8 +81,9 @@ export class Agenda {
     return first;
   }
 
-  /** When a reminder is due or, without any, the actor expires. Infinity: never. */
+  /** When a reminder or message is due or, without any, the actor expires. Infinity: never. */
   nextAt(expireMs: number = Infinity): number {
-    return this.first?.dueAt ?? (this.usedUntil ?? Infinity) + expireMs;
+    const dueAt = Math.min(this.first?.dueAt ?? Infinity, this.outbox.first?.dueAt ?? Infinity);
+    return dueAt < Infinity ? dueAt : (this.usedUntil ?? Infinity) + expireMs;
   }
 }

@@ -1,9 +1,11 @@
-import { backoffDelay } from '@muster/base';
+import { backoffDelay, systemEntropy } from '@muster/base';
+import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { AgendaChange, Reminder } from './agenda.ts';
 import { readChange } from './agenda.ts';
 import type { DueIndex } from './due-index.ts';
 import type { Journal } from '../journal/journal.ts';
+import type { OutboxChange, Outgoing } from './outbox.ts';
 
 // A reminder from top to bottom:
 //
@@ -11,6 +13,12 @@ import type { Journal } from '../journal/journal.ts';
 //   DueIndex           tells coordinators which actors to wake, also those that do not run
 //   Schedule.deliver   gives a due reminder to the message that a coordinator has sent for it
 //   Schedule.useUp     removes it with the first events of its handler
+//
+// And a message of `ctx.send`:
+//
+//   Schedule.send      puts it into the `Outbox`, with the events of its sender
+//   Schedule.wake      gives it to a coordinator, which calls the receiver, and comes back with a receipt
+//   KeyedTask          runs the receiver's handler, unless that has had the message
 
 export interface ScheduleOptions {
   readonly journal: Journal;
@@ -20,6 +28,7 @@ export interface ScheduleOptions {
   readonly expireMs: number | undefined;
   /** Milliseconds since the epoch. */
   readonly now: () => number;
+  readonly undelivered: (facts: object) => void;
 }
 
 /** What an executor asks for: a reminder at a time or after a delay. Without either, it is cancelled. */
@@ -33,16 +42,25 @@ interface Wish {
 const codec = new ValueCodec();
 /** Milliseconds until a reminder whose delivery has begun is due again. */
 const backoff = { first: 1_000, max: 600_000 };
+/** The same for a message that has failed, and for one whose coordinator has not come back. */
+const [afterFailure, afterSilence] = [
+  { first: 1_000, max: 60_000 },
+  { first: 5_000, max: 60_000 },
+];
+/** Fewer failures of a message are usual in a deployment. */
+const quietAttempts = 2;
 /** All reminders of an actor are in the node's memory, and are written again with each snapshot. */
 const [maxReminders, maxBytes] = [10_000, 16 * 1024 * 1024];
 /** The last use is written once in this part of `expireMs`. An actor expires up to that much later. */
 const slack = 1 / 8;
 
-/** The reminders and the expiry of one life. It keeps the index in step with the actor's log. Make it before the journal begins. */
+/** The reminders, the messages and the expiry of one life. It keeps the index in step with the actor's log. Make it before the journal begins. */
 export class Schedule {
   readonly #options: ScheduleOptions;
   /** The time of this life's mark, which is never behind the agenda. */
   #markedAt = Infinity;
+  /** Resolves when that mark is durable. */
+  #marking: Promise<unknown> | undefined;
   /** Marks of earlier lives, and earlier ones of this life. */
   #outdated: number[];
   /** By reminder that is being delivered: the one that its handler has set under the same name. */
@@ -53,11 +71,75 @@ export class Schedule {
     this.#outdated = options.index.idsOf(options.key);
   }
 
-  /** What is to be done now. */
-  get due(): 'reminder' | 'expiry' | undefined {
+  /** Answers the order `wake`. `erase` deletes the actor, if it has expired. @throws LogError, ClusterError */
+  async wake(
+    args: Uint8Array,
+    erase: () => void,
+  ): Promise<{ readonly reason: string; readonly deliveries?: Delivery[] }> {
+    const { journal, now } = this.#options;
+    const { takes = 0, receipt } = Object(args.length === 0 ? undefined : codec.unpack(args)) as WakeArgs;
+    if (receipt !== undefined) this.#received(receipt);
+    const deliveries = this.#handOut(takes);
+    const isDue = (journal.agenda.first?.dueAt ?? Infinity) <= now();
+    if (!isDue) await this.#settle(erase);
+    else if (receipt !== undefined || deliveries.length > 0) await journal.saved();
+    return { reason: isDue ? 'due' : 'none', ...(deliveries.length > 0 && { deliveries }) };
+  }
+
+  get #isOver(): boolean {
     const { journal, expireMs, now } = this.#options;
-    if (journal.agenda.nextAt(expireMs) > now()) return undefined;
-    return journal.agenda.reminders.size > 0 ? 'reminder' : 'expiry';
+    const { agenda, wasDeleted } = journal;
+    if (agenda.reminders.size + agenda.outbox.size > 0) return false;
+    const stayedForMessages = wasDeleted && agenda.outbox.changes.length > 0;
+    return stayedForMessages || agenda.nextAt(expireMs) <= now();
+  }
+
+  /** Returns the changes to record for these messages. The index names the actor first: after a crash, nothing else might start it. */
+  send(sent: readonly Outgoing[]): OutboxChange[] {
+    const { journal, now } = this.#options;
+    const [{ outbox }, at] = [journal.agenda, Math.ceil(now())];
+    const refusal = outbox.refusalOf(sent);
+    if (refusal !== undefined) return (journal.refuse(refusal), []);
+    this.#cover(at);
+    if (this.#marking !== undefined) journal.writeAfter(this.#marking);
+    return outbox.adding(sent, at, () => Buffer.from(systemEntropy.bytes(12)).toString('base64url'));
+  }
+
+  /** Like a reminder, a delivery is put off when it begins. */
+  #handOut(max: number): Delivery[] {
+    const { journal, now } = this.#options;
+    const { outbox } = journal.agenda;
+    const deliveries: Delivery[] = [];
+    for (let line = outbox.first; line && line.dueAt <= now() && deliveries.length < max; line = outbox.first) {
+      const { to, attempts, why } = line;
+      if (attempts > quietAttempts && why === undefined) this.#report(to, attempts, 'The receiver has not answered.');
+      journal.changeOutbox([
+        { to, why, attempts: attempts + 1, dueAt: Math.ceil(now() + backoffDelay(afterSilence, attempts)) },
+      ]);
+      deliveries.push(outbox.deliveryTo(to));
+    }
+    return deliveries;
+  }
+
+  #received(receipt: Receipt): void {
+    const { journal, now } = this.#options;
+    const { to, done, why } = receipt;
+    const line = journal.agenda.outbox.lineOf(receipt);
+    if (line === undefined) return;
+    const isNews = done >= line.next;
+    if (why === undefined)
+      return journal.changeOutbox(isNews ? [{ to, done, attempts: 0, dueAt: Math.floor(now()) }] : []);
+    const attempts = isNews ? 1 : Math.max(1, line.attempts);
+    journal.changeOutbox([
+      { to, done, why, attempts, dueAt: Math.ceil(now() + backoffDelay(afterFailure, attempts - 1)) },
+    ]);
+    // A handler that has thrown after its events does not run again, so this may be the only word of it.
+    if (attempts > quietAttempts || receipt.code === 'job_failed') this.#report(to, attempts, why);
+  }
+
+  #report(to: string, attempts: number, cause: string): void {
+    const { journal, undelivered } = this.#options;
+    undelivered({ to, attempts, waiting: journal.agenda.outbox.size, cause });
   }
 
   /** The log was read. A life relies on no mark of another one, which may have failed to write it. */
@@ -130,12 +212,12 @@ export class Schedule {
     if (successor !== undefined) this.#cover(successor.dueAt);
   }
 
-  /** Makes the index exact, after it has named the actor. `first` runs when the marks are known. @throws LogError, ClusterError */
-  async settle(first?: () => void): Promise<void> {
+  /** Makes the index exact, after it has named the actor. @throws LogError, ClusterError */
+  async #settle(erase: () => void): Promise<void> {
     const { journal, index, key, expireMs } = this.#options;
     await index.refresh();
     const known = index.idsOf(key);
-    first?.();
+    if (this.#isOver) erase();
     const at = (this.#markedAt = journal.agenda.nextAt(expireMs));
     await journal.saved();
     if (known.length > 0 || at < Infinity) await this.#mark(at, known);
@@ -144,6 +226,7 @@ export class Schedule {
   /** The actor is being deleted. A mark that stays is dropped when it is due. */
   forget(): void {
     const { journal, index, key } = this.#options;
+    if (journal.agenda.outbox.size > 0) return;
     const known = [...new Set([...this.#outdated, ...index.idsOf(key)])];
     if (known.length > 0) journal.waitFor(journal.saved().then(() => index.mark(key, Infinity, known).catch(() => 0)));
   }
@@ -158,7 +241,7 @@ export class Schedule {
     const { journal } = this.#options;
     if (at >= this.#markedAt) return;
     this.#markedAt = at;
-    const marked = this.#mark(at, this.#outdated.splice(0));
+    const marked = (this.#marking = this.#mark(at, this.#outdated.splice(0)));
     if (journal.hasLog) return journal.waitFor(marked);
     // Until the log exists, another life may find none, and drop the mark.
     const again = async (): Promise<unknown> => journal.isLost || this.#mark(this.#markedAt, this.#outdated.splice(0));

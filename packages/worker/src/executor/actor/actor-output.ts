@@ -19,6 +19,8 @@ export class ActorOutput {
   #released = 0;
   /** Sends events that were kept back. */
   #catchUp: (() => void) | undefined;
+  /** The task whose events those are. The agent forgets it at its end. */
+  #holder: number | undefined;
   /** Why the state has events that never reach the log. */
   #spoiled: string | undefined;
 
@@ -27,14 +29,16 @@ export class ActorOutput {
   }
 
   send(message: FromExecutor): void {
-    if (this.#catchUp !== undefined && showsState(message)) this.catchUp();
+    const endsHolder = message.type === 'stopped' && message.task === this.#holder;
+    if (this.#catchUp !== undefined && (endsHolder || showsState(message))) this.catchUp();
     if (this.#waiting.length === 0) return this.#transmit(message);
     this.#waiting.push(message.type === 'rows' ? { ...message, batch: Buffer.from(message.batch) } : message);
   }
 
   /** Calls `send` once, before the next output. Undefined: never mind. */
-  beforeNext(send: (() => void) | undefined): void {
+  beforeNext(send: (() => void) | undefined, holder?: number): void {
     this.#catchUp = send;
+    this.#holder = holder;
   }
 
   catchUp(): void {

@@ -32,6 +32,8 @@ interface ActorArgs {
   readonly plans?: boolean;
   /** Whether it knows the request `check`. */
   readonly checks?: boolean;
+  /** Whether it knows the request `send`, and entries of the kind `step`. */
+  readonly steps?: boolean;
 }
 
 const empty = new Uint8Array(0);
@@ -105,10 +107,15 @@ export class ActorTask extends RunningTask {
     this.key = key;
     if ((this.#options.onReminder ?? this.#options.expireMs) !== undefined)
       this.#expectPlans('onReminder and expireMs');
+    if (this.#durable?.keyed.writesSteps === true && (this.args as ActorArgs).steps !== true)
+      throw new ClusterError(
+        'version_mismatch',
+        'The node runs an older version without sends and version; restart it.',
+      );
     const ctx = this.#actorContext(key);
     if (this.#durable !== undefined) return this.#durable.make(key, ctx);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
-    return restore(key, unpackState(this.host.snapshotCodec, snapshot, 'snapshot') as never, ctx);
+    return restore(key, unpackState(this.host.snapshotCodec, snapshot, 'snapshot', this.#options) as never, ctx);
   }
 
   /** Outside its messages, an actor has no owner for objects. */
@@ -138,6 +145,10 @@ export class ActorTask extends RunningTask {
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
   record(by: RunningTask, events: readonly unknown[]): void {
     this.#durableTo('record').record(by, events);
+  }
+
+  send(by: RunningTask, pack: () => Uint8Array): void {
+    this.#durableTo('use ctx.send').send(by, pack);
   }
 
   async saved(by: RunningTask): Promise<void> {

@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import { shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import type { ActorContext, ActorOptions } from '../../job/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../../actor/journal/journal-entry.ts';
+import { readVersion, withVersion } from '../../actor/journal/state-version.ts';
 import { ActorOutput } from './actor-output.ts';
 import { ApplyCheck, NextStateError } from './apply-check.ts';
 import type { HostedActor, HostedTask } from '../host.ts';
@@ -18,8 +20,33 @@ const remedies: Readonly<Record<Part, string>> = {
   'list of events in the log': newKey,
 };
 
-/** Unpacks a stored part of an actor's state. It never falls back to `init`, which would lose the state without a word. */
-export function unpackState(codec: ValueCodec, bytes: Uint8Array, what: Part): unknown {
+/** Unpacks a stored part of an actor's state, in the version of its kind. @throws ClusterError `version_mismatch` if it is newer */
+export function unpackState(
+  codec: ValueCodec,
+  stored: Uint8Array,
+  what: Part,
+  kind: ActorOptions<unknown, unknown>,
+): unknown {
+  const { version = 1, migrate, migrateEvent } = kind;
+  const { version: from, packed } = readVersion(stored);
+  if (from > version) {
+    const text = `The state of the actor has version ${from}, and this code has version ${version}. The state is kept: deploy code with version ${from} or later.`;
+    throw new ClusterError('version_mismatch', text);
+  }
+  const value = unpack(codec, packed, what);
+  const isList = what === 'list of events in the log';
+  const step = isList ? migrateEvent : migrate;
+  if (from === version || step === undefined || value === undefined) return value;
+  const migrated = (old: unknown): unknown => {
+    const next = step(old as never, from);
+    if (next !== undefined && !(next instanceof Promise)) return next;
+    throw new ClusterError('bad_options', `A migration must return the new value at once; got ${shown(next)}.`);
+  };
+  return isList ? (value as unknown[]).map(migrated) : migrated(value);
+}
+
+/** It never falls back to `init`, which would lose the state without a word. */
+function unpack(codec: ValueCodec, bytes: Uint8Array, what: Part): unknown {
   try {
     return codec.unpack(bytes);
   } catch (cause) {
@@ -60,7 +87,7 @@ export class DurableState {
   #state: unknown;
   /** Number of event lists since the last snapshot. */
   #recorded = 0;
-  /** The same for replies. They make the log longer, but do not change the state. */
+  /** The same for replies and sent messages. They make the log longer, but do not change the state. */
   #replies = 0;
   /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
   isOverdue = false;
@@ -91,7 +118,11 @@ export class DurableState {
             'bad_options',
             'The log of the actor starts with a snapshot, so its kind needs the option "restore".',
           );
-        return restore(key, unpackState(host.snapshotCodec, snapshot, 'snapshot in the log') as never, ctx);
+        return restore(
+          key,
+          unpackState(host.snapshotCodec, snapshot, 'snapshot in the log', this.#options) as never,
+          ctx,
+        );
       },
       apply: (state, events) => {
         this.#recorded += 1;
@@ -144,11 +175,26 @@ export class DurableState {
   record(by: HostedTask, events: readonly unknown[]): void {
     this.#expectOpen(by, 'record more events');
     const { host } = this.#actor;
-    const packed = this.#pack(events);
+    const packed = withVersion(this.#pack(events), this.#options.version);
     this.#apply(packed);
     this.#recorded += 1;
     if (this.keyed.record(by, packed)) return;
     host.send({ type: 'request', task: by.id, request: 0, operation: 'record', payload: packed });
+  }
+
+  /** @throws ClusterError `closed`, `bad_options`, `not_serializable` */
+  send(by: HostedTask, pack: () => Uint8Array): void {
+    this.#expectOpen(by, 'send messages');
+    try {
+      if (this.#options.sends !== true)
+        throw new ClusterError('bad_options', `The actor "${by.job.actor?.kind}" needs "sends: true" for ctx.send.`);
+      this.keyed.send(by, pack());
+      this.#replies += 1;
+    } catch (error) {
+      // A debit must not be saved without its credit.
+      if (this.keyed.holdsFor(by)) this.#actor.blame(error);
+      throw error;
+    }
   }
 
   /** Sets or cancels a reminder, or deletes the actor. The agent keeps track of both. @throws ClusterError `closed` */
@@ -158,9 +204,9 @@ export class DurableState {
     this.#recorded += 1;
     this.#isDeleted = operation === 'delete';
     if (this.#isDeleted) this.stopWriting();
-    if (operation === 'remind' && this.keyed.remind(by, payload)) return;
+    if (operation === 'remind') return this.keyed.remind(by, payload);
     this.#actor.host.send({ type: 'request', task: by.id, request: 0, operation, payload });
-    if (this.#isDeleted) this.keyed.drop();
+    this.keyed.drop();
   }
 
   #expectOpen(by: HostedTask, what: string): void {
@@ -195,7 +241,7 @@ export class DurableState {
     const value = await host.inside(this.#actor, () => snapshot(this.#state));
     const isWhole = value !== undefined || (await this.#needsNothing());
     if (this.#recorded > 0 || !isWhole) return undefined;
-    const bytes = host.snapshotCodec.pack(value, 'snapshot');
+    const bytes = withVersion(host.snapshotCodec.pack(value, 'snapshot'), this.#options.version);
     return () => this.#write(bytes);
   }
 
@@ -257,6 +303,11 @@ export class DurableState {
   }
 
   #unpack(packed: Uint8Array): readonly unknown[] {
-    return unpackState(this.#actor.host.snapshotCodec, packed, 'list of events in the log') as readonly unknown[];
+    return unpackState(
+      this.#actor.host.snapshotCodec,
+      packed,
+      'list of events in the log',
+      this.#options,
+    ) as readonly unknown[];
   }
 }

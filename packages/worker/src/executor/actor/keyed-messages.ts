@@ -5,13 +5,28 @@ import type { HostedActor, HostedTask } from '../host.ts';
 import type { Reply } from './replies.ts';
 import { Replies } from './replies.ts';
 
-/** The content of an entry of the kind `keyed`: what one message has done, or older replies for a snapshot. */
-type KeyedEntry =
-  { readonly lists: readonly Uint8Array[]; readonly reply: Reply } | { readonly kept: readonly Reply[] };
+/** The sender of a durable message, and the message's number. */
+export type Serial = readonly [from: string, number: number];
+
+/** The content of an entry of the kind `keyed` or `step`: what one message has done, or older replies and serials for a snapshot. */
+type KeyedEntry = { readonly serials?: readonly Serial[] } & (
+  { readonly lists: readonly Uint8Array[]; readonly reply?: Reply } | { readonly kept: readonly Reply[] }
+);
+
+/** What one message has done, and the agent does not know yet. */
+interface Unsent {
+  readonly by: HostedTask;
+  readonly lists: Uint8Array[];
+  readonly outgoing: Uint8Array[];
+  /** Changes of reminders, which must neither overtake the events nor part them from the messages. */
+  readonly reminders: Uint8Array[];
+  bytes: number;
+}
 
 /** A message with a key whose handler runs. */
 interface Running {
   readonly id: string;
+  readonly serial: Serial | undefined;
   /** Repetitions that wait for its end. */
   readonly repetitions: (() => void)[];
   hasRecorded: boolean;
@@ -20,25 +35,36 @@ interface Running {
 
 /** Events are kept back up to this size in bytes, so that they fit into one entry with a reply. */
 const maxUnsentBytes = 8 * 1024 * 1024;
+const serialsPerEntry = 5_000;
 
 /**
  * The messages with idempotency keys of one durable actor. The events of such a message stay here until its handler ends, and go to the log in one
  * entry with its key and its reply. If the actor says anything before, they go first, with the key alone: no event is ever saved without its key.
+ *
+ * A kind with `sends` keeps the events of all its messages back like that, so that they are saved with what the handler sends.
  */
 export class KeyedMessages {
+  /** Whether all its entries are of the kind `step`. */
+  readonly writesSteps: boolean;
+  readonly #sends: boolean;
+  /** By sender: the number of its last message that has taken effect. Unlike a key, it stays, however long the sender is away. */
+  #serials: Map<string, number> | undefined;
   readonly #actor: HostedActor;
   readonly #output: ActorOutput;
   readonly #replies: Replies = new Replies();
   readonly #running: Map<HostedTask, Running> = new Map();
   readonly #byId: Map<string, Running> = new Map();
   /** Of one message at a time, since events must keep their order. */
-  #unsent: { readonly by: HostedTask; readonly lists: Uint8Array[]; bytes: number } | undefined;
+  #unsent: Unsent | undefined;
   /** Replies of the snapshot from which a replay begins, as far as it was read. */
   #kept: Reply[] = [];
   /** Milliseconds since 1970 at the zero of the clock. */
   readonly #epoch: number;
 
   constructor(actor: HostedActor, output: ActorOutput) {
+    const { sends = false, version = 1 } = actor.job.actor?.rules ?? {};
+    this.#sends = sends;
+    this.writesSteps = sends || version > 1;
     this.#actor = actor;
     this.#output = output;
     // oxlint-disable-next-line no-restricted-globals -- the age of a key must count in later processes
@@ -55,7 +81,9 @@ export class KeyedMessages {
    */
   replay(bytes: Uint8Array, isCopy: boolean): readonly Uint8Array[] | undefined {
     const entry = this.#actor.host.snapshotCodec.unpack(bytes) as KeyedEntry;
-    if ('lists' in entry) return (this.#replies.add(entry.reply), entry.lists);
+    for (const serial of entry.serials ?? []) this.#count(serial);
+    if ('reply' in entry) this.#replies.add(entry.reply);
+    if ('lists' in entry) return entry.lists;
     if (!isCopy) for (const reply of entry.kept) this.#kept.push(reply);
     return undefined;
   }
@@ -64,6 +92,7 @@ export class KeyedMessages {
   clear(): void {
     this.#replies.clear();
     this.#kept = [];
+    this.#serials = undefined;
   }
 
   /** The log was read to its end. */
@@ -75,13 +104,21 @@ export class KeyedMessages {
     return this.#replies.get(id, this.#now);
   }
 
+  hasReceived([from, number]: Serial): boolean {
+    return number <= (this.#serials?.get(from) ?? 0);
+  }
+
+  #count(serial: Serial): void {
+    if (!this.hasReceived(serial)) (this.#serials ??= new Map()).set(...serial);
+  }
+
   /** If a message with this key is running, calls `then` after its end, and returns true. */
   follow(id: string, then: () => void): boolean {
     return this.#byId.get(id)?.repetitions.push(then) !== undefined;
   }
 
-  begin(by: HostedTask, id: string): void {
-    const running: Running = { id, repetitions: [], hasRecorded: false };
+  begin(by: HostedTask, id: string, serial?: Serial): void {
+    const running: Running = { id, serial, repetitions: [], hasRecorded: false };
     this.#running.set(by, running);
     this.#byId.set(id, running);
   }
@@ -90,34 +127,50 @@ export class KeyedMessages {
     return this.#running.get(by)?.hasRecorded === true;
   }
 
-  /** Keeps a list of events back. False: the message has no key. */
+  /** Takes a list of events. False: it needs only an entry of the kind `events`. */
   record(by: HostedTask, list: Uint8Array): boolean {
-    const running = this.#running.get(by);
-    if (running === undefined) return false;
-    running.hasRecorded = true;
-    if (this.#unsent?.by !== by || this.#unsent.bytes + list.length > maxUnsentBytes) this.#output.catchUp();
-    const unsent = (this.#unsent ??= { by, lists: [], bytes: 0 });
+    const isKeyed = this.#running.has(by);
+    if (!isKeyed && !this.writesSteps) return false;
+    if ((this.#unsent?.bytes ?? 0) + list.length > maxUnsentBytes && this.#unsent?.bytes !== 0) this.#output.catchUp();
+    const unsent = this.#hold(by);
     unsent.lists.push(list);
     unsent.bytes += list.length;
-    this.#output.beforeNext(() => this.#send(by, running.id, { is: 'begun' }));
-    if (unsent.bytes > maxUnsentBytes) this.#output.catchUp();
+    const waits = this.#sends ? by !== this.#actor : isKeyed && unsent.bytes <= maxUnsentBytes;
+    if (!waits) this.#output.catchUp();
     return true;
   }
 
-  /** Sets or cancels a reminder. False: the message has no key. */
-  remind(by: HostedTask, payload: Uint8Array): boolean {
+  send(by: HostedTask, outgoing: Uint8Array): void {
+    this.#hold(by).outgoing.push(outgoing);
+  }
+
+  holdsFor(by: HostedTask): boolean {
+    return this.#unsent?.by === by;
+  }
+
+  #hold(by: HostedTask): Unsent {
     const running = this.#running.get(by);
-    if (running === undefined) return false;
+    if (running !== undefined) running.hasRecorded = true;
+    if (!this.holdsFor(by)) this.#output.catchUp();
+    this.#output.beforeNext(() => this.#save(by, running, { is: 'begun' }), by.id);
+    return (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
+  }
+
+  /** Sets or cancels a reminder. */
+  remind(by: HostedTask, payload: Uint8Array): void {
+    if (this.#sends && this.#unsent?.by === by) return void this.#unsent.reminders.push(payload);
+    const running = this.#running.get(by);
+    if (running === undefined) return this.#tell(by, 'remind', payload);
     const refusal = this.#actor.host.ask(by, 'remind', payload).then(
       () => undefined,
       (error: unknown) => (error instanceof ClusterError && error.code === 'overloaded' ? error : undefined),
     );
     running.refusal = running.refusal?.then((earlier) => earlier ?? refusal) ?? refusal;
-    return true;
   }
 
   /** Resolves with the error if the agent had no room for a reminder of the message. Undefined: it has changed none. */
   refusalOf(by: HostedTask): Promise<ClusterError | undefined> | undefined {
+    if (this.#unsent?.by === by && this.#unsent.reminders.length > 0) this.#output.catchUp();
     return this.#running.get(by)?.refusal;
   }
 
@@ -128,7 +181,7 @@ export class KeyedMessages {
     this.#running.delete(by);
     this.#byId.delete(running.id);
     if (outcome === undefined || this.#unsent?.by !== by) this.#output.catchUp();
-    if (outcome !== undefined) this.#send(by, running.id, outcome);
+    if (outcome !== undefined) this.#save(by, running, outcome);
     for (const repeat of running.repetitions) this.#actor.host.clock.soon(repeat);
   }
 
@@ -142,30 +195,34 @@ export class KeyedMessages {
 
   /** All replies as records for a snapshot, which replaces the entries that have them now. */
   *records(): Generator<Uint8Array> {
+    const serials = [...(this.#serials ?? [])];
     const replies = this.#replies.list(this.#now);
+    while (serials.length > 0) yield this.#pack({ kept: [], serials: serials.splice(-serialsPerEntry) });
     for (let from = 0, to = 0; from < replies.length; from = to) {
       for (let bytes = 0; to < replies.length && bytes < pieceBytes; to += 1) bytes += sizeOf(replies[to] as Reply);
       yield this.#pack({ kept: replies.slice(from, to) });
     }
   }
 
-  #send(by: HostedTask, id: string, outcome: Pick<Reply, 'is' | 'bytes'>): void {
-    const { lists = [] } = this.#unsent ?? {};
-    const reply = { id, at: this.#now, ...outcome };
+  #save(by: HostedTask, running: Running | undefined, outcome: Pick<Reply, 'is' | 'bytes'>): void {
+    const { lists = [], outgoing = [], reminders = [] } = this.#unsent ?? {};
+    const serial = running?.serial;
+    const reply = running && !serial ? { id: running.id, at: this.#now, ...outcome } : undefined;
     this.#unsent = undefined;
     this.#output.beforeNext(undefined);
-    this.#replies.add(reply);
-    this.#output.send({
-      type: 'request',
-      task: by.id,
-      request: 0,
-      operation: 'record',
-      payload: this.#pack({ lists, reply }),
-    });
+    if (reply !== undefined) this.#replies.add(reply);
+    if (serial !== undefined) this.#count(serial);
+    for (const payload of outgoing) this.#tell(by, 'send', payload);
+    this.#tell(by, 'record', this.#pack({ lists, ...(reply && { reply }), ...(serial && { serials: [serial] }) }));
+    for (const payload of reminders) this.remind(by, payload);
+  }
+
+  #tell(by: HostedTask, operation: string, payload: Uint8Array): void {
+    this.#output.send({ type: 'request', task: by.id, request: 0, operation, payload });
   }
 
   #pack(entry: KeyedEntry): Uint8Array {
-    return keyedRecord(this.#actor.host.snapshotCodec.pack(entry, 'reply'));
+    return keyedRecord(this.#actor.host.snapshotCodec.pack(entry, 'reply'), this.writesSteps || 'serials' in entry);
   }
 }
 

@@ -4,6 +4,7 @@ import type { DurableState } from './durable-state.ts';
 import type { Failure } from '../../contract/executor.ts';
 import { failure } from '../tasks/failure.ts';
 import { FunctionTask } from '../tasks/function-task.ts';
+import type { Serial } from './keyed-messages.ts';
 import type { Reply } from './replies.ts';
 import type { RunOptions } from '../tasks/running-task.ts';
 
@@ -20,27 +21,36 @@ const forgotten = failure(
   'forgotten',
 );
 
+export interface MessageKey {
+  readonly idempotencyKey: string;
+  /** Only of a message of `ctx.send`. It is remembered instead of the key, and there is no reply. */
+  readonly serial?: Serial;
+}
+
 /** A message with an idempotency key. Its handler runs only if the actor does not know the key. */
 export class KeyedTask extends FunctionTask {
   readonly #durable: Pick<DurableState, 'keyed' | 'replied'>;
   readonly #id: string;
+  readonly #serial: Serial | undefined;
   #phase: 'waiting' | 'running' | 'over' = 'waiting';
 
-  constructor(order: RunOptions, durable: Pick<DurableState, 'keyed' | 'replied'>, key: string) {
+  constructor(order: RunOptions, durable: Pick<DurableState, 'keyed' | 'replied'>, key: MessageKey) {
     super(order);
     const { name, actor } = order.job;
     this.#durable = durable;
-    this.#id = JSON.stringify([name.slice((actor?.kind.length ?? 0) + 1), key]);
+    this.#id = JSON.stringify([name.slice((actor?.kind.length ?? 0) + 1), key.idempotencyKey]);
+    this.#serial = key.serial;
   }
 
   override begin(): void {
     const { keyed } = this.#durable;
     if (this.state !== 'open') return this.skip();
     if (keyed.follow(this.#id, () => this.begin())) return;
+    if (this.#serial !== undefined && keyed.hasReceived(this.#serial)) return this.conclude('reply', undefined);
     const reply = keyed.replyTo(this.#id);
     this.#phase = reply === undefined ? 'running' : 'over';
     if (reply !== undefined) return this.#repeat(reply);
-    keyed.begin(this, this.#id);
+    keyed.begin(this, this.#id, this.#serial);
     super.begin();
   }
 
@@ -49,7 +59,8 @@ export class KeyedTask extends FunctionTask {
   }
 
   /** The agent fails a message whose reminder has no room, so the value is its reply only after that is known. */
-  protected override conclude(type: 'reply' | 'last', value: unknown): void {
+  protected override conclude(type: 'reply' | 'last', returned: unknown): void {
+    const value = this.#serial === undefined ? returned : undefined;
     const refusal = this.#durable.keyed.refusalOf(this);
     if (refusal === undefined) return this.#conclude(type, value);
     void refusal.then((error) => (error === undefined ? this.#conclude(type, value) : this.#refused(error)));

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/rexi';
+import { withVersion } from '../../actor/journal/state-version.ts';
 import { maxObjectBytes } from '../../wire/inbox.ts';
 import { described } from '../tasks/failure.ts';
 import type { Gate } from './gate.ts';
@@ -20,7 +21,8 @@ export function sendSnapshot(actor: HostedTask, value: unknown): void {
 }
 
 function packed(actor: HostedTask, value: unknown): Uint8Array {
-  const bytes = value === undefined ? empty : actor.host.snapshotCodec.pack(value, 'snapshot');
+  if (value === undefined) return empty;
+  const bytes = withVersion(actor.host.snapshotCodec.pack(value, 'snapshot'), actor.job.actor?.rules.version);
   if (bytes.length <= maxObjectBytes) return bytes;
   const text = `The snapshot has ${bytes.length} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
   throw new ClusterError('not_serializable', text);

@@ -20,11 +20,7 @@ export function packReminder(codec: ValueCodec, name: string, when: number | Dat
     const text = `The delay of a reminder looks like a point in time; got ${time}. Pass a Date for that.`;
     throw new ClusterError('bad_options', text);
   }
-  const message = codec.pack(value, 'message');
-  if (message.length > maxMessageBytes) {
-    const text = `The message of a reminder may have at most ${maxMessageBytes} bytes; got ${message.length}. Keep large data in the state.`;
-    throw new ClusterError('not_serializable', text, { detail: 'message' });
-  }
+  const message = packMessage(codec, value, 'a reminder');
   return packChange({ name, message, ...(isDate(when) ? { at: time } : { ms: time }) });
 }
 
@@ -34,8 +30,29 @@ export function packCancellation(name: string): Uint8Array {
   return packChange({ name });
 }
 
-function checkName(name: string): void {
+/** What the agent gets for `ctx.send`. @throws ClusterError `bad_options`, `not_serializable` */
+export function packOutgoing(codec: ValueCodec, to: unknown, handler: string, args: unknown): Uint8Array {
+  const { kind, key } = Object(to) as { readonly kind: string; readonly key: string };
+  for (const [what, name] of Object.entries({ kind, key, handler }))
+    checkName(name, `The ${what} in ctx.send({ kind, key }, handler, args)`);
+  if (/[./]/.test(kind) || handler.startsWith('$')) {
+    const text = `ctx.send needs the names of an exported actor and of its handler; got ${shown(kind)} and ${shown(handler)}.`;
+    throw new ClusterError('bad_options', text);
+  }
+  return packChange({ to: `${kind}/${key}`, handler, message: packMessage(codec, args, 'ctx.send') });
+}
+
+function packMessage(codec: ValueCodec, value: unknown, of: string): Uint8Array {
+  const message = codec.pack(value, 'message');
+  if (message.length > maxMessageBytes) {
+    const text = `The message of ${of} may have at most ${maxMessageBytes} bytes; got ${message.length}. Keep large data in the state.`;
+    throw new ClusterError('not_serializable', text, { detail: 'message' });
+  }
+  return message;
+}
+
+function checkName(name: string, what: string = 'The name of a reminder'): void {
   if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= maxNameBytes) return;
-  const text = `The name of a reminder must be a string of 1 to ${maxNameBytes} bytes; got ${shown(name)}.`;
+  const text = `${what} must be a string of 1 to ${maxNameBytes} bytes; got ${shown(name)}.`;
   throw new ClusterError('bad_options', text);
 }

@@ -74,7 +74,7 @@ export class Replay {
     // A previous owner that ended within a list has left incomplete pieces.
     else if (kind === entryKinds.life) this.#pieces = [];
     else if (kind === entryKinds.events) this.#events(concat(this.#pieces.splice(0), bytes));
-    else if (kind === entryKinds.keyed) this.#keyed(concat(this.#pieces.splice(0), bytes));
+    else if (kind === entryKinds.keyed || kind === entryKinds.step) this.#keyed(concat(this.#pieces.splice(0), bytes));
   }
 
   #keyed(entry: Uint8Array): void {

@@ -2,6 +2,7 @@ import type { ChildBegin, RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
 import { holdingHook, refHook, soleMark } from '@muster/store';
+import { requestsMs } from '../../contract/actor-rules.ts';
 import type { HostedTask } from '../host.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 
@@ -26,6 +27,7 @@ export class TaskCluster {
         host.soleRefs && key.startsWith(soleMark) ? host.soleRefs.hook.decode(key) : host.store.ref(key),
     };
     const holding = holdingHook(refs, (held) => this.#held.push(held));
+    const finishes = requestsMs(task.job) !== undefined;
     this.cluster = new JobCluster({
       argsCodec: new ValueCodec({ refs: errorHook(holding), limits: host.sendsLarge ? largeLimits : {} }),
       codec: gatheredCodec(holding),
@@ -36,15 +38,27 @@ export class TaskCluster {
         task.state === 'ended'
           ? Promise.reject(ended(task))
           : whileRunning(task, host.ask(task, operation, payload), this.#open),
+      finishes,
       ending: () => context.signal,
       inherited: () => ({
         trace: context.trace,
-        timeout: context.deadline === undefined ? undefined : Math.max(1, context.deadline - host.clock.now()),
+        timeout:
+          finishes || context.deadline === undefined ? undefined : Math.max(1, context.deadline - host.clock.now()),
       }),
     });
   }
 
+  /** No caller hears of these. Checkpoints and Muster's own actors leave calls open on purpose. */
+  #reportDropped(): void {
+    const { host, job, hasFailed, context } = this.#task;
+    const [dropped] = this.cluster.openMessages;
+    if (dropped === undefined || hasFailed || job.actor?.rules.isOwn || 'onUncaught' in context) return;
+    const text = `"${job.name}" has returned without awaiting its call of "${dropped.actor?.kind}.${dropped.job}", which is cancelled and may never arrive. Await it, or use ctx.send between durable actors.`;
+    host.send({ type: 'warning', text, once: text });
+  }
+
   close(): void {
+    this.#reportDropped();
     // Late work would otherwise wait for them until its time is up.
     if (this.#task.hasLatePromises && !this.#task.isOver) for (const reject of this.#open) reject(ended(this.#task));
     for (const escort of this.#escorts) escort.close();

@@ -7,7 +7,7 @@ import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
 import type { HostedActor, HostedTask } from '../host.ts';
-import { packCancellation, packReminder } from '../actor/reminders.ts';
+import { packCancellation, packOutgoing, packReminder } from '../actor/reminders.ts';
 import { makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
@@ -205,6 +205,12 @@ export class TaskContext implements MessageContext<unknown> {
         'remind',
         packReminder(task.host.plainCodec, name, when, message),
       );
+  }
+
+  get send(): MessageContext<unknown>['send'] {
+    const task = this.#task;
+    return (to, handler, args) =>
+      this.#actorThatCan('use ctx.send').send(task, () => packOutgoing(task.host.plainCodec, to, handler, args));
   }
 
   get cancelReminder(): MessageContext<unknown>['cancelReminder'] {

@@ -1,5 +1,6 @@
-import type { AskAnswer, Message } from '@muster/rexi';
+import type { AskAnswer, ChildAsk, Message } from '@muster/rexi';
 import { ClusterError, guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
+import { requestsMs } from '../../contract/actor-rules.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/pieces.ts';
 import { joinAsk, splitAsk } from '../../nested/pieces.ts';
@@ -44,6 +45,8 @@ export class Asks {
   readonly #open: Map<number, Open> = new Map();
   /** Ids of open requests by task. */
   readonly #byTask: Map<number, Set<number>> = new Map();
+  /** By task: the jobs whose coordinator keeps their requests until it is told of their end. */
+  readonly #finishing: Map<number, Job> = new Map();
   #last = 0;
 
   constructor(options: AsksOptions) {
@@ -88,15 +91,25 @@ export class Asks {
     void this.#options.resume(open.job).then(() => open.resolve(answer));
   }
 
-  /** The job has ended completely. */
-  over(task: number): void {
+  /** The job has ended completely, or its requests have no more time. */
+  over(task: number, why?: ClusterError): void {
+    const job = this.#finishing.size === 0 ? undefined : this.#finishing.get(task);
+    if (job !== undefined) this.#announce(job, 0);
     if (this.#byTask.size === 0) return;
     for (const id of this.#byTask.get(task) ?? []) {
       // The executor may continue to run, and would keep waiting.
-      this.#open.get(id)?.reject(new ClusterError('closed', 'The job has ended.'));
+      this.#open.get(id)?.reject(why ?? new ClusterError('closed', 'The job has ended.'));
       this.#open.delete(id);
     }
     this.#byTask.delete(task);
+  }
+
+  #announce(job: Job, ms: number): void {
+    if (ms > 0) this.#finishing.set(job.task.id, job);
+    else this.#finishing.delete(job.task.id);
+    // It gets no answer, so any id but 0 will do.
+    const head = plain.pack({ do: 'finish', request: 0, ms } satisfies ChildAsk);
+    this.#options.send(job, { type: 'ask', counter: job.counter, id: 1, head, body: nothing });
   }
 
   #keep(id: number, open: Open): void {
@@ -121,6 +134,8 @@ export class Asks {
     if (this.#open.size >= max)
       throw new ClusterError('overloaded', `The jobs of this node have ${max} open requests, which is the limit.`);
     if (waits) suspend(job);
+    const ms = finishingMs(job);
+    if (ms !== undefined && !this.#finishing.has(job.task.id)) this.#announce(job, ms);
     do this.#last = (this.#last % 0xffff_ffff) + 1;
     while (this.#open.has(this.#last));
     try {
@@ -135,6 +150,12 @@ export class Asks {
 
 const plain = new ValueCodec();
 const nothing = new Uint8Array(0);
+
+/** How long the job's requests may outlive its caller, if its coordinator can let them. */
+export function finishingMs({ entry, session }: Job): number | undefined {
+  const ms = requestsMs(entry);
+  return ms !== undefined && session.supports('actor-messages') ? ms : undefined;
+}
 
 function read(payload: Uint8Array): AskFrame {
   try {

@@ -102,6 +102,8 @@ export interface Job extends JobView {
   isAnswered: boolean;
   /** Its executor has confirmed the request to end. */
   isAborting: boolean;
+  /** Its caller has left, and its requests go on until this timer. */
+  stillAsks: Timer | undefined;
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */
   isOver: boolean;
@@ -166,6 +168,7 @@ export function newJob(base: Admitted): Job {
     story: undefined,
     hasReturned: false,
     isAborting: false,
+    stillAsks: undefined,
     isAnswered: false,
     state: 'queued',
     isOver: false,

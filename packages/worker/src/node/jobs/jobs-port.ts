@@ -23,6 +23,8 @@ export interface JobsPort {
   adopt(session: Session, keys: readonly string[]): void;
   /** Releases the objects that never left the job. */
   release(task: number): void;
+  /** Fails the job's open requests. Default: its end does. */
+  cancelRequests?(task: number): void;
   /** Handles a store operation of a job. */
   operate(job: Job, operation: string, payload: Uint8Array): Promise<Uint8Array>;
   /** Whether anybody wants the events of each job's start and end. */

@@ -30,7 +30,7 @@ export class Parents {
   suspend(job: Job): void {
     const wait = this.#waits.get(job);
     if (wait !== undefined) return void (wait.open += 1);
-    if (job.executor === undefined || job.state === 'dying') return;
+    if (job.executor === undefined || (job.state === 'dying' && !job.stillAsks)) return;
     this.#waits.set(job, { open: 1, suspension: this.#executors.suspend?.(job.executor) });
     job.slot?.();
     job.slot = undefined;

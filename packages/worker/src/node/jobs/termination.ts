@@ -1,10 +1,11 @@
 import type { Constants, Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
 import { ClusterError, formatRef } from '@muster/rexi';
 import { soleMark } from '@muster/store';
-import { hasSnapshots } from '../../contract/actor-rules.ts';
+import { hasSnapshots, requestsMs } from '../../contract/actor-rules.ts';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Admission, AdmissionContext } from './admission.ts';
+import { finishingMs } from './asks.ts';
 import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
@@ -27,6 +28,9 @@ const maxCastDelay = 100;
 const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
 const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
 const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
+
+/** The part of `finishMs` in which requests go on. In the rest, a handler that waits for one can end without a crash. */
+const askingShare = 0.9;
 
 /** How long the work of `ctx.waitUntil` may go on after the job's value, in ms. */
 const maxLateMs = 30_000;
@@ -186,6 +190,7 @@ export class Termination {
     jobs.backpressure.read(job);
     if (job.hasReturned) return this.returned(job);
     if (this.#mayDetach(job, reason)) return this.#detach(job, job.executor, reason);
+    this.#cancelRequests(job);
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     this.#stopping.ask(job, job.executor, options, begun);
@@ -233,7 +238,8 @@ export class Termination {
         if (confirm !== 0) dying.push(gone(job));
         this.end(job, reason, grace, confirm !== 0);
       } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
-      if (by === undefined && this.#unsentKeys.get(session)?.has(counter) !== true) port.forget(session, counter);
+      const isWanted = this.#unsentKeys.get(session)?.has(counter) === true || this.#stillAsks(session, counter);
+      if (by === undefined && !isWanted) port.forget(session, counter);
     }
     const ended = Promise.all(dying);
     if (confirm === 0 || this.#jobs.executors.whenClean === undefined) return ended;
@@ -304,6 +310,7 @@ export class Termination {
     port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
     for (const job of [...own.jobs.values()])
       this.end(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0);
+    for (const job of this.#detached) if (job.session === session) this.#stopAsking(job);
     backpressure.drained(session);
     executors.retire(session.incarnation);
     this.#closeIfDone(session);
@@ -329,11 +336,35 @@ export class Termination {
     const { clock, limiter } = this.#jobs;
     const { began = 0, limits } = job;
     this.#detached.add(job);
+    const isServed = this.#jobs.table.sessions.get(job.session)?.ended === undefined && reason?.detail !== 'drain';
+    const ms = isServed ? finishingMs(job) : undefined;
+    if (ms === undefined) this.#cancelRequests(job);
+    else job.stillAsks = clock.after(askingShare * ms, () => this.#stopAsking(job));
     this.finish(job);
     limiter.sample(job, executor);
     const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
     this.#stopping.killAfter(job, Math.min(this.#drainMs(job, reason) || (this.#finishMs(job) ?? 0), wallLeft));
     executor.abort(job.task.id, reason?.code ?? 'cancelled');
+  }
+
+  #stillAsks(session: Session, counter: number): boolean {
+    for (const job of this.#detached)
+      if (job.stillAsks && job.session === session && job.counter === counter) return true;
+    return false;
+  }
+
+  #stopAsking(job: Job): void {
+    if (job.stillAsks === undefined) return;
+    job.stillAsks.cancel();
+    job.stillAsks = undefined;
+    this.#cancelRequests(job);
+    this.#jobs.parents.over(job);
+    this.#jobs.port.release(job.task.id);
+  }
+
+  /** Other jobs do that themselves when they are aborted. */
+  #cancelRequests({ entry, task }: Job): void {
+    if (requestsMs(entry) !== undefined) this.#jobs.port.cancelRequests?.(task.id);
   }
 
   /** The node ends, so detached messages have no more time than other jobs. */
@@ -360,6 +391,7 @@ export class Termination {
   finish(job: Job): void {
     const { actors, backpressure, executors, history, metrics, outlets, parents, polling, port, table } = this.#jobs;
     this.stopWaiting(job);
+    if (job.isOver) this.#stopAsking(job);
     if (job.isOver) return void (this.#detached.delete(job) && actors.leave(job));
     table.delete(job);
     this.done += succeededOf(job);
@@ -367,13 +399,13 @@ export class Termination {
     outlets.forget(job);
     metrics.over(job);
     if (job.began !== undefined) polling?.ended();
-    parents.over(job);
+    if (job.stillAsks === undefined) parents.over(job);
     backpressure.over(job);
     if (job.entry.actor !== undefined && !this.#detached.has(job)) actors.leave(job);
     if (job.entry.actor === undefined && job.executor !== undefined) executors.release(job.executor);
     if (job.wasSentAhead) this.#timeWhenClean(job);
     this.#stopping.over(job);
-    port.release(job.task.id);
+    if (job.stillAsks === undefined) port.release(job.task.id);
     if (port.followsJobs()) port.note('gone', { ref: job.task.ref });
     for (const listener of job.exitListeners) listener();
     this.#closeIfDone(job.session);

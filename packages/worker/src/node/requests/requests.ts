@@ -39,7 +39,10 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   errors: ({ agent }, { incarnation }) =>
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,
-  'actors-due': ({ agent }, _peer, read) => agent.jobs.actors.due(fieldsOf(read(), { max: whole(1, 1_000) }).max ?? 16),
+  'actors-due': ({ agent }, peer, read) => {
+    const { max = 16, standsBy = false } = fieldsOf(read(), { max: whole(1, 1_000), standsBy: aSwitch });
+    return agent.jobs.actors.due(max, { standsBy, delivers: peer.supports('actor-messages') });
+  },
   'object-forget': ({ objects, sessions }, { incarnation }, read) =>
     objects.forget(sessions.open(incarnation), fieldsOf(read(), { key: aText }).key ?? ''),
   'shard-map': (node, _peer, read) => storedMap(node, read()),

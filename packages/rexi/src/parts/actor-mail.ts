@@ -1,0 +1,26 @@
+// What a node and a coordinator say in `$wake` about the durable messages of an actor. See PROTOCOL.md, section 4.5.
+
+/** The next messages of one sender for one receiver. */
+export interface Delivery {
+  /** Stands for the sender. One that was deleted and has begun anew has another. */
+  readonly from: string;
+  /** `kind/key`. */
+  readonly to: string;
+  /** Their numbers rise, with gaps. `message` has the packed arguments. */
+  readonly messages: readonly { readonly number: number; readonly handler: string; readonly message: Uint8Array }[];
+}
+
+/** How far a delivery has got. */
+export interface Receipt extends Pick<Delivery, 'from' | 'to'> {
+  /** The messages up to this number have taken effect. */
+  readonly done: number;
+  /** The error of the next one. */
+  readonly why?: string;
+  readonly code?: string | undefined;
+}
+
+export interface WakeArgs {
+  /** How many deliveries the coordinator takes. Default: none. */
+  readonly takes?: number;
+  readonly receipt?: Receipt;
+}

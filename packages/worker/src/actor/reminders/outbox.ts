@@ -1,0 +1,135 @@
+import type { Delivery } from '@muster/rexi';
+
+/** What `ctx.send` was given. */
+export interface Outgoing {
+  /** `kind/key`. */
+  readonly to: string;
+  readonly handler: string;
+  /** The packed arguments. */
+  readonly message: Uint8Array;
+}
+
+type Numbered = Outgoing & { readonly number: number };
+
+/** The messages before it count from here on. So any number of them is saved with one list of events, or not at all. */
+interface Commit {
+  readonly from: string;
+  /** The highest number so far. */
+  readonly last: number;
+  readonly at: number;
+  /** They are copies, and replace all earlier ones. */
+  readonly isWhole?: true;
+}
+
+/** How the delivery to one receiver stands. */
+interface Progress {
+  readonly to: string;
+  readonly dueAt: number;
+  /** How often the delivery of the first message has begun. */
+  readonly attempts: number;
+  readonly done?: number;
+  readonly why?: string | undefined;
+}
+
+export type OutboxChange = Numbered | Commit | Progress;
+
+/** All waiting messages are in the node's memory, and are written again with each snapshot. */
+const [maxMessages, maxBytes] = [100_000, 64 * 1024 * 1024];
+/** A delivery ends with the message that reaches one of these. */
+const [deliveryMessages, deliveryBytes] = [256, 64 * 1024];
+
+/** The messages that an actor has sent, until they have taken effect. Each receiver has its own line, so that none holds up another. */
+export class Outbox {
+  size = 0;
+  #bytes = 0;
+  #commit: Commit | undefined;
+  #staged: Numbered[] = [];
+  readonly #lines: Map<string, { progress: Progress; readonly messages: Numbered[] }> = new Map();
+
+  apply(change: OutboxChange): void {
+    if ('number' in change) this.#staged.push(change);
+    else if ('last' in change) this.#add(change);
+    else this.#advance(change);
+  }
+
+  /** A life has ended before its commit. */
+  dropStaged(): void {
+    this.#staged = [];
+  }
+
+  /** Why there is no room for these. Undefined: there is. */
+  refusalOf(sent: readonly Outgoing[]): string | undefined {
+    if (this.size + sent.length <= maxMessages && this.#bytes + bytesOf(sent) <= maxBytes) return undefined;
+    return `more than ${maxMessages} messages or ${maxBytes} bytes would wait for their receivers (see muster actors show)`;
+  }
+
+  /** The changes that add messages. Numbers follow the clock, so that a sender from a backup repeats none, which receivers would ignore. */
+  adding(sent: readonly Outgoing[], at: number, newName: () => string): OutboxChange[] {
+    const { from = newName(), last = 0 } = this.#commit ?? {};
+    const first = Math.max(last + 1, at * 1_000);
+    return [...sent.map((each, n) => ({ ...each, number: first + n })), { from, last: first + sent.length - 1, at }];
+  }
+
+  /** The changes that give this outbox. */
+  get changes(): OutboxChange[] {
+    if (this.#commit === undefined) return [];
+    const lines = [...this.#lines.values()];
+    const commit = { ...this.#commit, isWhole: true } as const;
+    return [...lines.flatMap(({ messages }) => messages), commit, ...lines.map(({ progress }) => progress)];
+  }
+
+  /** The line that is due first. */
+  get first(): Progress | undefined {
+    let first: Progress | undefined;
+    for (const { progress } of this.#lines.values()) if (progress.dueAt < (first?.dueAt ?? Infinity)) first = progress;
+    return first;
+  }
+
+  /** Undefined: nothing of this delivery waits any more. */
+  lineOf({ from, to }: Pick<Delivery, 'from' | 'to'>): (Progress & { readonly next: number }) | undefined {
+    const line = from === this.#commit?.from ? this.#lines.get(to) : undefined;
+    return line && { ...line.progress, next: line.messages[0]?.number ?? 0 };
+  }
+
+  deliveryTo(to: string): Delivery {
+    const messages: Delivery['messages'][number][] = [];
+    let bytes = 0;
+    for (const { number, handler, message } of this.#lines.get(to)?.messages ?? []) {
+      bytes += handler.length + message.length;
+      if (messages.push({ number, handler, message }) === deliveryMessages || bytes >= deliveryBytes) break;
+    }
+    return { from: this.#commit?.from ?? '', to, messages };
+  }
+
+  #add(commit: Commit): void {
+    this.#commit = commit;
+    if (commit.isWhole) {
+      this.#lines.clear();
+      this.size = this.#bytes = 0;
+    }
+    this.size += this.#staged.length;
+    this.#bytes += bytesOf(this.#staged);
+    for (const message of this.#staged.splice(0)) {
+      const { to } = message;
+      const line = this.#lines.get(to) ?? { progress: { to, dueAt: commit.at, attempts: 0 }, messages: [] };
+      line.messages.push(message);
+      this.#lines.set(to, line);
+    }
+  }
+
+  #advance(progress: Progress): void {
+    const { to, done = 0 } = progress;
+    const line = this.#lines.get(to);
+    if (line === undefined) return;
+    const next = line.messages.findIndex(({ number }) => number > done);
+    const delivered = line.messages.splice(0, next < 0 ? Infinity : next);
+    this.size -= delivered.length;
+    this.#bytes -= bytesOf(delivered);
+    line.progress = progress;
+    if (next < 0) this.#lines.delete(to);
+  }
+}
+
+function bytesOf(messages: readonly Outgoing[]): number {
+  return messages.reduce((sum, { message }) => sum + message.length, 0);
+}
