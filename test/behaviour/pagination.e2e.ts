@@ -27,14 +27,12 @@ async function page(args: object, options: Options = {}, job = 'posts') {
 }
 
 describe('Pages in a unique order', () => {
-  it('continue behind one position, also on shards that had no row, and only with the same arguments', async () => {
+  it('continue behind one position, also on shards that had no row and got new ones', async () => {
     const { token, bookmark } = await page({ count: 100 }, { skip: 1 });
     expect(bookmark?.parts).toHaveLength(1);
-    expect((await page({ count: 100 }, { startAfter: token })).ids).toEqual([96, 95]);
-    await expect(page({ count: 200 }, { startAfter: token })).rejects.toThrow(/other arguments/);
+    expect((await page({ count: 200 }, { startAfter: token })).ids).toEqual([96, 95]);
     const startAfter = JSON.parse(JSON.stringify(bookmark)) as typeof bookmark;
-    expect((await page({ count: 100 }, { startAfter })).ids).toEqual([96, 95]);
-    await expect(page({ count: 200 }, { startAfter })).rejects.toThrow(/other arguments/);
+    expect((await page({ count: 200 }, { startAfter })).ids).toEqual([96, 95]);
   });
 
   it('take a token with a position for each shard, and give none at the end', async () => {

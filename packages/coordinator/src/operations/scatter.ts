@@ -10,7 +10,7 @@ import type {
 import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { valueWith } from '../request/bookmark.ts';
-import { bookmarkIn, keeperFor } from '../request/kept-bookmark.ts';
+import { bookmarkIn } from '../request/kept-bookmark.ts';
 import type { RequestSpec, RequestTarget } from '../request/request-spec.ts';
 import { explainNeedsStream } from '../request/request-spec.ts';
 import { Request, startRequest } from '../request/request.ts';
@@ -35,7 +35,7 @@ export function scatter<Row>(
   options: ScatterOptions<Row>,
 ): RowStream<Row> {
   checkRequest('scatter', job, options);
-  const startAfter = bookmarkIn(options.startAfter, job, keeperFor(coordinator, args, options.merge), options.merge);
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator, options.merge);
   const parts = coordinator.placement.of(options);
   return scatterOver(coordinator, job, args, options, { parts, startAfter });
 }
@@ -70,7 +70,7 @@ function scatterOver<Row>(
     if (incarnation.clock.now() - began >= first.spec.timeout) again.expire();
     return again;
   };
-  return new RowStream(first, askAgain, keeperFor(coordinator, args, mergeBy));
+  return new RowStream(first, askAgain, coordinator);
 }
 
 /** A scatter over all shards of a ring, of which some answer, so that each key is covered once. */
@@ -81,7 +81,7 @@ export function cover<Row>(
   options: CoverOptions<Row>,
 ): RowStream<Row> {
   checkRequest('cover', job, options);
-  const startAfter = bookmarkIn(options.startAfter, job, keeperFor(coordinator, args, options.merge), options.merge);
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator, options.merge);
   const { exclusive = false, race = !exclusive } = options;
   const parts = coordinator.placement.overlapping(options.prefer);
   return scatterOver(coordinator, job, args, { ...options, race }, { parts, startAfter });

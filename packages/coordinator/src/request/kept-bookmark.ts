@@ -1,11 +1,10 @@
 // The forms in which callers keep a bookmark: data that survives JSON, and a page token.
 import { ClusterError, isObject, shown, survivesJson } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { createCipheriv, createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { MergeBy } from '../contract/options.ts';
 import type { Bookmark, Position } from '../contract/results.ts';
-import { ChildArgs } from './request-spec.ts';
 import { fingerprintOf, namesOf } from './row-order.ts';
 
 /** What bookmarks need of their coordinator. */
@@ -13,43 +12,11 @@ export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know. */
   pageKey(): Buffer;
-  /** The digest of the arguments to which the bookmarks and tokens of a unique merge are tied. */
-  readonly argsDigest?: string;
-}
-
-/** The keeper for a request with these arguments. */
-export function keeperFor<T>(keeper: BookmarkKeeper, args: unknown, merge: MergeBy<T> | undefined): BookmarkKeeper {
-  if (merge?.unique !== true || args instanceof ChildArgs) return keeper;
-  return { readingCodec: keeper.readingCodec, pageKey: () => keeper.pageKey(), argsDigest: digestOf(args) };
-}
-
-/** Unlike packed bytes, it does not depend on the order of fields. */
-function digestOf(args: unknown): string {
-  const plain = (_: string, value: unknown): unknown => {
-    if (typeof value === 'bigint' || value instanceof RegExp) return String(value);
-    if (value instanceof Set || value instanceof Map) return [...value];
-    return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
-  };
-  try {
-    return createHash('sha256')
-      .update(JSON.stringify([args], plain))
-      .digest('base64url')
-      .slice(0, 8);
-  } catch {
-    return ''; // They contain themselves.
-  }
-}
-
-/** The bookmark as callers get it: `unique` has the digest of the arguments behind the fingerprint of the order. */
-export function tiedToArgs(bookmark: Bookmark | undefined, keeper: BookmarkKeeper | undefined): Bookmark | undefined {
-  if (bookmark?.unique === undefined || !keeper?.argsDigest) return bookmark;
-  return { ...bookmark, unique: `${bookmark.unique.split('.')[0]}.${keeper.argsDigest}` };
 }
 
 interface Opened extends Pick<Bookmark, 'parts'> {
   /** The fingerprint of its merge. Undefined: it fits any order. */
   readonly order: string | undefined;
-  readonly digest: string | undefined;
   readonly isUnique: boolean;
 }
 
@@ -73,20 +40,14 @@ export function bookmarkIn<T>(
   merge?: MergeBy<T>,
 ): Bookmark | undefined {
   if (given === undefined || given === null) return undefined;
-  const { parts, order, digest, isUnique }: Opened =
+  const { parts, order, isUnique }: Opened =
     typeof given === 'string'
       ? openToken(given, job, keeper)
       : {
           parts: given.parts.map((part) => unpacked(part, job, keeper.readingCodec)),
-          order: given.unique?.split('.')[0],
-          digest: given.unique?.split('.')[1],
+          order: given.unique,
           isUnique: given.unique !== undefined,
         };
-  if (digest && keeper.argsDigest && digest !== keeper.argsDigest) {
-    const text =
-      'startAfter is from a request with other arguments; pass the same for every page, or start again without it.';
-    throw new ClusterError('bad_options', text, { job, detail: 'token' });
-  }
   if (order === undefined || (!isUnique && merge === undefined)) return { parts };
   if (merge !== undefined && order === fingerprintOf(merge)) {
     if (!isUnique) return { parts };
@@ -140,7 +101,6 @@ export function tokenOf<T>(
   const list = parts.map(({ shard, range, after }) => [shard, range, kept(after)]);
   // One shard can be read in either direction from its position.
   if (merge !== undefined && (unique !== undefined || list.length > 1)) list[0]?.push(fingerprintOf(merge));
-  if (unique !== undefined) list[0]?.push(keeper.argsDigest);
   const plain = deflateRawSync(keeper.readingCodec.pack(list, 'the bookmark'));
   const key = keeper.pageKey();
   const tag = tagOf(key, version, job, plain);
@@ -171,10 +131,9 @@ function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
     Position['range'],
     unknown,
     string?,
-    string?,
   ][];
   const parts = list.map(([shard, range, after]) => ({ shard, ...(range && { range }), after }));
-  return { parts, order: list[0]?.[3], digest: list[0]?.[4], isUnique: version === versions.unique };
+  return { parts, order: list[0]?.[3], isUnique: version === versions.unique };
 }
 
 function tagOf(key: Buffer, version: number, job: string, plain: Buffer): Buffer {

@@ -5,7 +5,7 @@ import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GatherStats } from './request-spec.ts';
 import { givesRows } from './exit-error.ts';
 import type { BookmarkKeeper } from './kept-bookmark.ts';
-import { tiedToArgs, tokenOf } from './kept-bookmark.ts';
+import { tokenOf } from './kept-bookmark.ts';
 import type { Request } from './request.ts';
 
 /**
@@ -47,7 +47,7 @@ export class RowStream<Row> extends RowReader<Row> {
    * after an error. It is plain data. Undefined: the job is not declared `resumable`, or no node was reached yet for the first page.
    */
   get bookmark(): Bookmark | undefined {
-    return tiedToArgs(this.#rewound ?? this.#source.request.bookmark(this.unread), this.#keeper);
+    return this.#rewound ?? this.#source.request.bookmark(this.unread);
   }
 
   /** Returns all rows. If it fails, none of them counts as read for the bookmark. */
@@ -64,7 +64,7 @@ export class RowStream<Row> extends RowReader<Row> {
   /**
    * The bookmark as a text for a URL, which `startAfter` takes too. It is encrypted with the cluster's secret, so it shows no rows, and is
    * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. That of a `unique` merge
-   * keeps the fields of `by`, and `fields` besides, and needs the same arguments. No token is tied to a user or expires.
+   * keeps the fields of `by`, and `fields` besides. No token expires, or is tied to a user or to arguments.
    * Undefined: there is no bookmark, or a `unique` merge had no rows left.
    * @example
    * const next = `/events?page=${rows.pageToken(['time', 'id'])}`;
