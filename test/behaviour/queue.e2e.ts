@@ -127,11 +127,13 @@ describe('Large arguments and results', () => {
     await until('the store is empty', () => inStore().length === 0);
   });
 
-  it('are refused above 16 MB, and such a result fails its job without a retry', async () => {
+  it('are refused above 16 MB, and such a result is dropped while its job completes', async () => {
     await expect(work.add('echo', 'x'.repeat(16_000_001))).rejects.toMatchObject({ code: 'not_serializable' });
     const { id } = await work.add('twice', 'x'.repeat(8_100_000));
-    await expect(work.result(id)).rejects.toMatchObject({ code: 'failed' });
-    expect((await work.get(id))?.attempts).toMatchObject([{ error: { code: 'not_serializable' } }]);
+    await expect(work.result(id)).rejects.toMatchObject({ code: 'not_serializable' });
+    expect((await work.get(id))?.attempts).toMatchObject([
+      { outcome: 'completed', error: { code: 'not_serializable' } },
+    ]);
   });
 });
 

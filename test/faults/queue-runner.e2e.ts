@@ -193,6 +193,37 @@ describe('a node with a queue', () => {
     node.signal('SIGTERM');
   });
 
+  it('begins no claimed job in a pause, and completes jobs whose results it cannot store', async () => {
+    const more = `import { waits } from ${JSON.stringify(jobs)};
+      export const occupies = async (args, ctx) => waits.run(args, ctx);
+      export const odd = async () => ({ run() {} });
+      export async function* vast() { for (let n = 0; n < 17; n += 1) yield new Uint8Array(1e6); }`;
+    const node = await lab.node('narrow', {
+      jobs: moduleWith(lab, { work: {} }, more),
+      args: ['--peers', 'none', '--executors', '2'],
+    });
+    const other = await lab.cluster([node.address]);
+    const [queue, file, go] = [other.queue('work'), newFile(), newFile()];
+    const added = await Promise.all(
+      [3, 3, 3, 3, 1].map((crashes) => queue.add('occupies', { file, until: go, on: 'narrow' }, { crashes })),
+    );
+    await until('two run', async () => notedIn(file).length === 2 && (await queue.stats()).running === 2);
+    await queue.pause();
+    writeFileSync(go, '');
+    await until('they have ended', async () => (await queue.stats()).running === 0);
+    expect(await queue.stats()).toMatchObject({ completed: 2, waiting: 3 });
+    await queue.resume();
+    for (const job of added) {
+      await job.result();
+      expect((await queue.get(job.id))?.attempts).toHaveLength(1);
+    }
+    for (const job of ['odd', 'vast'])
+      await expect((await queue.add(job)).result()).rejects.toThrow(/has completed, but/);
+    expect(await queue.stats()).toMatchObject({ completed: 7, failed: 0 });
+    await other.close();
+    node.signal('SIGTERM');
+  });
+
   it('needs the certificate of a coordinator with TLS', async () => {
     const file = (name: string): string => join(lab.dir, 'certs', name);
     execFileSync(process.execPath, [muster, 'certs', file(''), '--node', 'safe', '--coordinator', 'coordinator']);

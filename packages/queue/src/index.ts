@@ -1,4 +1,4 @@
-export type { QueueOptions, ScheduleOptions } from './actor/declaration.ts';
+export type { QueueOptions } from './actor/declaration.ts';
 export { queue } from './actor/queue.ts';
 export type { QueueDeclaration } from './actor/queue.ts';
 export type { Added, AddOptions, JobInfo, Queue } from './client/queue.ts';
@@ -7,3 +7,4 @@ export type { QueueErrorCode } from './errors.ts';
 export { prepareInbox } from './inbox/prepare.ts';
 export { later } from './later.ts';
 export type { Attempt, JobState, JobSummary, QueueStats } from './protocol.ts';
+export type { ScheduleOptions } from './schedule-options.ts';

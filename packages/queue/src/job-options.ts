@@ -4,22 +4,27 @@ import type { NewJob, Retrying, Unique } from './protocol.ts';
 
 /** The options of a job in a queue. Those for retries default to the queue's. */
 export interface JobOptions extends Retrying {
-  /** Whose job it is, such as a customer. Keys take turns, and `perKey` limits each. Default: none. */
-  readonly key?: string | undefined;
+  /** Whose job it is, such as a customer. Keys take turns, and `perKey` limits each. A number stands for its string. Default: none. */
+  readonly key?: string | number | bigint | undefined;
   /** 0 to 255. Higher ones start first. Default 128. */
   readonly priority?: number | undefined;
   /** A name, or a name with its rules. While a job of this name waits or runs, a second one is not added. Default: none. */
-  readonly unique?: string | Unique | undefined;
+  readonly unique?: string | number | bigint | Unique | undefined;
 }
 
 const maxNameBytes = 256;
 /** About 24 days: the longest time that a timer can wait. */
-const maxTimerMs = 2 ** 31 - 1;
+export const maxTimerMs: number = 2 ** 31 - 1;
 
 export const aName: Rule = {
   holds: (value) =>
     typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= maxNameBytes && !hasLoneSurrogate(value),
   is: `a string of 1 to ${maxNameBytes} bytes`,
+};
+
+export const aKey: Rule = {
+  holds: (value) => aName.holds(typeof value === 'bigint' || Number.isFinite(value) ? String(value) : value),
+  is: `${aName.is}, or a number`,
 };
 
 export function milliseconds(min: number, max: number = Number.MAX_SAFE_INTEGER): Rule {
@@ -43,12 +48,12 @@ export const retryingRules: Rules<Retrying> = {
 
 export const jobRules: Rules<JobOptions> = {
   ...retryingRules,
-  key: aName,
+  key: aKey,
   priority: anInteger(0, 255),
-  unique: { holds: (value) => isObject(value) || aName.holds(value), is: `${aName.is}, or an object with a name` },
+  unique: { holds: (value) => isObject(value) || aKey.holds(value), is: `${aKey.is}, or an object with a name` },
 };
 
-const uniqueRules: Rules<Unique> = { name: aName, second: oneOf('drop', 'after', 'replace'), ms: milliseconds(0) };
+const uniqueRules: Rules<Unique> = { name: aKey, second: oneOf('drop', 'after', 'replace'), ms: milliseconds(0) };
 
 /** Checks options that are nested in others, and that the `needed` ones are there. @throws ClusterError `bad_options` */
 export function checkWithin(
@@ -73,15 +78,15 @@ export function retryingOf({ attempts, crashes, backoff, timeout }: Retrying, of
 /** Turns options that have passed `jobRules` into the fields of a new job. @throws ClusterError `bad_options` */
 export function fieldsOf(options: JobOptions, of: string): Pick<NewJob, 'key' | 'priority' | 'unique' | 'retrying'> {
   const { key, priority, unique } = options;
-  return { key, priority, unique: uniqueOf(unique, of), retrying: retryingOf(options, of) };
+  return { key: key?.toString(), priority, unique: uniqueOf(unique, of), retrying: retryingOf(options, of) };
 }
 
 function uniqueOf(unique: JobOptions['unique'], of: string): Unique | undefined {
   if (unique === undefined) return undefined;
-  if (typeof unique === 'string') return { name: unique };
+  if (typeof unique !== 'object') return { name: String(unique) };
   checkWithin(unique, uniqueRules, { of, within: 'unique.', needed: ['name'] });
   const { name, second = 'drop', ms } = unique;
   if (ms !== undefined && second !== 'drop')
     throw new ClusterError('bad_options', `unique.ms drops later jobs, so it does not go with second: '${second}'.`);
-  return { name, second, ms };
+  return { name: name.toString(), second, ms };
 }

@@ -107,7 +107,7 @@ export interface JobSummary {
   /** It does not start, or start again, before this time. */
   readonly runAt: number;
   readonly endedAt: number | undefined;
-  /** Of the last attempt, or why there was none. */
+  /** Of the last attempt, or why there was none. Of a completed job: why its result was not stored. */
   readonly error: AttemptError | undefined;
 }
 
@@ -154,9 +154,51 @@ export interface ListPage {
   readonly next: number | undefined;
 }
 
+/** A schedule whose options were checked, except `cron` and `zone`. */
+export interface ScheduleSpec {
+  readonly cron: string | undefined;
+  readonly zone: string | undefined;
+  readonly every: number | undefined;
+  readonly missed: 'skip' | 'once' | 'all';
+  /** How many milliseconds `all` goes back. */
+  readonly window: number;
+  readonly whilePaused: 'add' | 'skip';
+  readonly job: Omit<NewJob, 'id'>;
+}
+
+/** A position in the events of a queue. `serial` is that of the table, which also later lives understand. */
+export type Cursor = readonly [feed: string, index: number, serial: number];
+
+/** Answered when there are events, and after `ms`, or 5 s, in any case. Without `after`: at once, with the present position. */
+export interface EventsQuestion extends ListFilter {
+  readonly op: 'events';
+  readonly after: Cursor | undefined;
+  readonly ms: number;
+  /** Asks for `finished` instead of `jobs`. */
+  readonly idsOnly?: boolean;
+}
+
+export interface EventsPage {
+  readonly jobs: readonly JobSummary[];
+  /** The ids of jobs that have finished. Undefined: any may have. */
+  readonly finished?: readonly string[] | undefined;
+  readonly next: Cursor;
+}
+
+/** For the first of the ids that were asked for, as many as fit into a message. */
+export type FinishedAnswer = readonly (PackedInfo | 'open' | 'unknown')[];
+
 /** Each can be repeated without harm. */
 export type Question =
   | { readonly op: 'get' | 'cancel' | 'remove'; readonly id: string }
+  /** Only if the job's `runAt` is still this one. */
+  | { readonly op: 'run-now'; readonly id: string; readonly runAt: number }
+  /** Only jobs that still have this state. Answered with how many of them are gone. */
+  | { readonly op: 'remove-all'; readonly ids: readonly string[]; readonly state: JobState }
+  /** Without `spec`, it is removed. Answered with what is wrong, if anything. */
+  | { readonly op: 'schedule'; readonly name: string; readonly spec: ScheduleSpec | undefined }
+  | { readonly op: 'finished'; readonly ids: readonly string[] }
+  | EventsQuestion
   /** `failedAt`: only if the job's `endedAt` is still this one. */
   | { readonly op: 'retry'; readonly jobs: readonly (readonly [id: string, failedAt: number])[] }
   | { readonly op: 'pause'; readonly isPaused: boolean }
@@ -165,7 +207,8 @@ export type Question =
 
 /** How an attempt has ended. Nothing of it runs any more. */
 export type Outcome =
-  | { readonly is: 'completed'; readonly result: Uint8Array | string }
+  /** `error`: why the result is not that of the job. */
+  | { readonly is: 'completed'; readonly result: Uint8Array | string; readonly error?: AttemptError }
   | { readonly is: 'failed'; readonly error: AttemptError; readonly isFinal?: boolean }
   | { readonly is: 'crashed'; readonly error: AttemptError }
   /** The job has asked for it. */
@@ -203,6 +246,10 @@ export interface WorkMessage {
   readonly holds: readonly number[];
   /** Those of them that it is killing, which the queue need not name again. */
   readonly killing: readonly number[];
+  /** Those of `holds` that will not begin unless an answer has them in `begin`. Undefined: its node cannot hold jobs back. */
+  readonly waiting?: readonly number[] | undefined;
+  /** Those of `waiting` that have an executor. The answer has each in `begin` or `kill`. */
+  readonly ready?: readonly number[] | undefined;
   /** With results of at most `inlineBytes`. Larger ones go to the handler `end`, one at a time. */
   readonly ended: readonly Ended[];
   readonly progress: readonly (readonly [id: string, fence: number, value: Uint8Array])[];
@@ -218,6 +265,8 @@ export interface Start extends Omit<Queued, 'queue'> {
   readonly timeout: number | undefined;
   /** An attempt of it has crashed. It gets a process of its own, so that nobody else is blamed for it, nor it for them. */
   readonly alone: boolean;
+  /** True: it is among the `waiting` from the outset. False: only if it finds no executor soon. */
+  readonly asks?: boolean | undefined;
 }
 
 export interface WorkAnswer {
@@ -227,6 +276,8 @@ export interface WorkAnswer {
    */
   readonly lease: number | undefined;
   readonly start: readonly Start[];
+  /** The fences of `ready` attempts that may begin. */
+  readonly begin?: readonly number[] | undefined;
   /** How many jobs it may run at a time. */
   readonly places?: number | undefined;
   /** The fences of attempts that were cancelled, or that the queue has given up. */

@@ -170,7 +170,7 @@ export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
 export { changeRoster, digestOfRoster, isRoster, mergeRosters, sharedStoreOf } from './roster.ts';
 export type { Roster, RosterEntry } from './roster.ts';
-export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './parts/queued-part.ts';
+export { droppedResult, isQueuedPart, queuedOf, queuedPart, runsAlone, whenToAsk } from './parts/queued-part.ts';
 export type { Queued, QueuedPart } from './parts/queued-part.ts';
 export {
   mayBeStoredPart,

@@ -6,6 +6,8 @@ import type { TlsOptions } from './transport/tls-source.ts';
 export const workHandler = 'work-off';
 
 export interface RunnerSetup {
+  /** Whether the agent sends `hold`. It may be of an earlier build, if the package was replaced. */
+  readonly hasGate?: boolean;
   readonly node: string;
   /** Where the node listens, and its other names as `host:port`. */
   readonly address: string;
@@ -27,6 +29,8 @@ export type ToRunner =
   | { readonly do: 'serve'; readonly queues: readonly string[]; readonly jobs: readonly string[] }
   /** Takes no more jobs, and kills those that still run after `ms`. Answered with `finished`. */
   | { readonly do: 'finish'; readonly ms: number }
+  /** The attempt will not begin before the runner says `permitted`. `isReady`: it has its executor. */
+  | { readonly do: 'hold'; readonly queue: string; readonly fence: number; readonly isReady: boolean }
   | { readonly do: 'exit' };
 
 /** A queue that the runner cannot reach, or that exists twice. */
@@ -43,4 +47,5 @@ export type FromRunner =
   /** At each heartbeat. */
   | { readonly is: 'alive'; readonly troubles: readonly QueueTrouble[] }
   /** Its jobs have ended, and the queues know it. */
-  | { readonly is: 'finished' };
+  | { readonly is: 'finished' }
+  | { readonly is: 'permitted'; readonly queue: string; readonly fence: number };

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
-import { rowsName } from '@muster/rexi';
+import { droppedResult, rowsName } from '@muster/rexi';
 import { rostersOf } from '../actor/placement/log-keepers.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
@@ -18,7 +18,7 @@ export interface ErrandSpec {
   readonly part: unknown;
   /** Milliseconds, which the node enforces. Undefined: none. */
   readonly timeout: number | undefined;
-  /** Bytes of all rows of a generator. */
+  /** Bytes of all rows of a generator. With more, it runs to its end, and its rows are dropped. */
   readonly maxBytes: number;
 }
 
@@ -85,6 +85,7 @@ export class Errand extends Ancestor implements CastHandler {
   #kin: Kin | undefined;
   #rows: unknown[] | undefined;
   #bytes = 0;
+  #count = 0;
   #isEnding = false;
 
   constructor(incarnation: Incarnation, spec: ErrandSpec, events: ErrandEvents) {
@@ -143,19 +144,18 @@ export class Errand extends Ancestor implements CastHandler {
   }
 
   rows({ count, batch }: Rows): void {
-    const { job, maxBytes } = this.#spec;
     const rows = (this.#rows ??= []);
     this.#bytes += batch.length;
-    if (this.#bytes > maxBytes) {
-      const text = `The rows of the job exceed ${maxBytes} bytes; store them, and yield or return their key.`;
-      return this.#end({ is: 'error', error: new ClusterError('not_serializable', text, { job }) });
-    }
+    this.#count += count;
     for (const row of this.#incarnation.codec.unpackRows(batch, count)) rows.push(row);
-    this.#job?.node.session.send({ type: 'ack', counter: this.#job.counter, rows: rows.length, bytes: this.#bytes });
+    if (this.#bytes > this.#spec.maxBytes) this.#incarnation.release(rows.splice(0));
+    this.#job?.node.session.send({ type: 'ack', counter: this.#job.counter, rows: this.#count, bytes: this.#bytes });
   }
 
   last(): void {
-    this.#returned(this.#rows ?? []);
+    const { maxBytes } = this.#spec;
+    if (this.#bytes <= maxBytes) return this.#returned(this.#rows ?? []);
+    this.#returned({ [droppedResult]: `Its rows exceed ${maxBytes} bytes; store them, and yield their key.` });
   }
 
   exit(exit: Exit): void {

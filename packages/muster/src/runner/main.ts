@@ -14,7 +14,7 @@ function fail(error: unknown): never {
 }
 
 function begin(setup: RunnerSetup): void {
-  const runner = new NodeRunner(setup);
+  const runner = new NodeRunner(setup, say);
   const { heartbeat, kill } = setup.constants;
   const exit = (): void => void within(runner.close(), { ms: 2 * kill, clock }).finally(() => process.exit());
   const beat = (): void => {
@@ -27,6 +27,7 @@ function begin(setup: RunnerSetup): void {
     if (order.do === 'peers') runner.meet(order.peers).catch(fail);
     else if (order.do === 'serve') runner.serve(order.queues, order.jobs);
     else if (order.do === 'finish') void runner.finish(order.ms).then(() => say({ is: 'finished' }));
+    else if (order.do === 'hold') runner.hold(order);
     else if (order.do === 'exit') exit();
   };
   orphaned = () => void runner.outlive().then(exit);

@@ -3,7 +3,7 @@ import type { Cluster, ErrandEnd } from '@muster/coordinator';
 import { connect, Errands, LogKeepers } from '@muster/coordinator';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import { actorKey, maxValueBytes, outcomeOfError, outcomeOfValue, refusedMs, Runner } from '@muster/queue/runner';
-import type { QueueTrouble, RunnerSetup } from '@muster/rexi';
+import type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
 import { queuedPart, surelyDeadAfter } from '@muster/rexi';
 import { Doubles } from './doubles.ts';
 import { doubtOf, isUnheard, nodesOf } from './peers.ts';
@@ -14,6 +14,7 @@ const lookMs = 100;
 /** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
 export class NodeRunner {
   readonly #setup: RunnerSetup;
+  readonly #say: (message: FromRunner) => void;
   readonly #name: string;
   readonly #predecessors: Predecessors;
   readonly #runners: Map<string, Runner> = new Map();
@@ -37,7 +38,8 @@ export class NodeRunner {
   /** Called when all queues were left. */
   #finished: (() => void) | undefined;
 
-  constructor(setup: RunnerSetup) {
+  constructor(setup: RunnerSetup, say: (message: FromRunner) => void) {
+    this.#say = say;
     this.#setup = setup;
     this.#name = `${setup.node}/${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
     this.#predecessors = new Predecessors(setup.dataDir, setup.node);
@@ -109,6 +111,10 @@ export class NodeRunner {
   serve(queues: readonly string[], jobs: readonly string[]): void {
     [this.#queues, this.#jobs] = [queues, jobs];
     this.#apply();
+  }
+
+  hold({ queue, fence, isReady }: Extract<ToRunner, { do: 'hold' }>): void {
+    this.#runners.get(queue)?.hold(fence, isReady);
   }
 
   /** Takes no more jobs, and kills those that still run after `ms`. Resolves when the queues know of their ends. */
@@ -188,7 +194,7 @@ export class NodeRunner {
   }
 
   #add(queue: string, cluster: Cluster, errands: Errands): Runner {
-    const { node } = this.#setup;
+    const { node, hasGate } = this.#setup;
     const actor = cluster.actor(queue, actorKey);
     const port: RunnerPort = {
       clock,
@@ -209,11 +215,12 @@ export class NodeRunner {
           },
           { progress: (value) => events.progress(value), ended: (end) => events.ended(this.#outcomeOf(end)) },
         ),
+      permit: (fence) => this.#say({ is: 'permitted', queue, fence }),
       left: () => this.#checkFinished(),
     };
     // A queue that comes back gets another name, since serials begin anew.
     const name = this.#served.has(queue) ? `${this.#name}/${clock.now()}` : this.#name;
-    const runner = new Runner({ runner: name, node, confirmMs: this.#confirmMs }, port);
+    const runner = new Runner({ runner: name, node, hasGate, confirmMs: this.#confirmMs }, port);
     if (this.#dead !== undefined) runner.bury(this.#dead);
     this.#served.add(queue);
     this.#runners.set(queue, runner);

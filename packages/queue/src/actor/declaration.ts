@@ -1,40 +1,13 @@
-import {
-  aName,
-  checkWithin,
-  fieldsOf,
-  jobRules,
-  milliseconds,
-  orInfinity,
-  retryingOf,
-  retryingRules,
-} from '../job-options.ts';
-import type { JobOptions } from '../job-options.ts';
+import { aName, checkWithin, milliseconds, orInfinity, retryingOf, retryingRules } from '../job-options.ts';
 import type { PostgresOptions } from '@muster/backends';
-import { anInteger, anObject, anything, aText, checkOptions, ClusterError, isObject, oneOf, shown } from '@muster/base';
+import { anInteger, anObject, badOptions, checkOptions, isObject, shown } from '@muster/base';
 import type { Rules } from '@muster/base';
-import { Cron } from 'croner';
 import { isAbsolute } from 'node:path';
 import { checkInbox } from '../inbox/prepare.ts';
 import type { Retrying } from '../protocol.ts';
-import type { Keeping, Rate, Schedule, Settings } from '../state/settings.ts';
-import { packValue } from '../values.ts';
-
-/** A job that the queue adds by itself. Give it either `cron` or `every`. */
-export interface ScheduleOptions extends JobOptions {
-  /** The name of a job of the same module. */
-  readonly job: string;
-  readonly args?: unknown;
-  /** Five fields, or six with seconds in front: `'0 3 * * *'` is every night at three. */
-  readonly cron?: string | undefined;
-  /** The time zone of `cron`, such as `'Europe/Berlin'`. Default: UTC. */
-  readonly zone?: string | undefined;
-  /** Milliseconds between two jobs, at least 100. Their times are multiples of it since the epoch. */
-  readonly every?: number | undefined;
-  /** What happens to times at which the queue was away for more than a minute: nothing, one job for all (default), or one for each. */
-  readonly missed?: 'skip' | 'once' | 'all' | undefined;
-  /** How many milliseconds `missed: 'all'` goes back, but at least a minute. Default: 7 days. */
-  readonly window?: number | undefined;
-}
+import type { Keeping, Rate, Settings } from '../state/settings.ts';
+import { specOf, type ScheduleOptions } from '../schedule-options.ts';
+import { scheduleOf } from '../state/cron.ts';
 
 /** Options of `queue`. Those for retries are the defaults of its jobs. */
 export interface QueueOptions extends Retrying {
@@ -50,7 +23,7 @@ export interface QueueOptions extends Retrying {
    * perKey: { concurrency: 1 } // one job at a time for each customer
    */
   readonly perKey?: { readonly concurrency?: number | undefined; readonly rate?: Rate | undefined } | undefined;
-  /** How many finished jobs stay, and for how many milliseconds. Default: 10,000 of each; completed and cancelled ones for a day, failed ones for 30. */
+  /** How many finished jobs stay, and for how many milliseconds. Default: 10,000 of each; completed and cancelled ones for a day, failed ones for 30. Each stays for at least 5 s, and the oldest also go above 256 MiB. */
   readonly keep?: { readonly completed?: Partial<Keeping>; readonly failed?: Partial<Keeping> } | undefined;
   /** The queue is full when so many jobs have not finished. Default 1,000,000. */
   readonly maxJobs?: number | undefined;
@@ -63,6 +36,7 @@ export interface QueueOptions extends Retrying {
   readonly lease?: number | undefined;
   /**
    * Where arguments and results of more than 64 KiB are kept: a connector that all nodes reach. Default: in the queue's memory and log.
+   * While it fails, new values stay in memory, and jobs whose arguments it has wait. Change it only when no job needs its values.
    * @example
    * store: { kind: 's3', endpoint: 'https://s3.amazonaws.com', bucket: 'uploads', accessKeyId, secretAccessKey }
    */
@@ -79,6 +53,12 @@ export interface QueueOptions extends Retrying {
    * schedules: { nightly: { job: 'report', cron: '0 3 * * *', zone: 'Europe/Berlin' } }
    */
   readonly schedules?: Readonly<Record<string, ScheduleOptions>> | undefined;
+  /**
+   * Runs jobs that were added under an earlier name. They keep that name in lists. Default: none.
+   * @example
+   * renamedJobs: { sync: 'syncOrders' }
+   */
+  readonly renamedJobs?: Readonly<Record<string, string>> | undefined;
 }
 
 const of = 'a queue';
@@ -103,17 +83,7 @@ const rules: Rules<QueueOptions> = {
   },
   inbox: { ...anObject, is: 'an object like { url }', isSecret: true },
   schedules: anObject,
-};
-
-const scheduleRules: Rules<ScheduleOptions> = {
-  ...jobRules,
-  job: aText,
-  args: anything,
-  cron: aText,
-  zone: aText,
-  every: anInteger(100),
-  missed: oneOf('skip', 'once', 'all'),
-  window: milliseconds(0),
+  renamedJobs: anObject,
 };
 
 /** @throws ClusterError `bad_options`, `not_serializable` */
@@ -141,7 +111,13 @@ export function settingsOf(options: QueueOptions): Settings {
     maxJobs: options.maxJobs ?? 1_000_000,
     maxBytes: options.maxBytes ?? 256 * 2 ** 20,
     lease: options.lease ?? 20_000,
-    schedules: new Map(Object.entries(schedules).map(([name, schedule]) => [name, scheduleOf(name, schedule)])),
+    schedules: new Map(
+      Object.entries(schedules).map(([name, schedule]) => [
+        name,
+        scheduleOf(name, specOf(name, schedule, `schedules.${name}.`)),
+      ]),
+    ),
+    renamedJobs: renamedOf(options),
   };
 }
 
@@ -149,7 +125,7 @@ export function settingsOf(options: QueueOptions): Settings {
 function checkDirectories(store: unknown): void {
   const { directory, connectors } = (store ?? {}) as { directory?: unknown; connectors?: unknown };
   if (typeof directory === 'string' && !isAbsolute(directory))
-    throw bad(
+    throw badOptions(
       `The directory of a queue's store must be an absolute path, since jobs modules run in a temporary directory; got ${shown(directory)}.`,
     );
   if (Array.isArray(connectors))
@@ -166,35 +142,8 @@ function keepingOf(keeping: Partial<Keeping> | undefined, within: string, ms: nu
   return { count: keeping?.count ?? 10_000, ms: keeping?.ms ?? ms };
 }
 
-function scheduleOf(name: string, options: ScheduleOptions): Schedule {
-  const within = `schedules.${name}.`;
-  if (!aName.holds(name)) throw bad(`The name of a schedule must be ${aName.is}; got ${shown(name)}.`);
-  checkWithin(options ?? null, scheduleRules, { of: `the schedule "${name}"`, within, needed: ['job'] });
-  const { job, args, missed = 'once', window = 7 * dayMs } = options;
-  if (options.window !== undefined && missed !== 'all') throw bad(`${within}window needs missed: 'all'.`);
-  const fields = fieldsOf(options, `the schedule "${name}"`);
-  return { ...timesOf(name, options), missed, window, job: { job, args: packValue(args, `${within}args`), ...fields } };
-}
-
-function timesOf(name: string, { cron, zone, every }: ScheduleOptions): Pick<Schedule, 'form' | 'next'> {
-  if (every !== undefined && (cron ?? zone) === undefined)
-    return { form: String(every), next: (after) => (Math.floor(after / every) + 1) * every };
-  if (cron === undefined || every !== undefined)
-    throw bad(`The schedule "${name}" needs either cron, which may have a zone, or every.`);
-  const timezone = zone ?? 'UTC';
-  try {
-    // By default, a list of times like `0 2,14` counts as an interval, and daylight saving would skip or repeat it.
-    const pattern = new Cron(cron, { timezone, fixedTimeRule: 'no-wildcard' });
-    // oxlint-disable-next-line no-restricted-globals -- it reads no clock
-    const next = (after: number): number | undefined => pattern.nextRun(new Date(after))?.getTime();
-    if (next(0) !== undefined) return { form: `${cron} ${timezone}`, next };
-  } catch (cause) {
-    const why = (cause as Error).message.replace(/^\w+: /, '').replace(/\.$/, '');
-    throw bad(`The schedule "${name}" cannot use cron ${shown(cron)} in the zone ${shown(timezone)}: ${why}.`, cause);
-  }
-  throw bad(`The schedule "${name}" would never run: no day fits cron ${shown(cron)}.`);
-}
-
-function bad(what: string, cause?: unknown): ClusterError {
-  return new ClusterError('bad_options', what, cause === undefined ? {} : { cause });
+function renamedOf({ renamedJobs = {} }: QueueOptions): Settings['renamedJobs'] {
+  const names = Object.fromEntries(Object.keys(renamedJobs).map((name) => [name, aName]));
+  checkWithin(renamedJobs, names, { of, within: 'renamedJobs.' });
+  return new Map(Object.entries(renamedJobs));
 }

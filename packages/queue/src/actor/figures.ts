@@ -1,7 +1,7 @@
 import { shared, type Counter, type Histogram } from '@muster/metrics';
 import type { QueueStats } from '../protocol.ts';
 import type { QueueOwner } from '../state/queue-owner.ts';
-import type { Fact } from '../state/facts.ts';
+import type { Fact, Gates } from '../state/facts.ts';
 import { waitsSince } from '../state/job.ts';
 import type { Table } from '../state/table.ts';
 
@@ -29,10 +29,15 @@ export class Figures {
   count(facts: readonly Fact[]): void {
     for (const fact of facts) {
       if (fact[0] === 'add') this.#added.add();
-      else if (fact[0] === 'start') for (const id of fact[4]) this.#started(id, fact[3]);
+      else if (fact[0] === 'lease' && fact[4] !== undefined) this.#opened(fact[1], fact[4]);
+      else if (fact[0] === 'start' && fact[5] !== true) for (const id of fact[4]) this.#started(id, fact[3]);
       else if (fact[0] === 'end') this.#end(fact[3], fact[4] === 'failed');
       else if (fact[0] === 'finish' && fact[3] === 'failed') this.#failed.add();
     }
+  }
+
+  #opened(runner: string, [at, , opened]: Gates): void {
+    for (const fence of opened) this.#started(this.#table.leases.get(runner)?.jobs.get(fence)?.id ?? '', at);
   }
 
   #started(id: string, at: number): void {

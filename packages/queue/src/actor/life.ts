@@ -32,6 +32,8 @@ export interface Declared {
 }
 
 const sweepMs = 1_000;
+/** Longer than runners take to find a new life of the queue. */
+const orphansMs = 5_000;
 const warnMs = 60_000;
 const maxReasonLength = 1_000;
 /** More than a queue can start, so the clock stays ahead of its fences. They are safe integers for a thousand years. */
@@ -66,6 +68,7 @@ export class Life {
       },
     }));
     figures.show(owner);
+    this.#reportOrphans([]);
     // A life that crashes is not closed.
     ctx.signal.addEventListener('abort', () => figures.hide());
     const warn = (text: string): void => this.#warn(text);
@@ -140,6 +143,17 @@ export class Life {
     // A timer of the actor must not wait for the store. If the log fails, the actor has crashed already.
     const next = (isMore: boolean): void => void (this.#ctx.signal.aborted || this.#sweep(isMore ? 0 : sweepMs));
     this.#ctx.after(ms, () => void this.#values.sweep().then(next, () => undefined));
+  }
+
+  #reportOrphans(told: readonly string[]): void {
+    this.#ctx.after(orphansMs, () => {
+      const { orphans } = this.owner;
+      for (const job of orphans.filter((name) => !told.includes(name))) {
+        const why = `Jobs named "${job}" are waiting, but no node has that job. Deploy it, take them over with queue({ renamedJobs: { ${job}: 'NEW_NAME' } }), or drop them with removeAll({ state: 'waiting', job: '${job}' }).`;
+        this.#ctx.warn?.('trouble', { queue: this.#name, why });
+      }
+      this.#reportOrphans(orphans);
+    });
   }
 
   /** Nobody may be waiting for a job that has used up its attempts. */

@@ -58,8 +58,8 @@ const handlers: {
   ) => Promise<ReturnType<Handlers[Name]>>;
 } = {
   add: async ({ life }, message) => life.add(message),
-  ask: async ({ life }, question) =>
-    life.about('id' in question ? question.id : undefined, () => life.owner.ask(question)),
+  ask: async ({ life }, question, { signal }) =>
+    life.about('id' in question ? question.id : undefined, () => life.owner.ask(question, signal)),
   watch: async ({ life }, message, { signal }) => life.about(message.id, () => life.owner.watch(message, signal)),
   value: async ({ life }, message) => life.value(message),
   end: async ({ life }, ended) => life.end(ended),
@@ -103,6 +103,11 @@ export function queue(options: QueueOptions = {}): QueueDeclaration {
 /** The node has loaded the module. @throws ClusterError `bad_options` */
 function place(declared: Declared, name: string, jobs: readonly string[]): void {
   Object.assign(declared, { name, jobs });
+  for (const job of declared.settings.renamedJobs.values())
+    if (!jobs.includes(job))
+      throw badOptions(
+        `renamedJobs of the queue "${name}" leads to the job ${shown(job)}, which the module does not export.`,
+      );
   for (const [schedule, { job }] of declared.settings.schedules)
     if (!jobs.includes(job.job))
       throw badOptions(

@@ -1,5 +1,5 @@
 import { ObjectRef } from '@muster/store';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Bench, done, sources, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 
@@ -65,7 +65,7 @@ describe('Adding', () => {
 
   it.each([
     [{ atempts: 2 }, /did you mean "attempts"/],
-    [{ key: 7 }, /key must be a string of 1 to 256 bytes; got 7/],
+    [{ key: Number.NaN }, /key must be a string of 1 to 256 bytes, or a number; got NaN/],
     [{ delay: Number.NaN }, /delay must be milliseconds/],
     [{ at: '2027-01-01' }, /at must be a valid Date/],
     [{ backoff: { max: 1 } }, /backoff.first is missing/],
@@ -168,4 +168,88 @@ it('A job that has failed because its arguments are lost can still be looked at'
     args: undefined,
     attempts: [{ outcome: 'failed' }],
   });
+});
+
+it('A number is a key like its string, and a delay that has passed is none', async () => {
+  const bench = new Bench();
+  const id = await bench.add('a', 1, { key: 7, delay: -5 });
+  expect((await bench.queue.list({ key: 7n }).next()).value).toMatchObject({
+    id,
+    key: '7',
+    state: 'waiting',
+    runAt: bench.now,
+  });
+});
+
+it.each(sources)('A job that is told to run now skips its backoff, and keeps its count (%s)', async (source) => {
+  const bench = new Bench();
+  const [id, runner] = [await bench.add('a'), bench.runner()];
+  await runner.end((await runner.take())[0]!, threw());
+  expect([await bench.queue.runNow(id), await bench.queue.runNow(id)]).toEqual([true, false]);
+  bench.restartFrom(source);
+  expect(await runner.take()).toMatchObject([{ id, attempt: 2 }]);
+});
+
+it('Removing by filter takes only the jobs that fit, and needs a state', async () => {
+  const bench = new Bench();
+  for (const key of ['x', 'y']) await bench.add('a', `old ${key}`, { key });
+  await bench.clock.pass(10);
+  await bench.add('a', 'new x', { key: 'x' });
+  await expect(bench.queue.removeAll({} as never)).rejects.toThrow(/state is missing/);
+  expect(await bench.queue.removeAll({ state: 'waiting', key: 'x', before: new Date(bench.now) })).toBe(1);
+  expect(await bench.runner().workOff()).toEqual(['new x', 'old y']);
+  expect(await bench.queue.removeAll({ state: 'completed' })).toBe(2);
+});
+
+it.each(sources)('The events of a queue have each change, and the ends around a restart (%s)', async (source) => {
+  const bench = new Bench({ attempts: 1 });
+  const [all, failed, runner] = [bench.queue.events(), bench.queue.events({ state: 'failed' }), bench.runner()];
+  await bench.add('a');
+  await runner.workOff();
+  for (const state of ['waiting', 'running', 'completed']) expect((await all.next()).value).toMatchObject({ state });
+  const id = await bench.add('b');
+  await runner.end((await runner.take())[0]!, threw('broken'));
+  bench.restartFrom(source);
+  for (const events of [all, failed])
+    expect((await events.next()).value).toMatchObject({ id, error: { message: 'broken' } });
+});
+
+describe('Many waits for results', () => {
+  async function crowded() {
+    const bench = new Bench();
+    const numbers = Array.from({ length: 400 }, (_, n) => n);
+    return { bench, added: await bench.soon(Promise.all(numbers.map((n) => bench.queue.add('a', n)))) };
+  }
+
+  it('share a poll, and each ends in its own way', async () => {
+    const { bench, added } = await crowded();
+    const results = Promise.all(added.map((job) => job.result()));
+    const others = Promise.allSettled([bench.queue.result('nothing'), added[0]!.result({ timeout: 1_500 })]);
+    await bench.clock.pass(2_000);
+    expect(await others).toMatchObject([{ reason: { code: 'not_found' } }, { reason: { code: 'timeout' } }]);
+    expect(bench.sent.length).toBeLessThan(100);
+    await bench.runner().workOff();
+    expect(await results).toHaveLength(400);
+  });
+
+  it('ask one by one if the queue is of an earlier build', async () => {
+    const { bench, added } = await crowded();
+    vi.spyOn(bench.owner, 'ask').mockReturnValue({ refused: 'unsupported', detail: 'events' });
+    const results = Promise.all(added.map((job) => job.result()));
+    await bench.runner().workOff();
+    expect(await results).toHaveLength(400);
+  });
+});
+
+it('A job that no node has any more is named, blocks no unique name, and runs under its new name', async () => {
+  const bench = new Bench();
+  await bench.runner('old', ['sync']).take();
+  const id = await bench.add('sync', 'old', { unique: 'u' });
+  bench.restart();
+  const runner = bench.runner();
+  for (const args of ['new', 'dropped']) await bench.add('a', args, { unique: 'u' });
+  expect(await runner.workOff()).toEqual(['new']);
+  expect(bench.owner.orphans).toEqual(['sync']);
+  bench.restart({ renamedJobs: { sync: 'a' } });
+  expect(await runner.take()).toMatchObject([{ id, job: 'a' }]);
 });

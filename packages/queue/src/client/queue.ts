@@ -13,9 +13,21 @@ import { isReservedName } from '@muster/rexi';
 import { types } from 'node:util';
 import { QueueError } from '../errors.ts';
 import { aTransaction, insertJob, type Transaction } from '../inbox/insert.ts';
-import { aName, fieldsOf, jobRules, milliseconds, orInfinity, type JobOptions } from '../job-options.ts';
+import {
+  aKey,
+  aName,
+  checkWithin,
+  fieldsOf,
+  jobRules,
+  milliseconds,
+  orInfinity,
+  type JobOptions,
+} from '../job-options.ts';
 import type {
   Attempt,
+  Cursor,
+  EventsPage,
+  JobState,
   JobSummary,
   ListFilter,
   ListPage,
@@ -24,9 +36,11 @@ import type {
   Question,
   QueueStats,
 } from '../protocol.ts';
+import { checkedName, specOf, type ScheduleOptions } from '../schedule-options.ts';
 import { packValue } from '../values.ts';
 import type { Bounds, Link } from './link.ts';
 import { Sender } from './sender.ts';
+import { notFound, Waits } from './waits.ts';
 
 /** Options of `cluster.queue`. */
 export interface QueueHandleOptions {
@@ -38,7 +52,7 @@ export interface QueueHandleOptions {
 
 /** Options of `add`. */
 export interface AddOptions extends JobOptions {
-  /** Milliseconds before the job may start. Default 0. */
+  /** Milliseconds before the job may start. A negative number counts as 0, the default. */
   readonly delay?: number | undefined;
   /** The same as a time. */
   readonly at?: Date | undefined;
@@ -56,7 +70,21 @@ export interface WaitOptions {
   readonly timeout?: number | undefined;
 }
 
-export interface ListOptions extends ListFilter {
+/** Chooses the jobs that have all that it names. */
+interface Filter extends Omit<ListFilter, 'key'>, Pick<JobOptions, 'key'> {}
+
+interface EventsOptions extends Filter {
+  /** Ends the events, without an error. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+interface RemoveFilter extends Filter {
+  readonly state: Exclude<JobState, 'running'>;
+  /** Only jobs that have finished before this time, or unfinished ones that were added before it. */
+  readonly before?: Date | undefined;
+}
+
+export interface ListOptions extends Filter {
   /** The most jobs. Default: all. */
   readonly limit?: number | undefined;
   /** Begin with the job that was added last, or has finished last. Default: false. */
@@ -98,18 +126,21 @@ export interface QueuedJob<Args = unknown, Result = unknown> {
 const aSignal: Rule = { holds: (value) => typeof (value as AbortSignal)?.aborted === 'boolean', is: 'an AbortSignal' };
 const addRules: Rules<AddOptions> = {
   ...jobRules,
-  delay: milliseconds(0),
+  delay: { ...milliseconds(-Number.MAX_SAFE_INTEGER), is: 'milliseconds' },
   at: { holds: (value) => types.isDate(value) && !Number.isNaN(value.getTime()), is: 'a valid Date' },
   transaction: aTransaction,
 };
 const waitRules: Rules<WaitOptions> = { signal: aSignal, timeout: orInfinity(milliseconds(0)) };
-const listRules: Rules<ListOptions> = {
+const filterRules: Rules<Filter> = {
   state: oneOf('waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'),
   job: aText,
-  key: aName,
-  limit: orInfinity(anInteger(0)),
-  newest: aSwitch,
+  key: aKey,
 };
+const listRules: Rules<ListOptions> = { ...filterRules, limit: orInfinity(anInteger(0)), newest: aSwitch };
+const removable = oneOf('waiting', 'delayed', 'completed', 'failed', 'cancelled');
+
+/** So many waits get a poll of their own, which answers one round trip sooner. So does a short one, which must not time out before it has asked. */
+const [maxPolls, shortWaitMs] = [64, 1_000];
 
 /** A handle on a queue of background jobs, from `cluster.queue(name)`. Its calls wait for a queue that is away for a moment. */
 export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
@@ -118,6 +149,8 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   readonly jobs: Jobs;
   readonly #link: Link;
   readonly #sender: Sender;
+  readonly #waits: Waits;
+  #polls = 0;
   readonly #schema: string | undefined;
 
   /** @internal */
@@ -126,6 +159,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     this.name = link.name;
     this.#link = link;
     this.#sender = new Sender(link);
+    this.#waits = new Waits(link);
     const plain = Object.freeze({});
     this.jobs = new Proxy(plain, {
       get: (_, job) =>
@@ -148,7 +182,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   #newJob(job: string, args: unknown, options: AddOptions): NewJob {
     if (!aName.holds(job)) throw new ClusterError('bad_options', `The name of a job is a string; got ${shown(job)}.`);
     checkOptions(options, addRules, { of: 'add' });
-    const { delay, at } = options;
+    const [delay, at] = [options.delay && Math.max(0, options.delay), options.at];
     const fields = fieldsOf(options, 'add');
     return { id: this.#sender.newId(), job, args: packValue(args, 'args'), delay, at: at?.getTime(), ...fields };
   }
@@ -161,10 +195,12 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   /**
    * Waits until the job has finished, through all its attempts, and returns its result.
-   * @throws QueueError `failed` with the job's last error as its cause, `cancelled`, `not_found`, `timeout`, `unavailable`
+   * @throws QueueError `failed` with the job's last error as its cause, `cancelled`, `not_found`, `timeout`, `unavailable`;
+   * ClusterError `not_serializable` if the job has completed, but its result could not be stored
    */
   async result(id: string, options: WaitOptions = {}): Promise<unknown> {
     const { state, result, error } = await this.#finished(id, options);
+    if (state === 'completed' && error !== undefined) throw new ClusterError('not_serializable', error.message);
     if (state === 'completed') return this.#value(id, 'result', result);
     if (state === 'cancelled') throw new QueueError('cancelled', error?.message ?? '', { id });
     const cause = Object.assign(new Error(error?.message), error);
@@ -212,7 +248,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   /** Retries all jobs that have failed so far, or those of one `job` or `key`. Returns how many. */
   async retryAll(filter: Pick<ListOptions, 'job' | 'key'> = {}): Promise<number> {
-    checkOptions(filter, { job: aText, key: aName }, { of: 'retryAll' });
+    checkOptions(filter, { job: aText, key: aKey }, { of: 'retryAll' });
     // The whole list first, since a job that fails again would join it.
     const jobs: (readonly [string, number])[] = [];
     for await (const { id, endedAt = 0 } of this.list({ ...filter, state: 'failed', newest: true }))
@@ -228,13 +264,78 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /**
+   * Removes all jobs of a state, or only those of one `job` or `key`, or from `before` a time. Returns how many.
+   * @example
+   * await queue.removeAll({ state: 'delayed', key: customer });
+   */
+  async removeAll(filter: RemoveFilter): Promise<number> {
+    const rules = { ...filterRules, state: removable, before: addRules.at };
+    checkWithin(filter ?? {}, rules, { of: 'removeAll', within: '', needed: ['state'] });
+    const { before, ...listed } = filter;
+    const ids: string[] = [];
+    // From the newest, so that the list ends although further jobs come.
+    for await (const { id, addedAt, endedAt = addedAt } of this.list({ ...listed, newest: true }))
+      if (endedAt < (before?.getTime() ?? Infinity)) ids.push(id);
+    let count = 0;
+    while (ids.length > 0)
+      count += await this.#ask<number>({ op: 'remove-all', ids: ids.splice(-1_000), state: filter.state });
+    return count;
+  }
+
+  /** Ends the delay or backoff of a job. Limits and a pause still apply. Returns false if the job is not delayed. */
+  async runNow(id: string): Promise<boolean> {
+    const job = await this.#ask<PackedInfo | undefined>({ op: 'get', id: checkedId(id) });
+    if (job?.state === 'delayed') await this.#ask({ op: 'run-now', id, runAt: job.runAt });
+    return job?.state === 'delayed';
+  }
+
+  /**
+   * Creates or replaces a schedule, which the queue stores. It takes 20,000 of them, with arguments of up to 16 KiB.
+   * @example
+   * await queue.schedule(`digest:${customer}`, { job: 'digest', args: { customer }, cron: '0 8 * * *', zone });
+   * @throws QueueError `unknown_job`, `unavailable`; ClusterError `bad_options`, also if the jobs module declares this name
+   */
+  async schedule(name: string, options: ScheduleOptions): Promise<void> {
+    throwIfAny(await this.#ask({ op: 'schedule', name, spec: specOf(name, options) }));
+  }
+
+  /** Removes a schedule that `schedule` has created, if it exists. The jobs that it has added stay. */
+  async unschedule(name: string): Promise<void> {
+    throwIfAny(await this.#ask({ op: 'schedule', name: checkedName(name), spec: undefined }));
+  }
+
+  /**
+   * Yields each job when it is added, begins, goes back to wait, or finishes: from this call on, until the cluster handle closes.
+   * It outlasts outages. After one, or when far behind, it yields the present state of the kept jobs that were added or have finished meanwhile.
+   * @example
+   * for await (const { id, error } of queue.events({ state: 'failed' })) console.error(id, error.message);
+   */
+  events(options: EventsOptions = {}): AsyncGenerator<JobSummary, void, undefined> {
+    checkOptions(options, { ...filterRules, signal: aSignal }, { of: 'events' });
+    const { state, job, key, signal } = options;
+    const question = { op: 'events', state, job, key: key?.toString(), ms: Infinity } as const;
+    const read = (after?: Cursor): Promise<EventsPage> =>
+      this.#link.send('ask', { ...question, after }, { signal, until: after && Infinity }) as Promise<EventsPage>;
+    const first = read();
+    first.catch(() => undefined);
+    return (async function* () {
+      try {
+        for (let page = await first; signal?.aborted !== true; page = await read(page.next)) yield* page.jobs;
+      } catch (error) {
+        if (signal?.aborted !== true && (error as ClusterError).code !== 'closed') throw error;
+      }
+    })();
+  }
+
+  /**
    * The jobs without their values, oldest first. One that changes meanwhile may come twice, or with `newest` or `state`, not at all.
    * @example
    * for await (const { id, error } of queue.list({ state: 'failed' })) console.log(id, error.message);
    */
   async *list(options: ListOptions = {}): AsyncGenerator<JobSummary, void, undefined> {
     checkOptions(options, listRules, { of: 'list' });
-    const { state, job, key, newest = false } = options;
+    const { state, job, newest = false } = options;
+    const key = options.key?.toString();
     let { limit = Infinity } = options;
     for (let from: { after?: number } = {}; limit > 0;) {
       const { jobs, next } = await this.#ask<ListPage>({ op: 'list', state, job, key, newest, limit, ...from });
@@ -264,9 +365,15 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   async #finished(id: string, options: WaitOptions): Promise<PackedInfo> {
     const next = this.#watcher(id, options);
-    for (;;) {
-      const packed = await next();
-      if (packed.endedAt !== undefined) return packed;
+    const { signal, timeout = Infinity } = options;
+    let packed =
+      this.#polls >= maxPolls && timeout > shortWaitMs ? await this.#waits.finished(id, timeout, signal) : undefined;
+    this.#polls += 1;
+    try {
+      while (packed?.endedAt === undefined) packed = await next();
+      return packed;
+    } finally {
+      this.#polls -= 1;
     }
   }
 
@@ -286,7 +393,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
       const wait = Math.min(end - now, patience / 2);
       const bounds: Bounds = { signal, id, until: Math.min(now + patience, Math.max(end, now) + 1_000) };
       const packed = await this.#link.send('watch', { id, after, ms: wait }, bounds);
-      if (packed === undefined) throw new QueueError('not_found', 'it was never added, or has been removed', { id });
+      if (packed === undefined) throw notFound(id);
       return packed;
     };
   }
@@ -312,6 +419,10 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 function checkedId(id: string): string {
   if (typeof id === 'string') return id;
   throw new ClusterError('bad_options', `The id of a job is the string that add has returned; got ${shown(id)}.`);
+}
+
+function throwIfAny(problem: string | undefined): void {
+  if (problem !== undefined) throw new ClusterError('bad_options', problem);
 }
 
 function unlessRemoved(error: unknown): undefined {

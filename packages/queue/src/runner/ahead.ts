@@ -18,6 +18,11 @@ export class Ahead {
     return this.#jobs.keys();
   }
 
+  /** The fences of those that need a permission to begin. */
+  get asking(): number[] {
+    return [...this.#jobs.values()].filter(({ start }) => start.asks === true).map(({ start }) => start.fence);
+  }
+
   /** When the oldest has waited for too long. */
   get until(): number {
     return this.#jobs.values().next().value?.until ?? Infinity;

@@ -27,6 +27,12 @@ describe('the outcome of an attempt', () => {
     });
   });
 
+  it('has the members of an AggregateError', () => {
+    const both = new AggregateError([new Error('one'), new Error('two')], '');
+    expect(thrown(both)).toMatchObject({ error: { message: 'one; two' } });
+    expect(JSON.stringify(thrown(new Error('fetch failed', { cause: both })))).toContain('Caused by: Error: two');
+  });
+
   it('has the stacks of causes, and stays small whatever was thrown', () => {
     const error = new Error('😀'.repeat(100_000), { cause: new RangeError('the root') });
     const outcome = thrown(error);

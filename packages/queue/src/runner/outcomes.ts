@@ -1,5 +1,6 @@
 import type { ClusterError, ErrorCode } from '@muster/base';
-import { isObject } from '@muster/base';
+import { isObject, messageOf } from '@muster/base';
+import { droppedResult } from '@muster/rexi';
 import type { AttemptError, Outcome } from '../protocol.ts';
 import { packValue } from '../values.ts';
 
@@ -9,7 +10,7 @@ export const refusedMs = 500;
 const maxName = 200;
 const maxMessage = 2_000;
 const maxStack = 6_000;
-const maxCauses = 4;
+const maxCauses = 8;
 
 /** The job itself has failed. With these arguments, the last two would again. */
 const failures: Readonly<Partial<Record<ErrorCode, 'passing' | 'final'>>> = {
@@ -30,11 +31,19 @@ const refusals: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 export function outcomeOfValue(value: unknown): Outcome {
+  if (isObject(value) && droppedResult in value) return withoutResult(value[droppedResult]);
   try {
     return { is: 'completed', result: packValue(value, 'result') };
   } catch (error) {
-    return { is: 'failed', error: attemptError(error), isFinal: true };
+    return withoutResult(error);
   }
+}
+
+/** The work is done. As a failed job, it would be done again. */
+function withoutResult(why: unknown): Outcome {
+  const message = cut(`The job has completed, but its result was not stored. ${messageOf(why)}`, maxMessage);
+  const error = { name: 'ClusterError', code: 'not_serializable', message };
+  return { is: 'completed', result: packValue(undefined, 'result'), error };
 }
 
 /** For an error with which the node has ended a job, or the loss of the session. */
@@ -54,18 +63,36 @@ export function outcomeOfError(error: ClusterError): Outcome {
 /** `usual`: the code if the error has none. */
 export function attemptError(error: unknown, usual?: string): AttemptError {
   const { name = 'Error', message, code = usual } = fieldsOf(error);
-  const stacks: string[] = [];
-  for (let each = error; isObject(each) && stacks.length <= maxCauses; each = fieldsOf(each).cause)
-    stacks.push(cut(fieldsOf(each).stack ?? fieldsOf(each).message, maxStack / 2));
+  const all = withCauses(error).map(fieldsOf);
+  const stacks = all.map((each) => cut(each.stack ?? each.message, Math.floor(maxStack / (all.length + 1))));
   return {
     name: cut(name, maxName),
-    message: cut(message, maxMessage),
+    message: cut(message === '' ? messageOf(error) : message, maxMessage),
     code: cut(code, maxName) || undefined,
     stack: cut(stacks.join('\nCaused by: '), maxStack) || undefined,
   };
 }
 
-function fieldsOf(error: unknown): Partial<Record<'name' | 'message' | 'code' | 'stack' | 'cause', unknown>> {
+/** The error, its causes, and the members of each `AggregateError` among them. */
+function withCauses(error: unknown): unknown[] {
+  const all: unknown[] = [error].filter(isObject);
+  for (const each of all) {
+    const { errors, cause } = fieldsOf(each);
+    all.push(
+      ...[errors, cause]
+        .flat()
+        .filter(isError)
+        .slice(0, maxCauses + 1 - all.length),
+    );
+  }
+  return all;
+}
+
+const isError = (value: unknown): value is object => isObject(value) && 'message' in value;
+
+function fieldsOf(
+  error: unknown,
+): Partial<Record<'name' | 'message' | 'code' | 'stack' | 'cause' | 'errors', unknown>> {
   return isObject(error) ? error : { message: error };
 }
 

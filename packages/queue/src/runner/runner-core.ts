@@ -2,6 +2,7 @@ import { backoffDelay } from '@muster/base';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
 import { Ahead } from './ahead.ts';
+import { refusedMs } from './outcomes.ts';
 
 export type RunnerEffect =
   /** Followed by `answered` or `failed`, at the latest after `timeout`. */
@@ -10,6 +11,7 @@ export type RunnerEffect =
   | { readonly do: 'deliver'; readonly ended: Ended }
   /** Followed by `ended`. */
   | { readonly do: 'start'; readonly start: Start }
+  | { readonly do: 'permit'; readonly fence: number }
   | { readonly do: 'kill'; readonly fence: number }
   /** The lease is over and the kill is not confirmed: nobody may keep the attempt's sessions alive any longer. */
   | { readonly do: 'abandon'; readonly fence: number };
@@ -19,12 +21,16 @@ export interface RunnerCoreOptions {
   readonly node: string;
   /** Milliseconds after the end of a lease at which attempts that still live are abandoned. */
   readonly confirmMs: number;
+  /** Whether its node holds attempts back until `permit`. */
+  readonly hasGate?: boolean | undefined;
 }
 
 /** An attempt whose end the queue has not confirmed. */
 interface Held {
   readonly id: string;
   state: 'running' | 'killing' | 'ended';
+  /** It cannot begin without `permit`. `ready`: it waits for nothing else. */
+  gate: 'waiting' | 'ready' | undefined;
   /** When it is abandoned. */
   giveUpAt: number;
 }
@@ -35,6 +41,7 @@ interface Sent {
   readonly wait: boolean;
   readonly ended: readonly Ended[];
   readonly progress: WorkMessage['progress'];
+  readonly ready: readonly number[];
   readonly hasDead: boolean;
   /** The queue has nothing left at this runner if it has read this message. */
   readonly isLast: boolean;
@@ -131,10 +138,19 @@ export class RunnerCore {
     if (value.length <= inlineBytes && this.#held.get(fence)?.state === 'running') this.#progress.set(fence, value);
   }
 
-  /** Nothing of the attempt runs any more. */
-  ended(fence: number, outcome: Outcome, now: number): void {
+  /** The node holds the attempt back. */
+  hold(fence: number, isReady: boolean): void {
     const held = this.#held.get(fence);
     if (held === undefined || held.state === 'ended') return;
+    this.#hasNews ||= isReady || held.gate === undefined;
+    held.gate = isReady ? 'ready' : 'waiting';
+  }
+
+  /** Nothing of the attempt runs any more. */
+  ended(fence: number, reported: Outcome, now: number): void {
+    const held = this.#held.get(fence);
+    if (held === undefined || held.state === 'ended') return;
+    const outcome = held.gate === undefined ? reported : beforeBeginning(reported);
     if (held.state === 'running') this.#running -= 1;
     this.#alive -= 1;
     if (outcome.is === 'completed') this.#ahead.count(now);
@@ -145,7 +161,7 @@ export class RunnerCore {
     (isLarge ? this.#large : this.#ended).push({ id: held.id, fence, outcome });
   }
 
-  answered(serial: number, { lease, start, kill, places }: WorkAnswer, now: number): void {
+  answered(serial: number, { lease, start, kill, places, begin }: WorkAnswer, now: number): void {
     const sent = this.#sent.get(serial);
     if (sent === undefined) return;
     this.#sent.delete(serial);
@@ -166,6 +182,15 @@ export class RunnerCore {
     for (const fence of kill)
       if (this.#ahead.drop(fence)) this.#hasNews = true;
       else this.#kill(fence, Infinity);
+    // A queue of an earlier build takes all claims for begun.
+    for (const fence of begin ?? sent.ready) this.#permit(fence);
+  }
+
+  #permit(fence: number): void {
+    const held = this.#held.get(fence);
+    if (held?.state !== 'running' || held.gate !== 'ready') return;
+    held.gate = undefined;
+    this.#effects.push({ do: 'permit', fence });
   }
 
   /** No answer will come, though the queue may have read the message. */
@@ -173,6 +198,8 @@ export class RunnerCore {
     const sent = this.#sent.get(serial);
     if (sent === undefined) return;
     this.#sent.delete(serial);
+    // They must not occupy executors while the queue is unavailable.
+    for (const [fence, { gate }] of this.#held) if (gate === 'ready') this.#kill(fence, Infinity);
     this.#ended = [...sent.ended, ...this.#ended];
     for (const [, fence, value] of sent.progress) if (!this.#progress.has(fence)) this.progressed(fence, value);
     this.#trouble = { since: this.#trouble?.since ?? now, why };
@@ -220,6 +247,8 @@ export class RunnerCore {
   /** Starts jobs as far as there is room. Those that cannot start soon go back. */
   #fillPlaces(now: number): void {
     const isServing = this.#leaveAt === undefined && this.#restUntil === undefined && this.#jobs.length > 0;
+    if (this.#leaveAt !== undefined)
+      for (const [fence, { gate }] of this.#held) if (gate !== undefined) this.#kill(fence, Infinity);
     if (!isServing || now >= Math.min(this.#lease.until, this.#ahead.until)) {
       if (this.#ahead.dropAll()) [this.#hasNews, this.#gaveBackAfter] = [true, this.#serial];
       return;
@@ -234,7 +263,8 @@ export class RunnerCore {
   #start(start: Start): void {
     if (this.#held.has(start.fence)) return;
     this.#alive += 1;
-    this.#held.set(start.fence, { id: start.id, state: 'running', giveUpAt: Infinity });
+    const gate = start.asks === true ? 'waiting' : undefined;
+    this.#held.set(start.fence, { id: start.id, gate, state: 'running', giveUpAt: Infinity });
     this.#running += 1;
     this.#effects.push({ do: 'start', start });
   }
@@ -284,26 +314,36 @@ export class RunnerCore {
     const serial = (this.#serial += 1);
     const ended = this.#takeEnds();
     const progress = now >= this.#progressAt ? this.#takeProgress(now) : [];
-    const reported = new Set(ended.map(({ fence }) => fence));
-    const [holds, killing]: [number[], number[]] = [[...this.#ahead.fences], []];
-    for (const [fence, { state }] of this.#held) {
-      if (reported.has(fence)) continue;
-      holds.push(fence);
-      if (state !== 'running') killing.push(fence);
-    }
+    const lists = this.#listsWithout(ended);
+    const { holds, ready } = lists;
     const isLeaving = this.#leaveAt !== undefined;
     const jobs = isLeaving || this.#restUntil !== undefined ? [] : this.#jobs;
     const isEmpty = holds.length === 0;
     // Without jobs that could end, nothing gathers behind a parked message.
-    const wait = this.#failures === 0 && (isLeaving ? !isEmpty && ended.length === 0 : isEmpty || ended.length === 0);
+    const mayWait = this.#failures === 0 && ready.length === 0;
+    const wait = mayWait && (isLeaving ? !isEmpty && ended.length === 0 : isEmpty || ended.length === 0);
     const [dead, isLast] = [this.#dead, isLeaving && isEmpty && settled === serial - 1];
-    this.#sent.set(serial, { at: now, wait, ended, progress, hasDead: dead !== undefined, isLast });
+    this.#sent.set(serial, { at: now, wait, ready, ended, progress, hasDead: dead !== undefined, isLast });
     this.#hasNews = this.#hasLeft = false;
     const { dying } = this;
     const ahead = this.#ahead.wanted(now);
-    const message = { runner, node, serial, settled, dying, jobs, ahead, holds, killing, ended, progress, dead, wait };
+    const message = { runner, node, serial, settled, dying, jobs, ahead, ...lists, ended, progress, dead, wait };
     const { ms } = this.#lease;
     this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + patienceOf(ms) });
+  }
+
+  #listsWithout(ended: readonly Ended[]): Pick<WorkMessage, 'holds' | 'killing' | 'waiting'> & Pick<Sent, 'ready'> {
+    const reported = new Set(ended.map(({ fence }) => fence));
+    const [holds, waiting] = [[...this.#ahead.fences], this.#ahead.asking];
+    const [killing, ready]: [number[], number[]] = [[], []];
+    for (const [fence, { state, gate }] of this.#held) {
+      if (reported.has(fence)) continue;
+      holds.push(fence);
+      if (gate !== undefined) waiting.push(fence);
+      if (state !== 'running') killing.push(fence);
+      else if (gate === 'ready') ready.push(fence);
+    }
+    return { holds, killing, ready, waiting: this.#options.hasGate === true ? waiting : undefined };
   }
 
   #takeEnds(): Ended[] {
@@ -330,6 +370,12 @@ export class RunnerCore {
   }
 }
 
+/** What has not begun can neither crash nor be interrupted. */
+function beforeBeginning(outcome: Outcome): Outcome {
+  if (outcome.is === 'interrupted') return { is: 'refused', ms: 0 };
+  return outcome.is === 'crashed' ? { is: 'refused', ms: refusedMs } : outcome;
+}
+
 /** The time for an answer that is not parked. The lease leaves room to find the queue on another node. */
 function patienceOf(lease: number): number {
   return Math.min(Math.max(lease / 4, 1_000), 15_000);
@@ -337,6 +383,6 @@ function patienceOf(lease: number): number {
 
 /** At most, in bytes. */
 function sizeOf(outcome: Outcome): number {
-  if (outcome.is === 'completed') return outcome.result.length;
-  return 'error' in outcome ? 3 * (outcome.error.message.length + (outcome.error.stack?.length ?? 0)) : 0;
+  const { message = '', stack = '' } = ('error' in outcome && outcome.error) || {};
+  return (outcome.is === 'completed' ? outcome.result.length : 0) + 3 * (message.length + stack.length);
 }

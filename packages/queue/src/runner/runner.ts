@@ -32,6 +32,8 @@ export interface RunnerPort {
     timeout: number,
   ): Promise<ReturnType<Handlers[Name]>>;
   run(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt;
+  /** Lets an attempt begin that its node holds back. Needed with `hasGate`. */
+  permit?(fence: number): void;
   /** `hasLeft` has become true. */
   left?(): void;
 }
@@ -80,6 +82,11 @@ export class Runner {
     this.#stepSoon();
   }
 
+  hold(fence: number, isReady: boolean): void {
+    this.#core.hold(fence, isReady);
+    this.#stepSoon();
+  }
+
   bury(runners: readonly string[]): void {
     this.#core.bury(runners);
     this.#stepSoon();
@@ -121,6 +128,7 @@ export class Runner {
     if (effect.do === 'start') this.#start(effect.start);
     else if (effect.do === 'send') void this.#send(effect);
     else if (effect.do === 'deliver') void this.#deliver(effect);
+    else if (effect.do === 'permit') this.#port.permit?.(effect.fence);
     else this.#attempts.get(effect.fence)?.[effect.do]();
   }
 

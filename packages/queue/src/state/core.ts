@@ -1,12 +1,13 @@
 import { backoffDelay, type Entropy } from '@muster/base';
 import { inlineBytes, messageBytes } from '../protocol.ts';
-import type { AddAnswer, AddMessage, AttemptError, Ended, NewJob, Outcome, Refusal } from '../protocol.ts';
+import type { AddAnswer, AddMessage, AttemptError, Ended, JobState, NewJob, Outcome, Refusal } from '../protocol.ts';
 import type { Fact, Finished } from './facts.ts';
 import { bytesOf, isDelayed, isTimed, isTimedByCrash, lifeOf, type Job } from './job.ts';
 import { Lineup } from './lineup.ts';
-import { dueOf } from './schedules.ts';
-import type { Keeping, Schedule, Settings } from './settings.ts';
+import { Scheduler } from './scheduler.ts';
+import type { Keeping, Settings } from './settings.ts';
 import type { Shelf, Table } from './table.ts';
+import { stateOf } from './views.ts';
 
 /** A runner that asks for jobs. `jobs` gets them. */
 export interface Taker {
@@ -16,9 +17,15 @@ export interface Taker {
   readonly jobs: Job[];
   /** How many it takes beyond those that it has room for. */
   ahead: number;
+  /** Whether its node can hold a job back until the queue lets it begin. */
+  readonly hasGate: boolean;
 }
 
 const defaultPriority = 128;
+/** For so long, a claim that has not begun keeps other nodes from its share of the rate. */
+const reservedMs = 1_000;
+/** Between two searches for jobs that no node has, and that others wait behind. */
+const orphansMs = 10_000;
 const hourMs = 3_600_000;
 /** Whatever `keep` says, a finished job stays for so long, so that whoever has added it can still get its result. */
 const minKeptMs = 5_000;
@@ -26,8 +33,6 @@ const minKeptMs = 5_000;
 const maxKeptBytes = 256 * 2 ** 20;
 /** Finished jobs that one look removes. */
 const maxRemoved = 50_000;
-/** A schedule that is no longer declared is remembered for so long: in a rollout, old and new code take turns. */
-const forgetScheduleMs = 7 * 24 * hourMs;
 
 /**
  * The decisions of a queue about its jobs. Each becomes a fact, which changes the table at once and must be in the log before anybody hears of it.
@@ -40,12 +45,14 @@ export class Core {
   /** Not yet handed to the log. */
   facts: Fact[] = [];
   /** Told the id of each job that has changed. */
-  onChange: (id: string) => void = () => undefined;
+  onChange: (id: string, isProgress?: boolean) => void = () => undefined;
+  /** Whether a runner has a job of this name. */
+  isOffered: (name: string) => boolean = () => false;
   readonly #entropy: Entropy;
   readonly #ownNames: ReadonlySet<string>;
   readonly #minFence: number;
-  /** When each schedule is due. Infinity: never again. */
-  readonly dueAt: Map<string, number> = new Map();
+  #orphansAt: number;
+  readonly scheduler: Scheduler;
 
   /** `names`: the jobs of the module that declares the queue. */
   constructor(
@@ -56,11 +63,12 @@ export class Core {
     this.table = table;
     this.settings = settings;
     this.#entropy = own.entropy;
-    this.#ownNames = new Set(own.names);
+    this.#ownNames = new Set([...own.names, ...settings.renamedJobs.keys()]);
+    this.#orphansAt = own.now + orphansMs;
     this.#minFence = own.minFence ?? 0;
     this.lineup = new Lineup(settings.perKey.concurrency, table.keyStarts);
     this.#lineUpAll(own.now);
-    this.#declare(own.now);
+    this.scheduler = new Scheduler(this, own.now);
   }
 
   /** The table has jobs in the order of their adding. Timed ones begin as delayed, and join the others where they came due. */
@@ -81,8 +89,8 @@ export class Core {
 
   /** When `advance` or `hand` may have something new to do. */
   nextAt(now: number): number {
-    const rateAt = this.table.starts.freeAt('');
-    const times = [this.lineup.nextAt, rateAt > now ? rateAt : Infinity, ...this.dueAt.values()];
+    const { starts, gated } = this.table;
+    const times = [this.lineup.nextAt, starts.freeAt(''), starts.freeAt('', gated.size), this.scheduler.nextAt];
     return Math.min(...times.filter((at) => at > now));
   }
 
@@ -96,7 +104,7 @@ export class Core {
     // Nobody waits for the answer to an earlier message any more.
     if (last !== undefined && serial <= last.serial) return serial === last.serial ? last.answer : [];
     const answer = jobs.flatMap((job, index) => {
-      const instead = this.#refuseName(job) ?? this.addOne(job, now);
+      const instead = this.refuseName(job) ?? this.addOne(job, now);
       return instead === undefined ? [] : [[index, instead] as const];
     });
     this.record(['answered', sender, serial, answer]);
@@ -108,7 +116,7 @@ export class Core {
     const { table } = this;
     if (table.find(job.id) !== undefined) return undefined;
     const { name, second = 'drop', ms = 0 } = job.unique ?? {};
-    const other = name === undefined ? undefined : table.uniques.get(name)?.at(-1);
+    const other = this.#rivalOf(job);
     const reserved = name === undefined || second !== 'drop' ? undefined : table.reserved.get(name);
     if (reserved !== undefined && reserved.until > now) return reserved.id;
     const isBehind = other === undefined || (second !== 'drop' && other.life?.run !== undefined);
@@ -125,7 +133,31 @@ export class Core {
     if (name !== undefined && ms > 0) this.record(['reserve', name, id, now + ms]);
     this.#lineUp(table.open.get(id) as Job, now);
     this.onChange(id);
+    this.#passOrphans(name, now);
     return isBehind ? undefined : id;
+  }
+
+  /** The open job that may stand for this one. */
+  #rivalOf({ job, unique }: NewJob): Job | undefined {
+    const others = unique && this.table.uniques.get(unique.name);
+    return others?.findLast(({ name, life }) => name === job || life?.run !== undefined || !this.isOrphan(name));
+  }
+
+  /** Whether no node has a job of this name any more. */
+  isOrphan(name: string): boolean {
+    return !this.#ownNames.has(name) && !this.isOffered(name);
+  }
+
+  /** Jobs that no node has go behind the others of their unique name, which they would block for ever. */
+  #passOrphans(unique: string | undefined, now: number): void {
+    const jobs = unique === undefined ? undefined : this.table.uniques.get(unique);
+    const next = jobs?.find(({ name, life }) => life?.run !== undefined || !this.isOrphan(name));
+    if (jobs === undefined || next === undefined || next === jobs[0]) return;
+    for (const job of jobs.slice(0, jobs.indexOf(next))) {
+      this.lineup.remove(job);
+      this.record(['retry', job.id, job.runAt]);
+    }
+    this.#lineUp(next, now, true);
   }
 
   /** Keeps a job that will not run, for somebody who knows its id and has heard no other answer. */
@@ -133,9 +165,10 @@ export class Core {
     if (this.table.find(id) !== undefined) return;
     this.record(['add', id, job, key, defaultPriority, now, now, args, undefined, undefined]);
     this.record(['finish', id, now, state, error]);
+    this.onChange(id);
   }
 
-  #refuseName({ job }: NewJob): Refusal | undefined {
+  refuseName({ job }: Pick<NewJob, 'job'>): Refusal | undefined {
     if (this.#ownNames.has(job) || this.table.names.has(job)) return undefined;
     const names = [...new Set([...this.#ownNames, ...this.table.names])];
     return { refused: 'unknown_job', detail: `"${job}"; they have ${names.slice(0, 20).join(', ') || 'none'}` };
@@ -169,7 +202,7 @@ export class Core {
     for (let hungry = takers; hungry.length > 0;) {
       hungry = hungry.toSorted((a, b) => loadOf(a) - loadOf(b));
       hungry = hungry.filter((taker) => {
-        const hasRoom = table.running < settings.concurrency && table.starts.freeAt('') <= now && bytes < messageBytes;
+        const hasRoom = table.running < settings.concurrency && this.isRateFree(taker, now) && bytes < messageBytes;
         const job = hasRoom ? this.nextFor(taker) : undefined;
         if (job === undefined) return false;
         this.#start(job, taker, now);
@@ -179,34 +212,45 @@ export class Core {
     }
   }
 
+  /** Whether the rate allows this runner a further claim. */
+  isRateFree({ runner }: Taker, now: number): boolean {
+    if (this.settings.rate === undefined) return true;
+    let pending = 0;
+    for (const { life } of this.table.gated)
+      if (life?.run?.runner === runner || now - (life?.attempts.at(-1)?.startedAt ?? 0) < reservedMs) pending += 1;
+    return this.table.starts.freeAt('', pending) <= now;
+  }
+
   /** The job that a runner would get now, whatever the limits of the whole queue say. */
   nextFor({ runner, names, ahead }: Taker): Job | undefined {
     const { perNode } = this.settings;
     const load = this.table.leases.get(runner)?.jobs.size ?? 0;
     const job = load < perNode + ahead ? this.lineup.next(names) : undefined;
-    return job !== undefined && (load < perNode || this.#mayWaitAtRunner(job)) ? job : undefined;
+    if (job === undefined || load < perNode) return job;
+    // While it waits at the runner, it would count for the limits.
+    return this.settings.concurrency === Infinity && !this.#mustAsk(job) ? job : undefined;
   }
 
-  /** It would count for the limits meanwhile, and among the crashed ones if the node died. That must cost nobody a place, nor it its last try. */
-  #mayWaitAtRunner({ key, life, retrying }: Job): boolean {
-    const { concurrency, rate, perKey, crashes } = this.settings;
-    if (concurrency !== Infinity || rate !== undefined || (key !== undefined && perKey.rate !== undefined))
-      return false;
-    return (life?.crashes ?? 0) === 0 && (retrying?.crashes ?? crashes) > 1;
+  /** Whether the log must say exactly if and when the job has begun: for a rate, or because a crash could be its last. */
+  #mustAsk({ key, life, retrying }: Job): boolean {
+    const { rate, perKey, crashes } = this.settings;
+    if (rate !== undefined || (key !== undefined && perKey.rate !== undefined)) return true;
+    return (life?.crashes ?? 0) > 0 || (retrying?.crashes ?? crashes) === 1;
   }
 
-  #start(job: Job, { runner, serial, jobs }: Taker, now: number): void {
+  #start(job: Job, { runner, serial, jobs, hasGate }: Taker, now: number): void {
+    const isGated = hasGate && this.#mustAsk(job);
     if (this.table.fence < this.#minFence) this.record(['fence', this.#minFence]);
-    const fact: Fact = ['start', runner, serial, now, [job.id]];
+    const fact: Fact = ['start', runner, serial, now, [job.id], isGated];
     const last = this.facts.at(-1);
     this.table.apply(fact);
     // One fact for all that a runner gets together keeps the log short.
-    if (last?.[0] === 'start' && last[1] === runner && last[2] === serial && last[3] === now)
+    if (last?.[0] === 'start' && last[1] === runner && last[2] === serial && last[3] === now && last[5] === isGated)
       (last[4] as string[]).push(job.id);
     else this.facts.push(fact);
     this.lineup.started(job, now);
     jobs.push(job);
-    this.onChange(job.id);
+    if (!isGated) this.onChange(job.id);
   }
 
   /** Ends an attempt that is dead. The end of any but the running one is ignored. */
@@ -279,47 +323,31 @@ export class Core {
     return true;
   }
 
-  /** Adds the jobs of schedules that are due. */
+  /** Removes a job that has this state. Returns whether it is gone. */
+  removeIf(id: string, state: JobState, now: number): boolean {
+    const job = this.table.find(id);
+    if (job !== undefined && stateOf(job, now) !== state) return false;
+    this.cancel(id, now);
+    const run = job?.life?.run;
+    // Its gate is closed, so nothing of it runs. Its runner hears that the queue has given it up.
+    if (run?.gate === 'closed') this.end({ id, fence: run.fence, outcome: { is: 'refused', ms: 0 } }, now);
+    return this.remove(id);
+  }
+
+  /** Ends the delay of a job, if that still lasts until `runAt`. */
+  runNow(id: string, runAt: number, now: number): void {
+    const job = this.table.open.get(id);
+    if (job?.runAt !== runAt || stateOf(job, now) !== 'delayed') return;
+    this.lineup.remove(job);
+    this.record(['retry', id, now, true]);
+    this.#lineUp(job, now);
+    this.onChange(id);
+  }
+
+  /** Lines up the jobs that have come due, also those of schedules. */
   advance(now: number): void {
     this.lineup.advance(now);
-    const due = [...this.settings.schedules].filter(([name]) => (this.dueAt.get(name) ?? Infinity) <= now);
-    this.#fire(due, now);
-  }
-
-  #declare(now: number): void {
-    const { schedules } = this.settings;
-    for (const [name, { last }] of this.table.schedules)
-      if (!schedules.has(name) && last < now - forgetScheduleMs) this.record(['schedule', name, undefined, 0]);
-    for (const [name, { form, next }] of schedules) {
-      const known = this.table.schedules.get(name);
-      // New times owe nothing for the past.
-      const last = known?.form === form ? known.last : Math.max(now, known?.last ?? 0);
-      if (known?.form !== form) this.record(['schedule', name, form, last]);
-      this.dueAt.set(name, next(last) ?? Infinity);
-    }
-  }
-
-  /** Adds the jobs of all these schedules in the order of their times. */
-  #fire(schedules: readonly (readonly [string, Schedule])[], now: number): void {
-    const owing = schedules.map(([name, schedule]) => {
-      const before = this.table.schedules.get(name)?.last ?? now;
-      return { name, schedule, before, due: dueOf(schedule, before, now), added: 0 };
-    });
-    const owed = owing.flatMap((one) => one.due.times.map((at, index) => ({ one, at, index })));
-    for (const { one, at, index } of owed.toSorted((a, b) => a.at - b.at)) {
-      const { name, schedule, due } = one;
-      // What a full queue refuses stays due, with all later times of its schedule.
-      if (index > one.added || typeof this.addOne({ ...schedule.job, id: `${name}@${at}` }, now, at) === 'object')
-        continue;
-      one.added += 1;
-      // Its next time may be before those of the others.
-      if (due.hasMore && at === due.last) break;
-    }
-    for (const { name, schedule, before, due, added } of owing) {
-      const last = added === due.times.length ? due.last : (due.times[added - 1] ?? before);
-      if (last !== before) this.record(['schedule', name, schedule.form, last]);
-      this.dueAt.set(name, schedule.next(last) ?? Infinity);
-    }
+    this.scheduler.advance(now);
   }
 
   /** Removes the finished jobs that are too old or too many, and forgets what no longer matters. */
@@ -330,6 +358,12 @@ export class Core {
       ...surplusOf(table.failed, settings.keep.failed, now),
     ];
     if (ids.length > 0) this.record(['remove', ids]);
+    if (now >= this.#orphansAt) {
+      this.#orphansAt = now + orphansMs;
+      const hasOrphans = [...table.names].some((name) => this.isOrphan(name));
+      const shared = hasOrphans ? [...table.uniques.values()].filter(({ length }) => length > 1) : [];
+      for (const [first] of shared) this.#passOrphans(first?.unique, now);
+    }
     table.keyStarts.forgetOld(now);
     // From the front, and those that still count go to the back: so each look is short, and all get their turn.
     let left = Math.min(table.reserved.size, maxRemoved / 10);

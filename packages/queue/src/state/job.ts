@@ -21,6 +21,8 @@ export interface Run {
   readonly serial: number;
   readonly fence: number;
   isCancelled: boolean;
+  /** `closed`: it has not begun, and will not without a permission. `open`: it has got that. Undefined: it needs none. */
+  gate?: 'closed' | 'open';
 }
 
 /** What has become of a job. One that only waits has none. */

@@ -148,6 +148,11 @@ export class Lineup {
     }
   }
 
+  /** The starts of its key have changed. */
+  review(job: Job, now: number): void {
+    this.#review(this.#keyOf(job, now), now);
+  }
+
   ended(job: Job, now: number): void {
     const key = this.#keyOf(job, now);
     key.running -= 1;
@@ -178,7 +183,7 @@ export class Lineup {
     const { name } = key;
     if (name === undefined) return;
     const until = this.#starts.freeAt(name);
-    if (until > now && !this.#rests.has(name)) {
+    if (until > now && until < Infinity && !this.#rests.has(name)) {
       this.#rests.add(name);
       this.#resting.push({ until, key: name });
     }

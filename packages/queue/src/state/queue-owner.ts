@@ -3,6 +3,8 @@ import type {
   AddAnswer,
   AddMessage,
   Ended,
+  EventsPage,
+  EventsQuestion,
   NewJob,
   PackedInfo,
   Question,
@@ -14,11 +16,12 @@ import type {
 } from '../protocol.ts';
 import { Core } from './core.ts';
 import type { Fact } from './facts.ts';
-import { isDelayed, type Job } from './job.ts';
+import { Feed } from './feed.ts';
+import { isDelayed, waitsSince, type Job } from './job.ts';
 import { Runners, type Asking, type Now } from './runners.ts';
 import type { Settings } from './settings.ts';
 import type { Table } from './table.ts';
-import { infoOf, pageOf, versionOf, type Progress } from './views.ts';
+import { finishedOf, infoOf, pageOf, versionOf, type Progress } from './views.ts';
 
 /** The surroundings of a queue: those of its actor, or of a simulation. */
 export interface QueueOwnerPort {
@@ -45,13 +48,16 @@ interface Parked<Answer> {
 }
 
 type Poll = Parked<WorkAnswer> & { readonly asking: Asking };
+type Reader = Parked<EventsPage> & { question: EventsQuestion };
 type Watcher = Parked<PackedInfo | undefined> & WatchMessage;
 
 /** How often the queue looks at leases, old jobs and parked messages. */
 const tickMs = 100;
 /** A watcher then asks again, so that a node that drains need not wait for longer. */
 const watchMs = 5_000;
-const nothing: WorkAnswer = { lease: undefined, start: [], kill: [] };
+/** Events are kept for so long after somebody has asked for them. */
+const feedMs = 60_000;
+const nothing: WorkAnswer = { lease: undefined, start: [], begin: [], kill: [] };
 
 /** One life of a queue. It takes messages to the core, its facts to the log, and answers those who wait. */
 export class QueueOwner {
@@ -61,6 +67,9 @@ export class QueueOwner {
   readonly #polls: Map<string, Poll> = new Map();
   readonly #watchers: Map<string, Set<Watcher>> = new Map();
   readonly #changed: Set<string> = new Set();
+  readonly #readers: Set<Reader> = new Set();
+  #feed: Feed | undefined;
+  #feedUntil = -Infinity;
   #planned: { readonly at: number; readonly timer: Timer } | undefined;
   #tickedAt = -Infinity;
 
@@ -70,7 +79,10 @@ export class QueueOwner {
     this.#port = port;
     const { entropy, names, minFence } = port;
     this.#core = new Core(table, settings, { entropy, names, minFence, now: now.wall });
-    this.#core.onChange = (id) => void (this.#watchers.has(id) && this.#changed.add(id));
+    this.#core.onChange = (id, isProgress = false) => {
+      if (this.#watchers.has(id)) this.#changed.add(id);
+      if (!isProgress) this.#feed?.add(id, port.now().wall);
+    };
     // Lining up a million jobs takes a while, in which no runner could be heard.
     this.#runners = new Runners(this.#core, port.now());
     this.#settle(now);
@@ -125,7 +137,8 @@ export class QueueOwner {
     if (this.inboxTaken.length > 0) this.note(['inbox', []]);
   }
 
-  ask(question: Question): unknown {
+  ask(question: Question, signal?: AbortSignal): unknown {
+    if (question.op === 'events') return this.#events(question, signal);
     const core = this.#core;
     return this.#change((now) => {
       switch (question.op) {
@@ -138,7 +151,18 @@ export class QueueOwner {
           return core.remove(question.id);
         case 'retry':
           return question.jobs.forEach(([id, endedAt]) => core.retry(id, endedAt, now.wall));
+        case 'remove-all':
+          return question.ids.filter((id) => core.removeIf(id, question.state, now.wall)).length;
+        case 'run-now':
+          return core.runNow(question.id, question.runAt, now.wall);
+        case 'schedule': {
+          const { name, spec } = question;
+          return (spec && core.refuseName(spec.job)) ?? core.scheduler.set(name, spec, now.wall);
+        }
+        case 'finished':
+          return finishedOf(core.table, question.ids, now.wall);
         case 'pause':
+          core.advance(now.wall); // Schedules treat the times up to now as before.
           return core.record(['pause', question.isPaused]);
         case 'stats':
           return this.stats(now);
@@ -150,14 +174,41 @@ export class QueueOwner {
     });
   }
 
+  #events(question: EventsQuestion, signal: AbortSignal | undefined): Promise<EventsPage> {
+    const now = this.#port.now();
+    const feed = (this.#feed ??= new Feed(Buffer.from(this.#port.entropy.bytes(8)).toString('hex'), this.#core.table));
+    this.#feedUntil = now.monotonic + feedMs;
+    return parked(signal, (resolve) => {
+      const reader: Reader = { question, resolve, until: now.monotonic + Math.min(question.ms, watchMs) };
+      this.#readers.add(reader);
+      this.#serveReader(reader, now);
+      return () => this.#readers.delete(reader) && resolve(feed.read(reader.question, now.wall));
+    });
+  }
+
+  #serveReader(reader: Reader, { wall, monotonic }: Now): void {
+    const page = (this.#feed as Feed).read(reader.question, wall);
+    reader.question = { ...reader.question, after: page.next };
+    if (page.jobs.length === 0 && page.finished?.length === 0 && reader.until > monotonic) return;
+    this.#readers.delete(reader);
+    reader.resolve(page);
+  }
+
+  /** The names of jobs that are due, and that no node has any more. */
+  get orphans(): string[] {
+    return this.#core.lineup.names.filter((name) => this.#core.isOrphan(name));
+  }
+
   stats(now: Now = this.#port.now()): QueueStats {
-    const { table, lineup, settings, dueAt } = this.#core;
-    const { open, completed, failed, running, cancelled, isPaused } = table;
+    const { table, lineup, scheduler } = this.#core;
+    const { open, completed, failed, gated, cancelled, isPaused } = table;
+    const running = table.running - gated.size;
+    const runningAt = (runner: string): number =>
+      [...(table.leases.get(runner)?.jobs.values() ?? [])].filter((job) => !gated.has(job)).length;
     const present = this.#runners.present(now);
     // A node that has just restarted has two runners here.
     const nodes = new Map<string, number>();
-    for (const { runner, node } of present)
-      nodes.set(node, (nodes.get(node) ?? 0) + (table.leases.get(runner)?.jobs.size ?? 0));
+    for (const { runner, node } of present) nodes.set(node, (nodes.get(node) ?? 0) + runningAt(runner));
     let { delayed } = lineup;
     // Those behind another of their unique name are not in the lineup.
     for (const jobs of table.uniques.values())
@@ -170,12 +221,15 @@ export class QueueOwner {
       failed: failed.size,
       cancelled,
       isPaused,
-      oldest: Math.max(0, now.wall - lineup.oldest),
+      oldest: Math.max(
+        0,
+        now.wall - [...gated].reduce((since, job) => Math.min(since, waitsSince(job)), lineup.oldest),
+      ),
       bytes: open.bytes + completed.bytes + failed.bytes,
       nodes: Array.from(nodes, ([node, count]) => ({ node, running: count })),
       unserved: lineup.names.filter((name) => !present.some(({ names }) => names.has(name))),
-      schedules: Array.from(settings.schedules, ([name, { job }]) => {
-        const at = dueAt.get(name);
+      schedules: Array.from(scheduler.all, ([name, { job }]) => {
+        const at = scheduler.dueAt.get(name);
         return { name, job: job.job, nextAt: at === Infinity ? undefined : at };
       }),
     };
@@ -185,7 +239,7 @@ export class QueueOwner {
   get isHeldBack(): boolean {
     const { table, lineup, settings } = this.#core;
     const isResting = table.starts.freeAt('') > this.#port.now().wall;
-    return isResting || table.running >= settings.concurrency || lineup.names.length === 0;
+    return isResting || table.running >= settings.concurrency || lineup.names.length + table.gated.size === 0;
   }
 
   /** `signal`: the runner no longer waits. */
@@ -270,6 +324,8 @@ export class QueueOwner {
     for (const id of this.#changed)
       for (const watcher of this.#watchers.get(id) ?? []) if (this.#isOver(watcher, now)) this.#release(watcher, now);
     this.#changed.clear();
+    for (const reader of this.#readers) this.#serveReader(reader, now);
+    if (now.monotonic > this.#feedUntil) this.#feed = undefined;
     this.#plan(now);
   }
 

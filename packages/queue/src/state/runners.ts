@@ -1,7 +1,8 @@
 import type { AttemptError, Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { parkMsOf } from '../protocol.ts';
 import type { Core, Taker } from './core.ts';
-import { lifeOf, type Job } from './job.ts';
+import type { Gates } from './facts.ts';
+import { lifeOf, type Job, type Run } from './job.ts';
 import { inline } from './views.ts';
 
 /** A moment on both clocks: leases go by the monotonic one, and all else by the time since the epoch. */
@@ -17,7 +18,11 @@ interface Heard {
   renewedAt: number;
   serial: number;
   readonly node: string;
+  /** The jobs that it takes now, and the same with their earlier names. */
+  jobs: readonly string[];
   names: ReadonlySet<string>;
+  /** The last `names` that were not empty. */
+  offered?: ReadonlySet<string>;
 }
 
 /** A message of a runner that has not been answered. */
@@ -46,8 +51,9 @@ export class Runners {
 
   constructor(core: Core, { monotonic }: Now) {
     this.#core = core;
+    core.isOffered = (name) => [...this.#heard.values()].some(({ offered }) => offered?.has(name));
     for (const [runner, { node }] of core.table.leases)
-      this.#heard.set(runner, { at: monotonic, renewedAt: -Infinity, serial: 0, node, names: new Set() });
+      this.#heard.set(runner, { at: monotonic, renewedAt: -Infinity, serial: 0, node, jobs: [], names: new Set() });
   }
 
   /** How long a message may stay unanswered. */
@@ -68,11 +74,18 @@ export class Runners {
     const core = this.#core;
     const { runner, node, serial, jobs } = message;
     for (const ended of message.ended) core.end(ended, now.wall);
-    const heard = this.#heard.get(runner) ?? { at: 0, renewedAt: -Infinity, serial: 0, node, names: new Set() };
+    const heard = this.#heard.get(runner) ?? {
+      at: 0,
+      renewedAt: -Infinity,
+      serial: 0,
+      node,
+      jobs: [],
+      names: new Set(),
+    };
     if (serial <= heard.serial) return undefined;
     this.#heard.set(runner, heard);
     [heard.at, heard.serial] = [now.monotonic, serial];
-    if (jobs.length !== heard.names.size || jobs.some((name) => !heard.names.has(name))) this.#learn(heard, jobs);
+    if (jobs.length !== heard.jobs.length || jobs.some((name, at) => name !== heard.jobs[at])) this.#learn(heard, jobs);
     this.#takeBackUnheard(message, now);
     for (const dead of message.dead ?? [])
       if (dead !== runner) this.#giveUp(dead, 'or its runner of the queues has restarted', now);
@@ -83,10 +96,12 @@ export class Runners {
       names: heard.names,
       jobs: [],
       ahead: 0,
+      hasGate: message.waiting !== undefined,
       message,
       at: heard.at,
       isRenewed: false,
     };
+    this.#moveGates(asking, now.wall);
     const holds = (core.table.leases.get(runner)?.jobs.size ?? 0) > 0;
     // When the log is written anyway, a renewal costs nothing.
     if (holds && (core.facts.length > 0 || now.monotonic - heard.renewedAt >= this.parkMs / 2)) this.#renew(asking);
@@ -94,7 +109,9 @@ export class Runners {
   }
 
   #learn(heard: Heard, names: readonly string[]): void {
-    heard.names = new Set(names);
+    const renamed = [...this.#core.settings.renamedJobs].filter(([, name]) => names.includes(name));
+    [heard.jobs, heard.names] = [names, new Set([...names, ...renamed.map(([earlier]) => earlier)])];
+    if (names.length > 0) heard.offered = heard.names;
     const unknown = names.filter((name) => !this.#core.table.names.has(name));
     if (unknown.length > 0) this.#core.record(['names', unknown]);
   }
@@ -114,13 +131,63 @@ export class Runners {
     const run = this.#core.table.open.get(id)?.life?.run;
     if (run?.fence !== fence) return;
     this.progress.set(run, { value, version: `${fence}.${serial}` });
-    this.#core.onChange(id);
+    this.#core.onChange(id, true);
   }
 
-  #renew(asking: Asking): void {
-    if (asking.isRenewed) return;
+  /** Records which attempts wait at their node, and lets those begin that may. */
+  #moveGates(asking: Asking, now: number): void {
+    const { table, lineup } = this.#core;
+    const { waiting = [], ready = [], holds } = asking.message;
+    const jobs = table.leases.get(asking.runner)?.jobs;
+    if (jobs === undefined || waiting.length + table.gated.size === 0) return;
+    const runOf = (fence: number): Run | undefined => jobs.get(fence)?.life?.run;
+    const record = (closed: number[], opened: number[]): void => {
+      if (closed.length + opened.length > 0) this.#renew(asking, [now, closed, opened]);
+      for (const job of [...closed, ...opened].flatMap((fence) => jobs.get(fence) ?? [])) {
+        lineup.review(job, now);
+        this.#core.onChange(job.id);
+      }
+    };
+    const waits = new Set(waiting);
+    record(
+      waiting.filter((fence) => jobs.has(fence) && runOf(fence)?.gate === undefined),
+      // A life of an earlier build has let these begin.
+      holds.filter((fence) => runOf(fence)?.gate === 'closed' && !waits.has(fence)),
+    );
+    const recalled = new Set(this.#recallsOf(asking));
+    const wanted = ready.filter(
+      (fence) => runOf(fence)?.gate === 'closed' && !runOf(fence)?.isCancelled && !recalled.has(fence),
+    );
+    record(
+      [],
+      wanted.filter((_, before) => table.starts.freeAt('', before) <= now),
+    );
+  }
+
+  /** The attempts that have not begun and must go back: for a pause, or because a job of a higher priority waits behind them. */
+  #recallsOf({ runner, names, message: { waiting = [] } }: Asking): number[] {
+    if (waiting.length === 0) return [];
+    const { table, lineup } = this.#core;
+    let highest = table.isPaused ? Infinity : (lineup.next(names)?.priority ?? 0);
+    return waiting
+      .toSorted((a, b) => b - a)
+      .filter((fence) => {
+        const job = table.leases.get(runner)?.jobs.get(fence);
+        if (job === undefined || !table.gated.has(job)) return false;
+        highest = Math.max(highest, job.priority);
+        return job.priority < highest;
+      });
+  }
+
+  #mayBegin(runner: string, fence: number): boolean {
+    return this.#core.table.leases.get(runner)?.jobs.get(fence)?.life?.run?.gate === 'open';
+  }
+
+  #renew(asking: Asking, gates?: Gates): void {
+    if (asking.isRenewed && gates === undefined) return;
     const { runner, node, dying } = asking.message;
-    this.#core.record(['lease', runner, node, Math.ceil((this.#core.settings.lease + dying) * drift)]);
+    const lease = ['lease', runner, node, Math.ceil((this.#core.settings.lease + dying) * drift)] as const;
+    this.#core.record(gates === undefined ? lease : [...lease, gates]);
     asking.isRenewed = true;
     const heard = this.#heard.get(runner);
     if (heard !== undefined) heard.renewedAt = heard.at;
@@ -136,34 +203,39 @@ export class Runners {
     const takers = [...all].filter((asking) => {
       const age = monotonic - asking.at;
       asking.ahead = age <= aheadMs ? (asking.message.ahead ?? 0) : 0;
-      return age <= 2 * this.parkMs && this.#heard.has(asking.runner) && this.#core.nextFor(asking) !== undefined;
+      const isPresent = age <= 2 * this.parkMs && this.#heard.has(asking.runner);
+      return isPresent && this.#core.isRateFree(asking, wall) && this.#core.nextFor(asking) !== undefined;
     });
     for (const asking of takers) this.#renew(asking);
     this.#core.hand(takers, wall);
   }
 
   /** The attempts that a runner must kill, and is not killing yet. */
-  killsOf({ runner, message: { holds, killing } }: Asking): number[] {
+  killsOf(asking: Asking): number[] {
+    const { runner, holds, killing, ready = [] } = asking.message;
     const jobs = this.#core.table.leases.get(runner)?.jobs;
     const kills = holds.filter((fence) => jobs?.has(fence) !== true);
     for (const [fence, { life }] of jobs ?? []) if (life?.run?.isCancelled === true) kills.push(fence);
+    kills.push(...this.#recallsOf(asking), ...ready.filter((fence) => !this.#mayBegin(runner, fence)));
     return kills.filter((fence) => !killing.includes(fence));
   }
 
   answerOf(asking: Asking): WorkAnswer {
     const { lease, perNode: places } = this.#core.settings;
-    const start = asking.jobs.map((job) => this.#startOf(job));
-    return { lease: asking.isRenewed ? lease : undefined, start, places, kill: this.killsOf(asking) };
+    const start = asking.jobs.map((job) => this.#startOf(job, asking));
+    const begin = asking.message.ready?.filter((fence) => this.#mayBegin(asking.runner, fence));
+    return { lease: asking.isRenewed ? lease : undefined, start, begin, places, kill: this.killsOf(asking) };
   }
 
-  #startOf(job: Job): Start {
+  #startOf(job: Job, { hasGate, message }: Asking): Start {
     const { id, name, key, addedAt, args, retrying } = job;
     const { run, failures, crashes } = lifeOf(job);
     const { settings } = this.#core;
+    const renamed = settings.renamedJobs.get(name);
     const timeout = retrying?.timeout ?? settings.timeout;
     return {
       id,
-      job: name,
+      job: renamed !== undefined && message.jobs.includes(renamed) ? renamed : name,
       key,
       addedAt,
       args: inline(args),
@@ -172,6 +244,7 @@ export class Runners {
       attempts: retrying?.attempts ?? settings.attempts,
       timeout: timeout === Infinity ? undefined : timeout,
       alone: crashes > 0,
+      asks: hasGate ? run?.gate === 'closed' : undefined,
     };
   }
 
@@ -188,8 +261,10 @@ export class Runners {
     const lease = this.#core.table.leases.get(runner);
     if (lease === undefined) return;
     const error: AttemptError = { name: 'ClusterError', code: 'down', message: `The node ${lease.node} ${why}.` };
-    const outcome: Outcome = { is: 'crashed', error };
-    for (const [fence, { id }] of [...lease.jobs].toReversed()) this.#core.end({ id, fence, outcome }, wall);
+    for (const [fence, { id, life }] of [...lease.jobs].toReversed()) {
+      const outcome: Outcome = life?.run?.gate === 'closed' ? { is: 'refused', ms: 0 } : { is: 'crashed', error };
+      this.#core.end({ id, fence, outcome }, wall);
+    }
     this.#core.record(['left', runner]);
   }
 }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { settingsOf, type ScheduleOptions } from '../actor/declaration.ts';
+import { settingsOf } from '../actor/declaration.ts';
+import type { ScheduleOptions } from '../schedule-options.ts';
 import { Bench, sources } from '../../test/bench.ts';
 
 const hour = 3_600_000;
@@ -102,6 +103,54 @@ describe('A schedule', () => {
     ]);
     away(bench, 48 * hour, {});
     expect(timesOf(bench)).toEqual([]);
+  });
+
+  it.each([
+    ['add', 3],
+    ['skip', 1],
+  ] as const)('with whilePaused: %s has %i jobs an hour after a pause of two', async (whilePaused, count) => {
+    const bench = new Bench(declared({ every: hour, missed: 'all', whilePaused }));
+    await bench.queue.pause();
+    away(bench, 2.5 * hour);
+    await bench.queue.resume();
+    away(bench, hour);
+    expect(timesOf(bench)).toHaveLength(count);
+  });
+
+  it.each([
+    ['5/20 * * * *', /^01T00:05 01T00:25$/],
+    ['0 5/15 * * * *', /^01T00:05 01T00:20$/],
+    ['0 0 * * mon/2', /^03T00:00 04T00:00$/],
+    ['*/90 * * * *', /^01T01:00 01T02:00$/],
+    ['@weekends', /^02T00:00 03T00:00$/],
+    ['H H(2-4) * * THU', /^07(T0[2-4]:..) 14\1$/],
+    ['H/30 5 * * *', /^01T05:[0-2](.) 01T05:[3-5]\1$/],
+  ])('takes the pattern %s of cron-parser', (cron, times) => {
+    const { next } = settingsOf(declared({ cron })).schedules.get('nightly')!;
+    const first = next(Date.UTC(2027, 0, 1))!;
+    expect([first, next(first)!].map((at) => new Date(at).toISOString().slice(8, 16)).join(' ')).toMatch(times);
+  });
+
+  it.each(['log', 'snapshot'] as const)(
+    'that a client has set lasts until a client removes it (%s)',
+    async (source) => {
+      const bench = new Bench();
+      for (const args of ['old', 'new']) await bench.queue.schedule('ada', { job: 'a', args, cron: '0 * * * *' });
+      bench.restartFrom(source);
+      away(bench, 1.5 * hour);
+      await bench.queue.unschedule('ada');
+      away(bench, hour);
+      expect(await bench.runner().workOff()).toEqual(['new']);
+      expect((await bench.queue.stats()).schedules).toEqual([]);
+    },
+  );
+
+  it('of a client is refused with a wrong job or pattern, or a name that the module declares', async () => {
+    const { queue } = new Bench(declared({ every: hour }));
+    await expect(queue.schedule('x', { job: 'c', every: hour })).rejects.toMatchObject({ code: 'unknown_job' });
+    await expect(queue.schedule('x', { job: 'a', cron: 'often' })).rejects.toThrow(/cannot use cron "often"/);
+    await expect(queue.unschedule('nightly')).rejects.toThrow(/change it there/);
+    expect((await queue.stats()).schedules).toHaveLength(1);
   });
 
   it('stays due while the queue is full', async () => {

@@ -15,7 +15,13 @@ export interface Due {
 }
 
 /** What a schedule owes since `last`. Each occurrence follows from the one before, never from the present, so none comes twice. */
-export function dueOf({ next, missed, window }: Schedule, last: number, now: number): Due {
+export function dueOf(
+  { next, missed, window, whilePaused }: Schedule,
+  last: number,
+  now: number,
+  isPaused: boolean,
+): Due {
+  if (isPaused && whilePaused === 'skip') return { times: [], last: now, hasMore: false };
   const first = next(last) ?? Infinity;
   const isMissed = first <= now - lateMs;
   if (isMissed && missed === 'once') return { times: [first], last: now, hasMore: false };

@@ -1,4 +1,4 @@
-import type { NewJob } from '../protocol.ts';
+import type { ScheduleSpec } from '../protocol.ts';
 
 /** At most `max` jobs start within any `ms` milliseconds. */
 export interface Rate {
@@ -16,15 +16,11 @@ export interface Keeping {
   readonly ms: number;
 }
 
-export interface Schedule {
+export interface Schedule extends ScheduleSpec {
   /** Differs if the times do. */
   readonly form: string;
   /** The first occurrence after a time. Undefined: there is none. */
   readonly next: (after: number) => number | undefined;
-  readonly missed: 'skip' | 'once' | 'all';
-  /** How many milliseconds `all` goes back. */
-  readonly window: number;
-  readonly job: Omit<NewJob, 'id'>;
 }
 
 /** The declaration of a queue, checked, with all defaults. It is never stored: the next life may have another one. */
@@ -39,5 +35,7 @@ export interface Settings extends Limits {
   readonly maxJobs: number;
   readonly maxBytes: number;
   readonly lease: number;
+  /** The present name of a job, by an earlier one. */
+  readonly renamedJobs: ReadonlyMap<string, string>;
   readonly schedules: ReadonlyMap<string, Schedule>;
 }

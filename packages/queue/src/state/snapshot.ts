@@ -60,6 +60,7 @@ function* factsOf(table: Table): Generator<Fact> {
   for (const [unique, { id, until }] of table.reserved) yield ['reserve', unique, id, until];
   for (const [sender, { serial, answer }] of table.senders) yield ['answered', sender, serial, answer];
   for (const [name, { form, last }] of table.schedules) yield ['schedule', name, form, last];
+  for (const [name, spec] of table.specs) yield ['spec', name, spec];
   for (const key of table.loose) yield ['storing', key];
 }
 
@@ -114,5 +115,6 @@ function restorePiece(table: Table, { rows, bytes }: Piece): void {
     if (life?.run === undefined) continue;
     table.leases.get(life.run.runner)?.jobs.set(life.run.fence, job);
     table.running += 1;
+    if (life.run.gate === 'closed') table.closeGate(job);
   }
 }

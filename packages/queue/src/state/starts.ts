@@ -4,6 +4,7 @@ import type { Rate } from './settings.ts';
 export class Starts {
   /** By key, oldest first. The key with the oldest last start comes first. */
   readonly times: Map<string, number[]> = new Map();
+  readonly #pending: Map<string, number> = new Map();
   readonly #rate: Rate | undefined;
 
   constructor(rate: Rate | undefined) {
@@ -20,8 +21,15 @@ export class Starts {
     if (times.length >= 2 * this.#rate.max) times.splice(0, times.length - this.#rate.max);
   }
 
+  /** Changes the number of jobs that were claimed and have not begun. */
+  expect(key: string, change: number): void {
+    const count = (this.#pending.get(key) ?? 0) + change;
+    if (count === 0) this.#pending.delete(key);
+    else this.#pending.set(key, count);
+  }
+
   /** The time from which one more job may start, after `pending` that are not noted yet. Infinity: that depends on their time. */
-  freeAt(key: string, pending = 0): number {
+  freeAt(key: string, pending: number = this.#pending.get(key) ?? 0): number {
     if (this.#rate === undefined) return -Infinity;
     const { max, ms } = this.#rate;
     if (pending >= max) return Infinity;

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
-import type { AddAnswer, Attempt } from '../protocol.ts';
-import type { Fact, Finished } from './facts.ts';
-import { bytesOf, isStored, kept, lifeOf, type Job, type Kept } from './job.ts';
+import type { AddAnswer, Attempt, ScheduleSpec } from '../protocol.ts';
+import type { Fact, Finished, Gates } from './facts.ts';
+import { bytesOf, isStored, kept, lifeOf, type Job, type Kept, type Run } from './job.ts';
 import type { Settings } from './settings.ts';
 import { Starts } from './starts.ts';
 
@@ -33,7 +33,10 @@ export class Table {
   readonly completed: Shelf = new Shelf();
   readonly failed: Shelf = new Shelf();
   cancelled = 0;
+  /** With the `gated` ones. */
   running = 0;
+  /** Jobs that a node has claimed, and that have not begun. */
+  readonly gated: Set<Job> = new Set();
   isPaused = false;
   serial = 0;
   fence = 0;
@@ -43,6 +46,8 @@ export class Table {
   readonly reserved: Map<string, { readonly id: string; readonly until: number }> = new Map();
   readonly senders: Map<string, { readonly serial: number; readonly answer: AddAnswer }> = new Map();
   readonly schedules: Map<string, { readonly form: string; readonly last: number }> = new Map();
+  /** The schedules that clients have set. */
+  readonly specs: Map<string, ScheduleSpec> = new Map();
   /** Of all jobs that a runner has ever had. */
   readonly names: Set<string> = new Set();
   inbox: readonly string[] = [];
@@ -97,7 +102,7 @@ export class Table {
       case 'cancel':
         return void Object.assign(this.#job(fact[1]).life?.run ?? {}, { isCancelled: true });
       case 'retry':
-        return this.#retry(this.#job(fact[1]), fact[2]);
+        return this.#retry(fact);
       case 'remove':
         return fact[1].forEach((id) => this.#remove(this.#job(id)));
       case 'left':
@@ -109,6 +114,8 @@ export class Table {
       case 'schedule':
         if (fact[2] === undefined) return void this.schedules.delete(fact[1]);
         return void this.schedules.set(fact[1], { form: fact[2], last: fact[3] });
+      case 'spec':
+        return this.#spec(fact);
       case 'inbox':
         return void (this.inbox = fact[1]);
       case 'storing':
@@ -193,14 +200,48 @@ export class Table {
     for (const oldest of senders.keys()) if (senders.size > keptSenders) senders.delete(oldest);
   }
 
-  #lease([, runner, node, holdMs]: Of<'lease'>): void {
+  #spec([, name, spec]: Of<'spec'>): void {
+    if (spec === undefined) this.specs.delete(name);
+    // A view would keep its whole message alive.
+    else this.specs.set(name, { ...spec, job: { ...spec.job, args: Uint8Array.from(spec.job.args as Uint8Array) } });
+  }
+
+  #lease([, runner, node, holdMs, gates]: Of<'lease'>): void {
     const known = this.leases.get(runner);
     // An earlier life may have promised more.
     if (known !== undefined) known.holdMs = Math.max(known.holdMs, holdMs);
     else this.leases.set(runner, { node, holdMs, jobs: new Map() });
+    if (known !== undefined && gates !== undefined) this.#gates(known, gates);
   }
 
-  #start([, runner, serial, at, ids]: Of<'start'>): void {
+  #gates({ jobs, node }: Lease, [at, closed, opened]: Gates): void {
+    for (const fence of closed) this.closeGate(jobs.get(fence) as Job);
+    for (const fence of opened) {
+      const job = jobs.get(fence) as Job;
+      this.#openGate(job);
+      lifeOf(job).attempts.splice(-1, 1, { node, startedAt: at });
+      this.#countStart(job, at);
+    }
+  }
+
+  closeGate(job: Job): void {
+    (lifeOf(job).run as Run).gate = 'closed';
+    this.gated.add(job);
+    if (job.key !== undefined) this.keyStarts.expect(job.key, 1);
+  }
+
+  #openGate(job: Job): void {
+    if (!this.gated.delete(job)) return;
+    (lifeOf(job).run as Run).gate = 'open';
+    if (job.key !== undefined) this.keyStarts.expect(job.key, -1);
+  }
+
+  #countStart({ key }: Job, at: number): void {
+    this.starts.add('', at);
+    if (key !== undefined) this.keyStarts.add(key, at);
+  }
+
+  #start([, runner, serial, at, ids, isGated]: Of<'start'>): void {
     const lease = this.leases.get(runner);
     for (const id of ids) {
       const job = this.#job(id);
@@ -209,8 +250,8 @@ export class Table {
       life.attempts = [...life.attempts.slice(1 - keptAttempts), { node: lease?.node ?? '', startedAt: at }];
       lease?.jobs.set(this.fence, job);
       this.running += 1;
-      this.starts.add('', at);
-      if (job.key !== undefined) this.keyStarts.add(job.key, at);
+      if (isGated === true) this.closeGate(job);
+      else this.#countStart(job, at);
     }
   }
 
@@ -219,6 +260,7 @@ export class Table {
     const life = lifeOf(job);
     const { runner = '', fence = 0 } = life.run ?? {};
     this.leases.get(runner)?.jobs.delete(fence);
+    this.#openGate(job);
     life.run = undefined;
     this.running -= 1;
     const { node, startedAt } = life.attempts.pop() as Attempt;
@@ -239,7 +281,9 @@ export class Table {
     this.put(job);
   }
 
-  #retry(job: Job, at: number): void {
+  #retry([, id, at, isEarly]: Of<'retry'>): void {
+    const job = this.#job(id);
+    if (isEarly) return void (job.runAt = at);
     this.#takeOff(job);
     Object.assign(lifeOf(job), { failures: 0, crashes: 0, finished: undefined, endedAt: undefined, error: undefined });
     job.runAt = at;

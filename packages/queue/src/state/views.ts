@@ -1,6 +1,6 @@
 // What a queue shows of its jobs. Nothing here changes anything.
-import { inlineBytes } from '../protocol.ts';
-import type { JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
+import { inlineBytes, messageBytes } from '../protocol.ts';
+import type { FinishedAnswer, JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
 import { isDelayed, isStored, type Job, type Kept } from './job.ts';
 import type { Table } from './table.ts';
 
@@ -9,16 +9,17 @@ export function inline(value: Kept): Uint8Array | true {
   return isStored(value) || value.length > inlineBytes || Buffer.from(value, 'latin1');
 }
 
-function stateOf(job: Job, now: number): JobState {
+export function stateOf(job: Job, now: number): JobState {
   const { life } = job;
   if (life?.finished !== undefined) return life.finished;
-  if (life?.run !== undefined) return 'running';
+  // Whoever cancels a job waits for its end only if it is running.
+  if (life?.run !== undefined) return life.run.gate === 'closed' && !life.run.isCancelled ? 'waiting' : 'running';
   return isDelayed(job, now) ? 'delayed' : 'waiting';
 }
 
-function summaryOf(job: Job, now: number): JobSummary {
+export function summaryOf(job: Job, now: number): JobSummary {
   const { id, name, key, priority, addedAt, runAt, life } = job;
-  const error = life?.error ?? life?.attempts.at(-1)?.error;
+  const error = life?.error ?? life?.attempts.at(life.run?.gate === 'closed' ? -2 : -1)?.error;
   return { id, job: name, state: stateOf(job, now), key, priority, addedAt, runAt, endedAt: life?.endedAt, error };
 }
 
@@ -28,15 +29,17 @@ export interface Progress {
 }
 
 export function versionOf(job: Job, progress: Progress | undefined, now: number): string {
-  const attempt = progress?.version ?? job.life?.run?.fence ?? job.life?.attempts.at(-1)?.endedAt;
+  const { run, attempts = [] } = job.life ?? {};
+  const attempt =
+    run?.gate === 'closed' ? attempts.at(-2)?.endedAt : (progress?.version ?? run?.fence ?? attempts.at(-1)?.endedAt);
   return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${attempt}`;
 }
 
 export function infoOf(job: Job, progress: Progress | undefined, now: number): PackedInfo {
-  const { attempts = [], result } = job.life ?? {};
+  const { attempts = [], result, run } = job.life ?? {};
   return {
     ...summaryOf(job, now),
-    attempts: [...attempts],
+    attempts: run?.gate === 'closed' ? attempts.slice(0, -1) : [...attempts],
     args: inline(job.args),
     result: result === undefined ? undefined : inline(result),
     progress: progress?.value,
@@ -44,7 +47,25 @@ export function infoOf(job: Job, progress: Progress | undefined, now: number): P
   };
 }
 
-const maxPage = 500;
+/** Without arguments and attempts, which nobody needs who waits for a result. */
+export function finishedOf(table: Table, ids: readonly string[], now: number): FinishedAnswer {
+  const found: FinishedAnswer[number][] = [];
+  let bytes = 0;
+  for (const id of ids) {
+    const job = table.find(id);
+    if (job?.life?.finished === undefined) found.push(job === undefined ? 'unknown' : 'open');
+    else {
+      const info = infoOf(job, undefined, now);
+      found.push({ ...info, args: true, attempts: [] });
+      bytes += Math.min(job.life.result?.length ?? 0, inlineBytes) + (info.error === undefined ? 0 : maxErrorBytes);
+      if (bytes > messageBytes) break;
+    }
+  }
+  return found;
+}
+
+const maxErrorBytes = 24_000;
+export const maxPage = 500;
 
 /** Jobs in the order in which they were added, or have finished. A job that finishes between two pages may be on both. */
 export function pageOf(table: Table, question: Extract<Question, { op: 'list' }>, now: number): ListPage {

@@ -64,6 +64,7 @@ export class Ledger {
   saved(fact: Fact): void {
     if (fact[0] === 'add') this.#add(fact);
     else if (fact[0] === 'start') for (const id of fact[4]) this.#claim(id, fact);
+    else if (fact[0] === 'lease' && fact[4]) for (const fence of fact[4][2]) this.#permit(fence, fact[4][0]);
     else if (fact[0] === 'end') this.#end(fact);
     else if (fact[0] === 'finish') this.#change(fact[1], { state: fact[3] });
     else if (fact[0] === 'retry') this.#change(fact[1], { state: 'open' });
@@ -93,12 +94,17 @@ export class Ledger {
     this.occurred = at;
   }
 
-  #claim(id: string, [, runner, , at]: Of<'start'>): void {
+  #claim(id: string, [, runner, , at, , isGated]: Of<'start'>): void {
     const [world, entry, fence] = [this.#world, this.jobs.get(id), this.#claims.size + 1];
     world.tell(`log: ${id} goes to ${runner} as ${fence}`);
     if (entry?.state !== 'open') return world.check(false, `${id} starts, but is ${entry?.state}.`);
     Object.assign(entry, { fence, startedAt: world.clock.now() });
     this.#claims.set(fence, { id, runner, entry, isOver: false, hasBegun: false });
+    if (isGated !== true) this.#permit(fence, at);
+  }
+
+  #permit(fence: number, at: number): void {
+    const { entry } = this.#claims.get(fence)!;
     this.#count('the queue', this.#settings.rate, at);
     if (entry.key !== undefined) this.#count(entry.key, this.#settings.perKey.rate, at);
   }

@@ -26,6 +26,8 @@ export class SimulatedNode {
   readonly #runner: Runner;
   /** How each attempt that runs is ended. */
   readonly #running: Set<(outcome: Outcome) => void> = new Set();
+  /** How each attempt that is held back begins, by fence. */
+  readonly #held: Map<number, () => void> = new Map();
   #left: (() => void) | undefined;
   #stoppedAt = 0;
 
@@ -38,10 +40,13 @@ export class SimulatedNode {
       clock: machine,
       dying: () => dying,
       call: (handler, message, timeout) => this.#call(handler, message, timeout) as Promise<never>,
-      run: (start, args, events) => this.#run(start, args, events),
+      run: (start, args, events) => this.#enter(start, args, events),
+      permit: (fence) => this.#held.get(fence)?.(),
       left: () => this.#left?.(),
     };
-    const runner = (this.#runner = new Runner({ runner: machine.name, node, confirmMs }, port));
+    // The others are of an earlier build.
+    const hasGate = lives.world.bug === undefined && lives.world.chance(0.8);
+    const runner = (this.#runner = new Runner({ runner: machine.name, node, confirmMs, hasGate }, port));
     runner.serve(jobs);
     if (before.length > 0 && lives.world.chance(0.7)) machine.after(dying, () => runner.bury(before));
   }
@@ -82,6 +87,19 @@ export class SimulatedNode {
   /** On the clock of the machine, whatever becomes of the runner. */
   #later(ms: number, run: () => unknown): void {
     this.#world.clock.after(ms / this.machine.speed, run);
+  }
+
+  #enter(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt {
+    const [world, { machine }, { fence, asks }] = [this.#world, this, start];
+    if (asks === undefined || (!asks && world.chance(0.7))) return this.#run(start, args, events);
+    let attempt: RunningAttempt = {
+      kill: () => void machine.after(0, () => events.ended(interrupted)),
+      abandon: () => undefined,
+    };
+    this.#held.set(fence, () => void (attempt = this.#run(start, args, events)));
+    this.#runner.hold(fence, false);
+    machine.after(world.int(world.isCalm ? 5 : world.pick([5, 3_000])), () => this.#runner.hold(fence, true));
+    return { kill: () => attempt.kill(), abandon: () => attempt.abandon() };
   }
 
   #run(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt {

@@ -17,7 +17,7 @@ export interface Queued {
   readonly addedAt: number;
 }
 
-/** `alone`: the job gets a process of its own, whatever it declares. */
+/** `alone`: the job gets a process of its own, whatever it declares. `asks`: see `whenToAsk`. */
 export type QueuedPart = readonly [
   alone: boolean,
   queue: string,
@@ -27,13 +27,21 @@ export type QueuedPart = readonly [
   attempts: number,
   fence: number,
   addedAt: number,
+  asks?: boolean,
 ];
 
-/** How MessagePack writes the beginning of a list of eight, and `true`. They follow the byte of the version. */
-const [listOfEight, yes] = [0x98, 0xc3];
+/** How MessagePack writes the beginning of these lists, and `true`. They follow the byte of the version. */
+const [listOfEight, listOfNine, yes] = [0x98, 0x99, 0xc3];
 
-export function queuedPart(queue: string, job: Omit<Queued, 'queue'> & { readonly alone: boolean }): QueuedPart {
-  return [job.alone, queue, job.id, job.key ?? null, job.attempt, job.attempts, job.fence, job.addedAt];
+/** A queued job whose result cannot be sent has still completed. Its value is an object with the reason under this key. */
+export const droppedResult = 'muster.droppedResult';
+
+export function queuedPart(
+  queue: string,
+  job: Omit<Queued, 'queue'> & { readonly alone: boolean; readonly asks?: boolean | undefined },
+): QueuedPart {
+  const part = [job.alone, queue, job.id, job.key ?? null, job.attempt, job.attempts, job.fence, job.addedAt] as const;
+  return job.asks === undefined ? part : [...part, job.asks];
 }
 
 export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt]: QueuedPart): Queued {
@@ -41,10 +49,16 @@ export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt]: 
 }
 
 export function isQueuedPart(packed: Uint8Array): boolean {
-  return packed.length > 2 && packed[1] === listOfEight;
+  return packed.length > 2 && (packed[1] === listOfEight || packed[1] === listOfNine);
 }
 
 /** For the packed part of a queued job. */
 export function runsAlone(packed: Uint8Array): boolean {
   return packed[2] === yes;
+}
+
+/** When a queued job needs its queue's permission to begin. `late`: if it has had to wait. `never`: its queue or runner is of an earlier build. */
+export function whenToAsk(packed: Uint8Array): 'always' | 'late' | 'never' {
+  if (packed[1] !== listOfNine) return 'never';
+  return packed.at(-1) === yes ? 'always' : 'late';
 }

@@ -245,6 +245,8 @@ export interface Applicant {
   readonly make: Make | undefined;
   /** Whether its process is measured for it. Then it is not sent ahead, and no job waits behind it. */
   readonly isMetered: boolean;
+  /** Whether it will wait for a permission once it has its executor. No job is sent behind it then, nor it behind another. */
+  readonly isHeld?: (() => boolean) | undefined;
   /** Its task, to be sent ahead. Undefined: it must not begin before `granted` has looked at it. */
   task(executor: Executor): Task | undefined;
   /** `wasSent`: the task was sent ahead and may have begun, so `run` must follow at once, even after a withdrawal. */

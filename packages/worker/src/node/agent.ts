@@ -26,6 +26,7 @@ import { maxWaiting } from './jobs/backpressure.ts';
 import type { JobsOptions } from './jobs/jobs.ts';
 import { Jobs } from './jobs/jobs.ts';
 import type { Polling } from './jobs/polling.ts';
+import type { QueueGate } from './jobs/queue-gate.ts';
 import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
@@ -89,6 +90,7 @@ export interface AgentOptions extends Pick<
   readonly renewed?: (session: Session, leaseEnd: number) => void;
   /** Default: the agent never polls. */
   readonly polling?: Polling | undefined;
+  readonly gate?: QueueGate | undefined;
 }
 
 interface Conversation {

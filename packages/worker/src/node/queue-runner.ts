@@ -16,6 +16,7 @@ import type { Log } from '../log/log.ts';
 import type { Spawned } from '../supervisor/respawner.ts';
 import { Respawner } from '../supervisor/respawner.ts';
 import { secretBytes } from './check-options.ts';
+import { QueueGate } from './jobs/queue-gate.ts';
 import type { NodeOptions } from './options.ts';
 
 type Table = ReadonlyMap<string, JobEntry>;
@@ -60,6 +61,7 @@ const doubleWords = {
 
 /** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
 export class QueueRunner {
+  readonly gate: QueueGate;
   readonly #options: NodeOptions;
   readonly #around: Around;
   readonly #respawner: Respawner<RunnerProcess>;
@@ -80,6 +82,9 @@ export class QueueRunner {
   constructor(options: NodeOptions, around: Around) {
     this.#options = options;
     this.#around = around;
+    this.gate = new QueueGate(around.clock, (message) => {
+      if (this.#respawner.current !== undefined) send(this.#respawner.current.child, message);
+    });
     this.#respawner = new Respawner({
       clock: around.clock,
       backoff: { first: 100, max: 10_000 },
@@ -188,7 +193,13 @@ export class QueueRunner {
     const key = Buffer.from(secretBytes(secret)).toString('base64');
     send(child, {
       do: 'begin',
-      setup: { ...own, secret: key, wakes: this.#options.hasService !== true, constants: this.#around.constants },
+      setup: {
+        ...own,
+        secret: key,
+        hasGate: true,
+        wakes: this.#options.hasService !== true,
+        constants: this.#around.constants,
+      },
     });
     send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
     Promise.resolve(peers).then(
@@ -213,6 +224,7 @@ export class QueueRunner {
       child.on('message', (message: FromRunner) => {
         this.#respawner.heard();
         if (message.is === 'finished') done();
+        else if (message.is === 'permitted') this.gate.permit(message);
         // Under `node --watch`, Node sends messages of its own.
         else if (message.is === 'alive') this.#heard(message.troubles);
       });

@@ -378,6 +378,7 @@ export class NodeTree {
       lanes: this.#lanes,
       limits: this.#limits,
       room: () => descriptors.full,
+      gate: this.#runner.gate,
       polling: mayPoll(this.#options) ? new Polling(this.#clock) : undefined,
       showJobData: this.#options.showJobData,
       snapshots,

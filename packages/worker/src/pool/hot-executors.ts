@@ -101,7 +101,7 @@ export class HotExecutors {
   /** Whether the job should wait for the executors of its flow, even if another one is free. */
   holdsBack(waiter: Waiter): boolean {
     if (this.#runs.size < this.#options.processors || !this.#flows.has(waiter.flow ?? '')) return false;
-    return this.#isShort(waiter) && !this.isContended;
+    return this.#isShort(waiter) && waiter.job?.isHeld?.() !== true && !this.isContended;
   }
 
   /** Sends a new job ahead, unless it would overtake others. */
@@ -142,7 +142,7 @@ export class HotExecutors {
     // A job may get its turn during a recall, which must not undo the cooling.
     if (flow === undefined || job === undefined || slot.executor?.ahead === undefined || (isSent && !wasHot)) return;
     const pace = this.#times.paceOf(job.name);
-    if (pace === 'long') return this.cool(slot);
+    if (pace === 'long' || job.isHeld?.() === true) return this.cool(slot);
     this.#runs.set(slot, { flow, leads: pace === 'short' && !job.isMetered, looks: 0, sleeps: 0, cpu: undefined });
     if (wasHot) return;
     const others = this.#flows.get(flow) ?? [];
@@ -190,7 +190,7 @@ export class HotExecutors {
   }
 
   #send(waiter: Waiter, flow: string): boolean {
-    if (waiter.job?.isMetered !== false || !this.#isShort(waiter)) return false;
+    if (waiter.job?.isMetered !== false || waiter.job.isHeld?.() === true || !this.#isShort(waiter)) return false;
     let best: PoolSlot | undefined;
     for (const slot of this.#usable(flow)) {
       const isOpen = this.#runs.get(slot)?.leads === true && slot.verdict === undefined;

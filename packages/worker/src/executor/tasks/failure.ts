@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { handOver } from '@muster/store';
@@ -35,7 +36,7 @@ export interface Thrown extends Failure {
 export function thrown(value: unknown, codec: ValueCodec): Thrown {
   explainMissingFile(value);
   const error = asError(value);
-  const message = textOf(error, 'message', '');
+  const message = textOf(error, 'message', '') || messageOf(error);
   return { ...failure('job_failed', message, textOf(error, 'name', 'Error')), ...packError(error, codec) };
 }
 

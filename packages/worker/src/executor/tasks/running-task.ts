@@ -1,5 +1,5 @@
 import type { AsyncResource } from 'node:async_hooks';
-import { ClusterError, withConversion } from '@muster/rexi';
+import { ClusterError, droppedResult, withConversion } from '@muster/rexi';
 import { escortOf, handOver, isHolding, isObjectRef, soleMark } from '@muster/store';
 import type { LoadedJob } from '../../job/load.ts';
 import type { Thrown } from './failure.ts';
@@ -290,7 +290,9 @@ export abstract class RunningTask implements HostedTask {
       const { keys, value: packed } = this.pack(value);
       this.finish({ type, task: this.id, keys: isSole ? [...keys, soleMark] : keys, value: packed });
     } catch (error) {
-      this.fail(notSerializable(error));
+      const failed = notSerializable(error);
+      if (this.context.queued === undefined) this.fail(failed);
+      else this.finish({ type, task: this.id, ...this.pack({ [droppedResult]: failed.message }) });
     }
   }
 

@@ -36,6 +36,7 @@ import { MapPlaces } from './map-places.ts';
 import { Outlets } from './outlets.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
+import type { QueueGate } from './queue-gate.ts';
 import { Streams, takesTurns } from './streams.ts';
 import { Termination } from './termination.ts';
 
@@ -72,6 +73,7 @@ export interface JobsOptions {
   /** Default: its own. */
   readonly metrics?: JobMetrics;
   readonly polling?: Polling | undefined;
+  readonly gate?: QueueGate | undefined;
   /** Whether failures show the arguments and last log lines of their jobs. Default: no. */
   readonly showJobData?: boolean | undefined;
 }
@@ -101,6 +103,7 @@ export class Jobs implements JobsContext {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
+  readonly #gate: QueueGate | undefined;
   readonly #maps: MapPlaces = new MapPlaces(this, (job) => this.#placeOrFail(job));
   /** The names of the jobs that change their shard. */
   readonly writers: () => string[];
@@ -125,6 +128,7 @@ export class Jobs implements JobsContext {
     this.metrics = options.metrics ?? new JobMetrics(clock);
     this.exits = new Exits({ clock, port, executors, metrics: this.metrics, showsData: options.showJobData === true });
     this.polling = options.polling;
+    this.#gate = options.gate;
     this.outlets = new Outlets({
       constants,
       tell: (job, message, left) => this.termination.sendOrEnd(job, message, left),
@@ -187,14 +191,15 @@ export class Jobs implements JobsContext {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
     if (job.timedFrom === 'cast') this.#time(job);
+    if (job.partKind === 'queued') this.#gate?.enter(job);
     const { ofMap } = arrival.cast;
     if (ofMap === undefined) this.#placeOrFail(job);
     else this.#maps.enter(job, ofMap);
   }
 
-  #placeOrFail(job: Job): void {
+  #placeOrFail(job: Job, executor?: Executor): void {
     try {
-      const waiting = this.place(job);
+      const waiting = executor === undefined ? this.place(job) : this.#withExecutor(job, executor);
       if (waiting instanceof Promise) waiting.catch((error: unknown) => this.#notPlaced(job, error));
     } catch (error) {
       this.#notPlaced(job, error);
@@ -243,6 +248,7 @@ export class Jobs implements JobsContext {
       map: job.map,
       make: this.limiter.makeFor(job),
       isMetered: isSampled(job.limits),
+      isHeld: job.partKind === 'queued' ? () => this.#gate?.holds(job) === true : undefined,
       task: (executor) =>
         this.admission.recheck(job, executor) === undefined ? taskAt(job, this.clock.now()) : undefined,
       granted: (executor, wasSent) => this.#granted(job, executor, wasSent),
@@ -312,9 +318,15 @@ export class Jobs implements JobsContext {
     this.termination.finish(job);
   }
 
+  #askQueue(job: Job, executor: Executor): void {
+    const begin = (): void => this.#placeOrFail(job, executor);
+    this.#gate?.ask(job, begin, () => this.executors.release(executor));
+  }
+
   #run(job: Job, executor: Executor, turn?: Turn): void {
     const { task, entry } = job;
     job.slotWait = undefined;
+    if (this.#gate?.holds(job) === true) return this.#askQueue(job, executor);
     job.state = 'sent';
     this.table.assign(job, executor);
     this.backpressure.pauseIfFull(job);
