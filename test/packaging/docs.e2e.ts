@@ -36,8 +36,6 @@ const { start, outputOf } = readerIn(lab, printed);
 const runApart = [
   'README.md: service.mjs',
   'docs/guides/actors.md: counters.mjs',
-  'docs/guides/background-jobs.md: mail.mjs',
-  'docs/guides/background-jobs.md: reports.mjs',
   'docs/guides/beyond-one-machine.md: main.mjs',
   'docs/guides/dashboard.md: service.mjs',
   'docs/guides/http.md: service.ts',
@@ -147,8 +145,6 @@ describe('The program in', () => {
   it('a guide that shows only a module shows one that loads', async () => {
     const modules = [
       'actors/counters',
-      'background-jobs/mail',
-      'background-jobs/reports',
       'nodes-that-join-and-leave/redis-nodes',
       'run-from-a-terminal/backup',
       'run-in-steps/resource-jobs',
