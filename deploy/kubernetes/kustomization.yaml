@@ -5,6 +5,7 @@ namespace: muster
 resources: [base]
 components:
   - tls # encrypted connections
+  - database # the state of actors, queues, runs and pipelines outlives any node
   # - data # disks that outlive the pods
   # - autoscaling # more nodes when processors are busy
 images:

@@ -1,8 +1,11 @@
 import { Child, Machines } from '@muster/testkit/chaos';
 import { spawn, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { pipeline } from 'node:stream';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
 import { lacks } from '@muster/rigs/servers';
 import { installMuster } from '../harness/installed.ts';
 import { Kubernetes, lacksKubernetes } from '../harness/kubernetes.ts';
@@ -14,22 +17,35 @@ import { until } from '../harness/wait.ts';
 const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 
-/** A project as the guide has it, and a service in it that asks three nodes. */
+/** A project as the guide has it, and a service in it that uses three nodes, a queue and an actor. */
 const project = join(lab.dir, 'project');
 mkdirSync(project);
 installMuster(project);
 cpSync(join(root, 'deploy'), join(project, 'deploy'), { recursive: true });
 writeFileSync(join(project, 'secret'), lab.secret, { mode: 0o600 });
-writeFileSync(join(project, 'jobs.mjs'), 'export const where = async (_, { node }) => node;');
+writeFileSync(
+  join(project, 'jobs.mjs'),
+  `import { actor } from 'muster/jobs';
+  import { queue } from 'muster/queue';
+  export const later = queue();
+  export const where = async (_, { node }) => node;
+  export const everywhere = (_, { cluster }) => cluster.scatter('where', {}, { over: 'nodes' }).toArray();
+  export const cart = actor({ init: () => [], handlers: { add: (all, one) => all.push(one) }, snapshot: (all) => all, restore: (_, all) => all });`,
+);
 writeFileSync(
   join(project, 'service.mjs'),
   `import { readFileSync } from 'node:fs';
+  import { setTimeout } from 'node:timers/promises';
   import { connect } from 'muster';
   const [certificate, ...nodes] = process.argv.slice(2);
   const tls = { ca: 'certs/ca.pem', cert: \`certs/\${certificate}.pem\`, key: \`certs/\${certificate}.key\` };
   const secret = readFileSync('secret', 'utf8');
   const cluster = await connect({ nodes, minNodes: 3, secret, ...(certificate && { tls }) });
-  const names = await cluster.scatter('where', {}, { over: 'nodes' }).toArray();
+  await cluster.actor('cart', 'ada').call('add', 'tea');
+  const queue = cluster.queue('later');
+  while ((await queue.stats()).nodes.length < 3) await setTimeout(200);
+  let names = [];
+  while (names.length < 3) names = await (await queue.add('everywhere', {})).result();
   console.log(names.sort().join());
   await cluster.close();`,
 );
@@ -49,37 +65,69 @@ interface Container {
   readonly mounts: Readonly<Record<string, string>>;
 }
 
-/** Runs containers as processes, each in a network of its own, and then the service beside the first one. Returns what that prints. */
+/** The name under which Kubernetes lists the pods of the service in network.yaml. */
+const listName = '_muster._tcp.muster.muster.svc.cluster.local';
+
+/**
+ * Runs containers as processes, each in a network of its own, and then the service beside the first one. Returns what that prints.
+ * Their state must be in PostgreSQL afterwards, whose host is `database`.
+ */
 async function serve(containers: readonly Container[], ...args: readonly string[]): Promise<string> {
+  const database = await startPostgres();
+  onTestFinished(() => database.stop());
+  // Only a socket in the file system leads out of their networks.
+  const socket = join(lab.dir, `database-${database.port}`);
+  const relay = createServer((near) => pipeline(near, connect(database.port, '127.0.0.1'), near, () => undefined));
+  onTestFinished(() => void relay.close());
+  relay.listen(socket);
   // Machines have these addresses, in this order.
   const hosts = containers.flatMap(({ hosts }, at) => hosts.map((host) => [host, [`10.77.0.${11 + at}`]] as const));
   const machines = Machines.open(
     containers.map(({ name }) => name),
-    { hosts: Object.fromEntries(hosts) },
+    { hosts: { ...Object.fromEntries(hosts), database: ['127.0.0.1'] } },
   );
   const run = (name: string, words: readonly string[]): Child => {
     const [program, all] = machines.within(name)(process.execPath, words);
-    return new Child(spawn(program, all, { cwd: project, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }));
+    return new Child(
+      spawn(program, all, {
+        cwd: project,
+        env: { ...lab.env, TSX_DISABLE_CACHE: '1' },
+        stdio: ['ignore', 'pipe', 'pipe'],
+      }),
+    );
   };
-  const nodes = containers.map(({ name, args, mounts }) => {
+  const program = ['--import', 'tsx-for-tests', join(root, 'test/fixtures/cluster/surroundings.ts')];
+  const surroundings = containers.map(({ name }) =>
+    run(name, [...program, socket, listName, ...hosts.map(([host]) => host)]),
+  );
+  const start = ({ name, args, mounts }: Container): Child => {
     const place = (_: string, before: string, dir: string): string => before + (mounts[dir] ?? dir);
     return run(
       name,
       [...entrypoint, ...args].map((word) => word.replace(/^([^/]*=|)(\/\w+)/, place)),
     );
-  });
+  };
+  const children = [...surroundings];
   try {
+    await until('names and the database answer', () => surroundings.every(({ output }) => output !== ''), 40_000);
+    const nodes = containers.map(start);
+    children.push(...nodes);
     for (const node of nodes) {
       await until('the node is ready', () => / is ready at /.test(node.output) || node.ending !== undefined, 40_000);
       expect([node.errors, node.ending]).toEqual([expect.not.stringMatching(/muster-worker:| warn /), undefined]);
     }
     const service = run(containers[0]?.name ?? '', ['service.mjs', ...args]);
-    await service.gone('the service', 20_000);
+    children.push(service);
+    await service.gone('the service', 60_000);
     expect(service.errors).toBe('');
+    for (const node of nodes) node.signal('SIGTERM');
+    await Promise.all(nodes.map((node) => node.gone('the node', 45_000)));
+    for (const table of ['records', 'objects'])
+      expect(await sql(database, `select from muster.${table}`)).not.toEqual([]);
     return service.output;
   } finally {
-    for (const node of nodes) node.signal('SIGTERM');
-    await Promise.all(nodes.map((node) => node.gone('the node')));
+    for (const child of children) child.signal('SIGKILL');
+    await Promise.all(children.map((child) => child.ended));
     await machines.close();
   }
 }
@@ -113,7 +161,7 @@ interface Pod {
   };
 }
 
-describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
+describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () => {
   let kubernetes: Kubernetes;
   beforeAll(async () => void (kubernetes = await Kubernetes.start(join(lab.dir, 'kubernetes'))), 120_000);
   afterAll(() => kubernetes.stop());
@@ -148,9 +196,12 @@ describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
     };
   }
 
-  it('starts nodes that a service reaches over TLS, with the commands of the guide', async () => {
+  it('starts nodes that process a queue over TLS and keep their state in the database, with the commands of the guide', async () => {
     for (const { code } of guide.filter(({ language }) => language === 'sh')) {
-      const { status, errors } = kubernetes.run(code.join('\n'), project);
+      const { status, errors } = kubernetes.run(
+        ['DATABASE_URL=postgres://postgres@database/postgres', ...code].join('\n'),
+        project,
+      );
       // Warnings of the API server included, such as those about pods that the policy forbids.
       expect([errors, status]).toEqual(['', 0]);
     }
@@ -169,7 +220,7 @@ describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
 
   it.each([
     ['no component', [], 3],
-    ['all components', ['tls', 'data', 'autoscaling'], 1],
+    ['all components', ['tls', 'database', 'data', 'autoscaling'], 1],
   ])('makes pods of the base with %s where only the policy "restricted" is allowed', async (_which, chosen, count) => {
     const namespace = ['with', ...chosen].join('-');
     const dir = join(project, 'deploy', namespace);
@@ -208,22 +259,26 @@ describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
 
 const lacksCompose = lacks('docker-compose', 'micromamba install -c conda-forge docker-compose');
 
-it.skipIf(lacksCompose || lacksMachines)(
-  'deploy/compose.yaml starts three nodes that a service reaches by their names',
+it.skipIf(lacksCompose || lacksMachines || lacksPostgres())(
+  'deploy/compose.yaml starts three nodes that process a queue and keep their state in the database',
   async () => {
     const words = ['-f', 'deploy/compose.yaml', 'config', '--format', 'json'];
-    const { stdout, stderr } = spawnSync('docker-compose', words, { cwd: project, env: lab.env, encoding: 'utf8' });
+    const env = { ...lab.env, DATABASE_PASSWORD: 'unchecked' };
+    const { stdout, stderr } = spawnSync('docker-compose', words, { cwd: project, env, encoding: 'utf8' });
     expect(stderr).toBe('');
-    const { services, secrets } = JSON.parse(stdout) as {
+    const { services, secrets, configs } = JSON.parse(stdout) as {
       readonly services: Readonly<Record<string, { readonly command: readonly string[] }>>;
+      readonly configs: { readonly store: { readonly content: string } };
       readonly secrets: { readonly muster: { readonly file: string } };
     };
-    const containers = Object.entries(services).map(([name, { command }]) => {
-      mkdirSync(join(volume(`${name}-run`), 'secrets'));
-      cpSync(secrets.muster.file, join(volume(`${name}-run`), 'secrets/muster'));
-      const mounts = { '/data': volume(`${name}-data`), '/run': volume(`${name}-run`) };
-      return { name, hosts: [name], args: command, mounts };
-    });
+    const containers = Object.entries(services)
+      .filter(([name]) => name !== 'database')
+      .map(([name, { command }]) => {
+        mkdirSync(join(volume(`${name}-run`, { 'store.json': configs.store.content }), 'secrets'));
+        cpSync(secrets.muster.file, join(volume(`${name}-run`), 'secrets/muster'));
+        const mounts = { '/data': volume(`${name}-data`), '/run': volume(`${name}-run`) };
+        return { name, hosts: [name], args: command, mounts };
+      });
     const nodes = containers.map(({ name }) => `ws://${name}:7101`);
     expect(await serve(containers, '', ...nodes)).toBe('a,b,c\n');
   },

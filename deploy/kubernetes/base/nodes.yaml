@@ -28,6 +28,7 @@ spec:
             - --plaintext
             - --id=$(POD_NAME)
             - --advertise=$(POD_NAME).muster.$(POD_NAMESPACE).svc.cluster.local:7101
+            - --peers=dns:_muster._tcp.muster.$(POD_NAMESPACE).svc.cluster.local
             - --secret=/secrets/muster
             - --health-port=0.0.0.0:7180
           env:

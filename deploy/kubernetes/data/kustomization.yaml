@@ -1,4 +1,4 @@
-# Each node keeps its data directory when its pod is replaced: objects, snapshots and logs of actors, what jobs store there.
+# Each node keeps its data directory when its pod is replaced: what jobs store there and, without a database, the state of actors.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,4 +1,5 @@
-# Nodes use the certificates in the secret muster-tls: ca.pem, and POD.pem and POD.key for each pod.
+# Nodes use the certificates in the secret muster-tls: ca.pem, POD.pem and POD.key for each pod, and runner.pem and runner.key,
+# with which they call their peers.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -10,6 +11,8 @@ patches:
       - { op: replace, path: /spec/template/spec/containers/0/args/1, value: --tls-ca=/tls/ca.pem }
       - { op: add, path: /spec/template/spec/containers/0/args/-, value: --tls-cert=/tls/$(POD_NAME).pem }
       - { op: add, path: /spec/template/spec/containers/0/args/-, value: --tls-key=/tls/$(POD_NAME).key }
+      - { op: add, path: /spec/template/spec/containers/0/args/-, value: --runner-cert=/tls/runner.pem }
+      - { op: add, path: /spec/template/spec/containers/0/args/-, value: --runner-key=/tls/runner.key }
       - op: add
         path: /spec/template/spec/containers/0/volumeMounts/-
         value: { name: tls, mountPath: /tls, readOnly: true }

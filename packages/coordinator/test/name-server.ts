@@ -17,7 +17,7 @@ export interface NameServer extends AsyncDisposable {
   tell(name: string, answer: Records | number): void;
 }
 
-export async function nameServer(): Promise<NameServer> {
+export async function nameServer(ownPort = 0): Promise<NameServer> {
   const socket = createSocket('udp4');
   const known = new Map<string, Records | number>();
   const asked: string[] = [];
@@ -27,7 +27,7 @@ export async function nameServer(): Promise<NameServer> {
     const answer = known.get(name) ?? 3;
     socket.send(reply(question.subarray(0, end), answer, type), port, address);
   });
-  socket.bind(0, '127.0.0.1');
+  socket.bind(ownPort, '127.0.0.1');
   await once(socket, 'listening');
   return {
     address: `127.0.0.1:${socket.address().port}`,
