@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
-import { badUsage, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
+import { badUsage, commaList, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { reportPage } from '../chaos/report/page.ts';
@@ -8,12 +8,14 @@ import { chaosTable, soakTable } from '../chaos/report/tables.ts';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { soak } from '../chaos/soak/soak.ts';
 import { planOf } from '../chaos/runs/plan.ts';
-import type { QueueOrder, RunReport } from '../chaos/runs/run.ts';
+import type { QueueOrder, RunReport, WeekOrder } from '../chaos/runs/run.ts';
 import { runAll } from '../chaos/runs/run-all.ts';
 import { rulesLookedAt } from '../chaos/runs/history.ts';
 import type { Scenario } from '../chaos/runs/scenario.ts';
 import { lacking } from '../chaos/runs/needs.ts';
 import { scenarios, skipped } from '../chaos/runs/table.ts';
+import { workerIn } from '../chaos/week/site.ts';
+import { steps } from '../chaos/week/steps.ts';
 import { orRefuse, wholeNumber } from './wrong-use.ts';
 
 const command = {
@@ -34,6 +36,10 @@ const command = {
       jobs: option('FILE', "a module with your own job, in place of Muster's"),
       job: option('NAME', 'the name of that job'),
       args: option('JSON', 'its arguments'),
+    }),
+    ...group('Scenarios of a week', {
+      steps: option('A,B', `only these steps: ${Object.keys(steps).join(', ')}`, commaList),
+      from: option('DIR', "in Muster's repository: begins with the nodes of this built checkout of an earlier release"),
     }),
     ...group('In place of runs', {
       list: toggle('lists the scenarios, and those that this machine cannot run'),
@@ -83,6 +89,18 @@ function queueOrder(from: readonly Scenario[]): QueueOrder {
   }
 }
 
+const ofWeeks = (['steps', 'from'] as const).filter((name) => given[name] !== undefined);
+
+function weekOrder(from: readonly Scenario[]): WeekOrder {
+  if (ofWeeks.length > 0 && from.some(({ week }) => week === undefined))
+    throw badUsage(`--${ofWeeks[0]} needs --scenario week, week-postgres or both.`);
+  const unknown = given.steps?.find((name) => !Object.hasOwn(steps, name));
+  if (unknown !== undefined) throw badUsage(`Unknown step "${unknown}" (see --help).`);
+  if (given.from !== undefined && !existsSync(workerIn(given.from)))
+    throw badUsage(`--from must name a built checkout of Muster; there is no ${workerIn(given.from)}.`);
+  return { say, steps: given.steps, from: given.from };
+}
+
 /** Reports what this machine cannot do, so that nobody believes it was tested. */
 function impossible(from: readonly Scenario[]): { readonly name: string; readonly why: string }[] {
   const not = from.flatMap((scenario) => {
@@ -100,13 +118,15 @@ function lineOf({ scenario, seed, verdict, cleanUp, bound, took }: RunReport): s
 async function many(): Promise<boolean> {
   const from = chosen(given.scenario);
   const { seed, runs = given.scenario === undefined ? 30 : from.length, beside = availableParallelism() } = given;
-  const queue = queueOrder(from);
+  const [queue, week] = [queueOrder(from), weekOrder(from)];
   const not = impossible(from);
   const possible = from.filter(({ name }) => !not.some((one) => one.name === name));
   if (beside === 0) throw badUsage('--beside must be 1 or more.');
   const began = performance.now();
   // The address of a database may have a password.
-  const same = ofQueues.map((name) => ` --${name} ${name === 'postgres' ? 'URL' : `'${given[name]}'`}`).join('');
+  const same = [...ofQueues, ...ofWeeks]
+    .map((name) => ` --${name} ${name === 'postgres' ? 'URL' : `'${String(given[name])}'`}`)
+    .join('');
   let count = 0;
   const putOff = ({ scenario, seed: own, violations }: RunReport): void =>
     say(`${scenario} (seed ${own}): late beside another run, so it is repeated alone at the end: ${violations[0]}`);
@@ -116,7 +136,7 @@ async function many(): Promise<boolean> {
     if (report.verdict === 'failed' || report.verdict === 'not judged')
       say(`    npm run chaos -- --scenario ${report.scenario} --seed ${report.seed}${same}`);
   };
-  const orders = planOf(seed, runs, possible).map((order) => ({ ...order, queue }));
+  const orders = planOf(seed, runs, possible).map((order) => ({ ...order, queue, week }));
   const reports = await runAll(orders, beside, hear, putOff);
   const failed = reports.filter(({ verdict }) => verdict === 'failed').length;
   const notRun = reports.filter(({ verdict }) => verdict === 'not run').length;

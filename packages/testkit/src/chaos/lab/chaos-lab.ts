@@ -89,6 +89,8 @@ export class ChaosLab {
   readonly temporary: string = join(this.dir, 'temporary');
   /** @internal Temporary files that no verdict counts. */
   readonly keptFiles: Set<string> = new Set();
+  /** @internal What single nodes start with from now on, in place of the lab's options. */
+  readonly launches: Map<string, { jobs: string; command: string; args: readonly string[] }> = new Map();
   readonly timeline: Timeline = new Timeline();
   /** The latest process of each node. */
   readonly nodes: Map<string, NodeProcess> = new Map();
@@ -500,7 +502,8 @@ export class ChaosLab {
 
   async #start(id: string): Promise<NodeProcess> {
     const proxy = this.proxies.get(id) as Proxy;
-    const { args = [], constants = {}, jobs } = this.#options;
+    const launch = this.launches.get(id);
+    const { args = [], constants = {}, jobs } = { ...this.#options, ...launch };
     const settings = Object.entries(constants).flatMap(([name, value]) => ['--set', `${name}=${value}`]);
     const host = this.#hosts.get(id);
     const address = `ws://${host ?? '127.0.0.1'}:${proxy.target}`;
@@ -519,6 +522,7 @@ export class ChaosLab {
         jobs: jobs instanceof URL ? fileURLToPath(jobs) : resolve(jobs),
         args: [...args, ...settings, ...listen, ...plain, ...peers, '--advertise', proxy.authority],
         ...(within && { within }),
+        ...(launch && { command: launch.command }),
       },
       this.#subreapers.spawn,
     );

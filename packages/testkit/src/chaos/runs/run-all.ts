@@ -5,7 +5,8 @@ import { runQueue } from '../queue/run-queue.ts';
 import { runScenario } from './run.ts';
 
 function runOne(order: RunOrder): Promise<RunReport> {
-  const { bank, queue, strikes } = order.scenario;
+  const { bank, queue, strikes, week } = order.scenario;
+  if (week !== undefined) return import('../week/run-week.ts').then(({ runWeek }) => runWeek(order));
   if (queue !== undefined) return runQueue(order, queue);
   if (bank !== undefined) return runBank(order, bank);
   return strikes === undefined ? runScenario(order) : runBatch(order);

@@ -28,6 +28,17 @@ export interface RunOrder {
   /** Whether the bug of the scenario is planted. */
   readonly isPlanted?: boolean;
   readonly queue?: QueueOrder;
+  readonly week?: WeekOrder;
+}
+
+/** For the scenarios of a week. */
+export interface WeekOrder {
+  /** Only these steps. */
+  readonly steps?: readonly string[] | undefined;
+  /** A built checkout of Muster, with whose nodes the week begins. */
+  readonly from?: string | undefined;
+  /** Gets the progress. */
+  readonly say?: (line: string) => void;
 }
 
 /** For scenarios with a queue. */

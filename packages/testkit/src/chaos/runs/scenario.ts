@@ -144,6 +144,8 @@ export interface Scenario {
   readonly bank?: 'lmdb' | 'redis' | 'nats';
   /** The scenario runs a queue. */
   readonly queue?: QueueRow;
+  /** The scenario runs an ordinary week, which begins with its state in this store. */
+  readonly week?: 'lmdb' | 'postgres';
   /** A bug that can be planted, so that the run must fail. */
   readonly bug?: string;
 }

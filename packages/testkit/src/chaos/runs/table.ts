@@ -2,6 +2,7 @@ import { constants } from '@muster/rexi';
 import { bankRows } from './bank-rows.ts';
 import { batchRows } from './batch-rows.ts';
 import { queueRows } from './queue-rows.ts';
+import { weekRows } from './week-rows.ts';
 import { nestedRows } from './nested-rows.ts';
 import type { Scenario, Skipped } from './scenario.ts';
 
@@ -204,6 +205,7 @@ export const scenarios: readonly Scenario[] = [
   ...batchRows,
   ...bankRows,
   ...queueRows,
+  ...weekRows,
   ...nestedRows({ guardianFences, reaperKills, surelyDown, lost }),
   {
     name: 'overloaded',

@@ -1,0 +1,85 @@
+import { messageOf } from '@muster/base';
+import { connect, nodesFromFile } from '@muster/coordinator';
+import { Random } from '../../simulation/random.ts';
+import { storyOf } from '../batch/run-batch.ts';
+import { chaosLab } from '../lab/chaos-lab.ts';
+import { now } from '../process/child.ts';
+import { Others } from '../process/foreign.ts';
+import { LateError } from '../process/wait.ts';
+import { Database } from '../queue/database.ts';
+import { broken, type Broken } from '../runs/judge.ts';
+import { endRun, type RunOrder, type RunReport } from '../runs/run.ts';
+import { Service } from './service.ts';
+import { jobs, Site } from './site.ts';
+import { steps } from './steps.ts';
+import type { Judge } from './user.ts';
+import { uses } from './uses.ts';
+
+/** Takes a cluster under load through the steps of a week, and checks all effects after each. */
+export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<RunReport> {
+  const began = now();
+  const lab = await chaosLab({ nodes: [], jobs, coordinator: false, seed });
+  const [site, database, others] = [new Site(lab, week.from), new Database(), new Others(lab.temporary)];
+  const remove = (): void => database.remove();
+  // The command exits at a signal, without waiting for its runs.
+  process.once('exit', remove);
+
+  const fired: string[] = [];
+  const found = new Map<string, Broken>();
+  let step = { name: 'start', isFault: false };
+  const tell = (text: string): void =>
+    week.say?.(`    ${scenario.name}, ${Math.round((now() - began) / 1_000)} s, ${step.name}: ${text}`);
+  const fail = (error: unknown): void =>
+    void found.set(messageOf(error), { what: `${step.name}: ${messageOf(error)}`, late: error instanceof LateError });
+  const judgeOf = (name: string): Judge => ({
+    isFault: () => step.isFault,
+    allowsErrors: () => step.isFault || site.hasEarlierBuild,
+    report(what) {
+      // One of each sort is enough for a user and a step.
+      const sort = [step.name, name, what.split(':')[0]].join();
+      if (found.has(sort)) return;
+      found.set(sort, broken(`${step.name}: ${name} ${what}`));
+      tell(`${name} ${what}`);
+    },
+  });
+  const audit = async (service: Service): Promise<void> => {
+    await service.each((user) => user.audit());
+    const users = [...service.users.values()];
+    const acknowledged = users.reduce((sum, { ledger }) => sum + ledger.acknowledged.size, 0);
+    tell(
+      `checked; ${acknowledged} acknowledgements and ${users.reduce((sum, { errors }) => sum + errors, 0)} errors so far`,
+    );
+  };
+
+  let service: Service | undefined;
+  try {
+    const url = await database.create();
+    if (scenario.week === 'postgres') site.store = site.describe(url);
+    await site.start('n1', 'n2');
+    service = new Service(await connect({ nodes: nodesFromFile(site.listFile), secret: lab.secret }), lab.dir, judgeOf);
+    // An earlier build has no one-way messages.
+    await service.open(Object.keys(uses).filter((name) => name !== 'transfers' || week.from === undefined));
+    await audit(service);
+    for (const [name, next] of Object.entries(steps)) {
+      if (week.steps?.includes(name) === false || next.fits?.(site) === false) continue;
+      step = { name, isFault: next.isFault === true };
+      lab.timeline.note('lab', 'note', `the step "${name}" begins`);
+      await next.run({ site, service, database, url, tell, random: new Random(`${name}/${seed}`) });
+      await audit(service);
+      fired.push(name);
+    }
+  } catch (error) {
+    fail(error);
+  }
+  await service?.each((user) => user.close()).catch(fail);
+  await service?.cluster.close();
+  await Promise.all(site.listed.map((id) => site.drain(id).catch(fail)));
+  await database.stop();
+  process.off('exit', remove);
+  remove();
+  const [story, missed] = [
+    storyOf(lab, { services: [] }, began),
+    week.steps?.filter((name) => !fired.includes(name)) ?? [],
+  ];
+  return endRun({ scenario, seed, lab, others, began, violations: [...found.values()], story, fired, missed });
+}

@@ -1,0 +1,17 @@
+// What only this build can run.
+import { actor } from '@muster/worker/jobs';
+
+export const payer: unknown = actor({
+  durable: true,
+  sends: true,
+  isolation: 'shared',
+  init: () => ({ paid: 0 }),
+  apply: (state: { paid: number }, n: number) => void (state.paid += n),
+  handlers: {
+    async pay(_state, { to, n }: { readonly to: string; readonly n: number }, ctx) {
+      ctx.record(n);
+      ctx.send({ kind: 'account', key: to }, 'add', n);
+    },
+    read: async ({ paid }) => paid,
+  },
+});

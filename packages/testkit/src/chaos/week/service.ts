@@ -1,0 +1,42 @@
+import { messageOf } from '@muster/base';
+import type { Cluster } from '@muster/coordinator';
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { ChaosError } from '../chaos-error.ts';
+import { LateError } from '../process/wait.ts';
+import { User, type Judge } from './user.ts';
+import { uses, type Opener } from './uses.ts';
+
+/** All users of the week, on one connection that lasts from its first day to its last. */
+export class Service {
+  readonly users: Map<string, User> = new Map();
+  readonly cluster: Cluster;
+  readonly #dir: string;
+  readonly #judgeOf: (name: string) => Judge;
+
+  constructor(cluster: Cluster, dir: string, judgeOf: (name: string) => Judge) {
+    this.cluster = cluster;
+    this.#dir = dir;
+    this.#judgeOf = judgeOf;
+  }
+
+  async open(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      const use = await (uses[name] as Opener)(this.cluster, mkdtempSync(join(this.#dir, 'user-')));
+      this.users.set(name, new User(use, this.#judgeOf(name)));
+    }
+  }
+
+  /** Does something for all users at once. @throws with the names of those for which it has failed */
+  async each(work: (user: User, name: string) => Promise<unknown>): Promise<void> {
+    const failures = new Map<string, unknown>();
+    await Promise.all(
+      Array.from(this.users, ([name, user]) => work(user, name).catch((error: unknown) => failures.set(name, error))),
+    );
+    if (failures.size === 0) return;
+    const text = Array.from(failures, ([name, error]) => `${name}: ${messageOf(error)}`).join('\n    ');
+    throw [...failures.values()].every((error) => error instanceof LateError)
+      ? new LateError(text)
+      : new ChaosError(text);
+  }
+}

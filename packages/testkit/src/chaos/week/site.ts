@@ -1,0 +1,108 @@
+import { defaults } from '@muster/rexi';
+import { execFile } from 'node:child_process';
+import { copyFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { ChaosError } from '../chaos-error.ts';
+import type { ChaosLab } from '../lab/chaos-lab.ts';
+import { workerCommand } from '../lab/node-process.ts';
+
+export const jobs: URL = new URL('./jobs.js', import.meta.url);
+const sendingJobs = new URL('./sending-jobs.js', import.meta.url);
+
+/** What is deployed: a jobs module, and the `muster-worker` that runs it. */
+interface Release {
+  readonly jobs: string;
+  readonly command: string;
+}
+
+/** The nodes of the week, as their operator handles them. They get no option but their peers and their store. */
+export class Site {
+  readonly lab: ChaosLab;
+  /** The file from which nodes, the service and commands learn the nodes. */
+  readonly listFile: string;
+  readonly first: Release;
+  readonly second: Release;
+  /** What nodes start with from now on. Without `store`, their state is on their own disks. */
+  release: Release;
+  store: string | undefined;
+  listed: readonly string[] = [];
+
+  /** `from`: a built checkout of Muster for the first release. */
+  constructor(lab: ChaosLab, from: string | undefined) {
+    this.lab = lab;
+    this.listFile = join(lab.dir, 'nodes');
+    this.first = this.release = this.#install(1, from);
+    this.second = this.#install(2, undefined);
+    this.list([]);
+  }
+
+  get hasEarlierBuild(): boolean {
+    return this.listed.some((id) => this.lab.launches.get(id)?.command !== this.second.command);
+  }
+
+  list(ids: readonly string[]): void {
+    this.listed = ids;
+    writeFileSync(`${this.listFile}.new`, ids.map((id) => `${this.lab.proxy(id).address}\n`).join(''));
+    renameSync(`${this.listFile}.new`, this.listFile);
+  }
+
+  async start(...ids: readonly string[]): Promise<void> {
+    const { lab, store } = this;
+    const args = ['--peers', `file:${this.listFile}`];
+    if (store !== undefined) args.push('--logs', store);
+    for (const id of ids) lab.launches.set(id, { ...this.release, args });
+    await Promise.all(ids.map((id) => (lab.nodes.has(id) ? lab.restartAgent(id) : lab.addNode(id))));
+    this.list([...new Set([...this.listed, ...ids])]);
+  }
+
+  async drain(id: string): Promise<void> {
+    this.lab.drain(id);
+    const { code, signal } = await this.lab.node(id).gone(`the draining node ${id}`, 2 * defaults.drain);
+    if (code !== 0) throw new ChaosError(`The drain of ${id} has ended with ${signal ?? `exit code ${code}`}.`);
+  }
+
+  /** Like Kubernetes, it stops the next node as soon as the one before is ready. */
+  async roll(release: Release = this.release): Promise<void> {
+    this.release = release;
+    for (const id of this.listed) {
+      await this.drain(id);
+      await this.start(id);
+    }
+  }
+
+  /** Writes the description of a store, and returns its path. */
+  describe(url: string, schema = 'muster'): string {
+    const file = join(this.lab.dir, `${schema}.json`);
+    writeFileSync(file, JSON.stringify({ kind: 'postgres', url, schema }), { mode: 0o600 });
+    return file;
+  }
+
+  /** Runs `muster actors`, on the nodes unless the words name a store. */
+  async actors(...words: readonly string[]): Promise<void> {
+    const { timeline, secretFile, env } = this.lab;
+    const command = join(dirname(createRequire(import.meta.url).resolve('muster')), 'bin/muster.js');
+    const nodes = words.includes('--logs') ? [] : ['--nodes', `file:${this.listFile}`, '--secret', secretFile];
+    timeline.note('lab', 'note', `muster actors ${words.join(' ')}`);
+    await promisify(execFile)(process.execPath, [command, 'actors', ...words, ...nodes], { env, timeout: 120_000 });
+  }
+
+  #install(number: number, from: string | undefined): Release {
+    const dir = join(this.lab.dir, `release-${number}`);
+    const [file, copy] = [join(dir, 'jobs.mjs'), join(dir, 'copy.mjs')];
+    mkdirSync(dir);
+    const modules = from === undefined ? [jobs, sendingJobs] : [pathToFileURL(copy)];
+    const lines = modules.map((module) => `export * from ${JSON.stringify(module)};\n`);
+    writeFileSync(file, `${lines.join('')}export async function onlyIn${number}() {}\n`);
+    if (from === undefined) return { jobs: file, command: workerCommand() };
+    copyFileSync(jobs, copy);
+    symlinkSync(resolve(from, 'node_modules'), join(dir, 'node_modules'));
+    return { jobs: file, command: workerIn(from) };
+  }
+}
+
+export function workerIn(checkout: string): string {
+  return resolve(checkout, 'packages/worker/dist/bin/muster-worker.js');
+}

@@ -1,0 +1,140 @@
+import { cpSync, renameSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Random } from '../../simulation/random.ts';
+import { ChaosError } from '../chaos-error.ts';
+import type { Database } from '../queue/database.ts';
+import type { Service } from './service.ts';
+import type { Site } from './site.ts';
+
+interface Scene {
+  readonly site: Site;
+  readonly service: Service;
+  readonly random: Random;
+  readonly database: Database;
+  /** The address of the database. */
+  readonly url: string;
+  readonly tell: (text: string) => void;
+}
+
+interface Step {
+  /** Callers may get errors. */
+  readonly isFault?: boolean;
+  /** Whether there is anything to do in this week. Default: there is. */
+  fits?(site: Site): boolean;
+  run(scene: Scene): Promise<void>;
+}
+
+/** The steps of a week, in their order. */
+export const steps: Readonly<Record<string, Step>> = {
+  deploy: { run: ({ site }) => site.roll(site.second) },
+  'roll-back': { run: ({ site }) => site.roll(site.first) },
+  upgrade: { fits: (site) => site.hasEarlierBuild, run: ({ site }) => site.roll(site.second) },
+
+  grow: {
+    async run({ site }) {
+      await site.start('n3');
+      // A node gets actors when it is a minute old.
+      await pause(65_000);
+      await site.actors('rebalance');
+    },
+  },
+
+  shrink: {
+    fits: ({ listed }) => listed.length > 2,
+    async run({ site, random }) {
+      const id = random.pick(site.listed);
+      await site.drain(id);
+      site.list(site.listed.filter((other) => other !== id));
+    },
+  },
+
+  /** A machine is lost with its disk, and an empty one takes its name. */
+  replace: {
+    isFault: true,
+    async run({ site, site: { lab }, service, tell }) {
+      const id = nodeWithState(service);
+      const plain = [...service.users.values()].filter((user) => user.isPlain && user.node === id);
+      await lab.killAll(id, `executors of ${id}`);
+      rmSync(lab.dataDir(id), { recursive: true, maxRetries: 10 });
+      await site.start(id);
+      // Plain actors promise nothing beyond their last snapshot.
+      for (const { ledger } of plain) ledger.acknowledged.clear();
+      if (site.store !== undefined) return;
+      const refused: string[] = [];
+      await service.each(async (user, name) => {
+        if (!(await user.isRefused(`give-up ${id}`))) return;
+        if ((user.node ?? id) !== id) throw new ChaosError(`It is refused, although its state was not on ${id}.`);
+        refused.push(name);
+        await user.close();
+      });
+      tell(`refused by name: ${refused.join(', ')}`);
+      await site.actors('give-up', id);
+      await service.open(refused);
+    },
+  },
+
+  /** A node returns with an earlier copy of its disk, while the newer state is elsewhere. */
+  restore: {
+    isFault: true,
+    async run({ site, site: { lab }, service }) {
+      const id = nodeWithState(service);
+      const [dir, backup] = [lab.dataDir(id), join(lab.dir, 'backup')];
+      // A stopped node gives the copy of one moment, as the snapshot of a volume does.
+      lab.stop(id);
+      cpSync(dir, backup, {
+        recursive: true,
+        filter: (path) => !path.includes('/executors-') && !statSync(path).isSocket(),
+      });
+      lab.continue(id);
+      await service.each((user) => user.audit());
+      await site.drain(id);
+      rmSync(dir, { recursive: true });
+      renameSync(backup, dir);
+      await site.start(id);
+      if (site.store !== undefined) return;
+      // Callers meet the old copies before anybody has decided.
+      await pause(5_000);
+      await service.each((user) => user.isRefused(`accept ${id}`));
+      await site.actors('accept', id);
+    },
+  },
+
+  migrate: {
+    fits: ({ store }) => store === undefined,
+    async run({ site, url }) {
+      site.store = site.describe(url);
+      await site.roll();
+    },
+  },
+
+  outage: {
+    isFault: true,
+    fits: ({ store }) => store !== undefined,
+    async run({ database }) {
+      await database.stop();
+      await pause(10_000);
+      await database.start();
+    },
+  },
+
+  /** All nodes stop, and continue from a backup of the logs in an empty store. */
+  import: {
+    isFault: true,
+    fits: ({ store }) => store !== undefined,
+    async run({ site, url }) {
+      const backup = join(site.lab.dir, 'backup.jsonl');
+      await Promise.all(site.listed.map((id) => site.drain(id)));
+      await site.actors('export', backup, '--logs', site.describe(url));
+      await site.actors('import', backup, '--logs', site.describe(url, 'restored'));
+      site.store = site.describe(url, 'restored');
+      await site.start(...site.listed);
+      await site.actors('accept', ...site.listed);
+    },
+  },
+};
+
+/** A fault on a node without state would prove nothing. */
+function nodeWithState({ users }: Service): string {
+  return String(users.get('account/0')?.node);
+}

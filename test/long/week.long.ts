@@ -1,0 +1,26 @@
+import { lacksPostgres } from '@muster/rigs/postgres';
+import { dirname, join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { spawnNode } from '../harness/child.ts';
+import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
+import { root } from '../harness/root.ts';
+
+const release = 'c2b29b4';
+const packages = 'base backends rexi metrics store log stream queue worker batch coordinator engine muster'.split(' ');
+
+async function expectToPass(...args: string[]): Promise<void> {
+  const chaos = spawnNode([join(root, 'packages/testkit/dist/bin/muster-chaos.js'), '--beside', '1', ...args]);
+  onTestFinished(() => void chaos.signal('SIGTERM'));
+  const { code } = await chaos.ended;
+  expect(code, chaos.output + chaos.errors).toBe(0);
+}
+
+describe.skipIf(lacksPostgres())('An ordinary week loses and repeats nothing', { timeout: 1_200_000 }, () => {
+  it('on LMDB', () => expectToPass('--scenario', 'week'));
+
+  it('on PostgreSQL', () => expectToPass('--scenario', 'week-postgres'));
+
+  it.skipIf(lacksRelease(release))(`if it starts with nodes of ${release}`, async () => {
+    await expectToPass('--scenario', 'week', '--from', dirname(await releasedPackages(release, packages)));
+  });
+});
