@@ -1,4 +1,4 @@
-import { pause } from '@muster/base';
+import { ClusterError, pause } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
@@ -64,4 +64,17 @@ it('Many readers get an answer in pieces at the same time, and those that fall s
   expect(read(0, 2 ** 22, 0)).toBe(1);
   read(20, 0, 600_000);
   expect(() => read(1, 2 ** 22, 600_000)).toThrow('too many read');
+});
+
+it('A call without a timeout waits for a catalog that is away, but not for one whose log needs an operator', async () => {
+  const clock = virtualClock(1);
+  const details = ['log', 'log', 'keeper'];
+  const call = (): Promise<never> =>
+    Promise.reject(new ClusterError('unavailable', 'Give it up.', { detail: details.shift() ?? 'log' }));
+  let failure: unknown;
+  CatalogLink.of({ call }, clock)
+    .wait({ op: 'finish', partition: 'p' })
+    .catch((error: unknown) => (failure = error));
+  await clock.pass(1_000);
+  expect(failure).toMatchObject({ code: 'unavailable', cause: { detail: 'keeper' } });
 });

@@ -10,7 +10,7 @@ import {
   type Clock,
   type Timer,
 } from '@muster/base';
-import { callWithRetry, isRetryable } from '@muster/own-actor';
+import { callWithRetry, isPassing } from '@muster/own-actor';
 import { Catalog } from './catalog/catalog.ts';
 import { CatalogServer } from './catalog/catalog-server.ts';
 import { isRefused } from './catalog/ops.ts';
@@ -243,7 +243,7 @@ export class CatalogLink {
     signal: AbortSignal | undefined,
     send: (call: O) => Promise<T>,
   ): Promise<T> {
-    const policy = { clock: this.clock, backoff, deadline, signal, isTemporary: isRetryable };
+    const policy = { clock: this.clock, backoff, deadline, signal, isTemporary: isPassing };
     return callWithRetry((attempt) => send(attempt === 0 ? op : again(op)), policy).catch(throwBatchError);
   }
 

@@ -7,4 +7,4 @@
 // If another life has taken the log, the node ends this one and fails its messages, so their callers begin at the top again.
 export { ownActor } from './declaration.ts';
 export { LogCheck } from './log-check.ts';
-export { callWithRetry, isRetryable } from './retry.ts';
+export { callWithRetry, isPassing, isRetryable } from './retry.ts';

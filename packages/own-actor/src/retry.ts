@@ -5,6 +5,11 @@ export function isRetryable(error: unknown): error is ClusterError {
   return error instanceof ClusterError && error.retryable;
 }
 
+/** The same for callers that may wait for ever: not if the actor's log is missing until an operator acts. */
+export function isPassing(error: unknown): boolean {
+  return isRetryable(error) && error.detail !== 'keeper';
+}
+
 /**
  * Sends a message until it is answered, and keeps the process alive meanwhile. So the message may arrive twice. `send` must fail once the
  * signal is aborted, with the error that its caller expects.

@@ -1,5 +1,5 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
-import { callWithRetry, isRetryable } from '@muster/own-actor';
+import { callWithRetry, isPassing } from '@muster/own-actor';
 import type { NodeInfo } from '@muster/coordinator';
 import { defaults, valueLimits, withConversion } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
@@ -217,9 +217,4 @@ function ofOneNode(error: unknown): unknown {
 
 function codeOf(error: unknown): ClusterError['code'] | undefined {
   return error instanceof ClusterError ? error.code : undefined;
-}
-
-/** The owner or its node was lost, and will be there again. Not so a node that the list leaves out. */
-export function isPassing(error: unknown): boolean {
-  return isRetryable(error) && error.detail !== 'keeper';
 }

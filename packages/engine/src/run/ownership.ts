@@ -1,11 +1,12 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
 import { ClusterError, onAbort, pause, type Clock, type Timer } from '@muster/base';
+import { isPassing } from '@muster/own-actor';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { LogLine } from './lines.ts';
 import type { RunView, Taken, Title } from './live-run.ts';
-import { isPassing, OwnerClient, runsKind } from './owner-client.ts';
+import { OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, jobsEndAfter, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
 import type { Reply } from './reply.ts';

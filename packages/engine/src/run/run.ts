@@ -1,4 +1,5 @@
 import { ClusterError, isObject, pause, systemClock, wallClock, warnOfUnknown, within, type Clock } from '@muster/base';
+import { isPassing } from '@muster/own-actor';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
@@ -6,7 +7,7 @@ import type { EngineCluster } from './job-calls.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
 import type { Facts, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
-import { isPassing, OwnerClient } from './owner-client.ts';
+import { OwnerClient } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { remove } from './removal.ts';
 import { valuesIn } from './rows.ts';

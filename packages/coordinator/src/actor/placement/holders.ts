@@ -151,7 +151,7 @@ export class Holders {
     const doubts = holders.length === 0 ? await rosters.withoutDead(name.kind, rosters.doubts(name.kind, heard)) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
-      throw inDoubt(actor, doubts, rosters.isFixed);
+      throw inDoubt(actor, doubts, rosters.isFixed, this.#options.patience !== undefined);
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];

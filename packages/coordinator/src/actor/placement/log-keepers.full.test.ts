@@ -54,6 +54,8 @@ describe('A durable actor whose node is missing from a source of node lists', ()
     const cluster = await scene.listing('ab');
     const first = await scene.deposit(cluster);
     expectSome(first, 2, /b has come back without its logs.*give-up b/);
+    const asked = cluster.actor('account', 'new').call('deposit', 1);
+    await expect(scene.world.run(asked)).rejects.toMatchObject({ detail: 'keeper' });
     await scene.operate('ab', (keepers) => keepers.giveUp(['b']));
     expect(await scene.deposit(cluster)).toEqual(first.map((each) => (each === 2 ? 3 : 1)));
     // Its new logs count like any others.

@@ -15,6 +15,8 @@ export interface Doubt {
   readonly store?: string | undefined;
   /** What the node said. */
   readonly cause?: string | undefined;
+  /** The node has an older copy of its logs. */
+  readonly isRestored?: boolean | undefined;
 }
 
 export interface Census {
@@ -44,12 +46,13 @@ export function doubtsOf({ kind, heard, roster: all }: Census): Doubt[] {
   const roster = all.map((entry) => (hasShared && isShared(entry) ? { ...entry, state: 'drained' as const } : entry));
   const holders = roster.filter((entry) => entry.kinds.includes(kind) || (isShared(entry) && entry.state === 'holds'));
   const doubts: Doubt[] = [];
-  for (const { node: host, reason, cause } of heard) {
+  for (const { node: host, reason, cause, isRestored } of heard) {
     if (reason !== 'unknown') continue;
     const entries = entriesOf(host, roster);
     const { node = host.name, store } = entries.find(({ state }) => state === 'holds') ?? {};
     const mayHave = mayRun(host, kind) && (!hasNoLogs(host, roster) || cause !== undefined);
-    if (mayHave || entries.some((entry) => holders.includes(entry))) doubts.push({ node, why: 'silent', cause, store });
+    if (mayHave || entries.some((entry) => holders.includes(entry)))
+      doubts.push({ node, why: 'silent', cause, store, isRestored });
   }
   for (const { node, store } of holders) {
     if ([...heard, ...doubts].some((each) => each.store === store)) continue;
@@ -71,8 +74,8 @@ export function reasonOf({ node, why, cause }: Doubt): string {
   return cause === undefined ? `${node} ${explanations[why]}.` : `${node} says: ${cause.replace(/\.?$/, '.')}`;
 }
 
-/** The detail `keeper` says that waiting is in vain: all nodes of an array have answered. */
-export function inDoubt(actor: string, doubts: readonly Doubt[], isArray: boolean): ClusterError {
+/** The detail `keeper` says that waiting is in vain, because an operator must act. `givesUp`: the service does that by itself, in time. */
+export function inDoubt(actor: string, doubts: readonly Doubt[], isArray: boolean, givesUp = false): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
   const reasons = doubts.map(reasonOf);
   // A node that answers has said itself what to do.
@@ -90,6 +93,8 @@ export function inDoubt(actor: string, doubts: readonly Doubt[], isArray: boolea
     ...(unlisted.length > 0 ? [`If ${unlisted.join(', ')} still runs, add it to the list of nodes.`] : []),
     ...(steps.length > 0 ? [`Bring the logs back, or, to give up their actors, ${steps.join(', and ')}`] : []),
   ];
-  const isLasting = isArray && doubts.every(({ why }) => why !== 'silent');
+  const isLasting = doubts.every(({ why, isRestored }) =>
+    why === 'silent' ? isRestored : why === 'unlisted' ? isArray : !givesUp,
+  );
   return new ClusterError('unavailable', text.join(' '), { detail: isLasting ? 'keeper' : 'log' });
 }
