@@ -8,7 +8,7 @@ import { ChildArgs } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 import { keysOf } from './placement/actor-keys.ts';
-import { actorPart, checkActorName, formerHomes, hasKind, homeOf, withKey } from './placement/actor-place.ts';
+import { actorPart, checkActorName, formerHomes, hasKind, homeOf, mayRun, withKey } from './placement/actor-place.ts';
 import { Holders } from './placement/holders.ts';
 import { Homes } from './placement/homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
@@ -24,6 +24,8 @@ export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | '
   readonly clock?: Clock;
   readonly nodes: () => ActorHosts;
   readonly codec: () => ValueCodec;
+  /** Waits for one of these nodes as a call does. Undefined: there is nothing to wait for. */
+  readonly whenAnyUp?: (nodes: readonly string[]) => Promise<void> | undefined;
   readonly value: (job: string, args: unknown, options: ActorCallOptions, target: RequestTarget) => Promise<unknown>;
   /** A text that no other coordinator gives, and this one never again. */
   readonly journey?: () => string;
@@ -217,6 +219,7 @@ export class ClusterActors {
     sent?.(home);
     const follow = async (error: ClusterError): Promise<string | undefined> => {
       const previous = home;
+      if (name.node === undefined) await this.#untilAnyUp(name);
       const owner = /^home (.+)$/s.exec(error.detail ?? '')?.[1];
       if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
       const isSought = error.detail === 'elsewhere';
@@ -227,6 +230,13 @@ export class ClusterActors {
       return home === previous && !isSought ? undefined : home;
     };
     return { parts: parts.map((part) => ({ follow, ...part })), ...(after && { after }) };
+  }
+
+  /** In a rolling restart, a node may drain before this service has reached the one that has just come back. */
+  #untilAnyUp({ kind }: ActorName): Promise<void> | undefined {
+    const { nodes, whenAnyUp } = this.#options;
+    const fit = nodes().all.filter((node) => mayRun(node, kind));
+    return fit.some(({ state }) => state === 'up') ? undefined : whenAnyUp?.(fit.map(({ name }) => name));
   }
 
   #target(name: ActorName): RequestTarget {

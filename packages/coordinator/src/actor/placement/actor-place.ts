@@ -68,7 +68,9 @@ export function homeOf({ kind, key, node }: ActorName, nodes: readonly ActorHost
   const isFit = ({ state, jobs }: ActorHost): boolean =>
     (state === 'up' || state === 'suspect') && kindsOf(jobs).has(kind);
   const fit = settled(nodes.filter(isFit), now);
-  const names = (fit.length > 0 ? fit : nodes).map(({ name }) => name);
+  // A draining node may still have the actor, and its refusal lets the message wait for whichever node comes back.
+  const some = fit.length > 0 ? fit : nodes.filter(({ state, jobs }) => state === 'draining' && hasKind(jobs, kind));
+  const names = (some.length > 0 ? some : nodes).map(({ name }) => name);
   return rendezvous(names, `${kind}\0${key}`)[0] as string;
 }
 

@@ -160,3 +160,15 @@ it('No caller sees an error in a rolling restart, a rebalancing, and the move to
   });
   expect(wrong).toEqual([]);
 });
+
+it('No message fails if each node drains before the service has reached the one that has just restarted', async () => {
+  const scene = await DiskScene.with('ab');
+  const wrong = await underLoad(scene, [await scene.array('ab')], async () => {
+    for (const id of 'abab') {
+      await scene.drain(id);
+      await scene.world.clock.pass(400);
+      await scene.start(id);
+    }
+  });
+  expect(wrong).toEqual([]);
+});
