@@ -43,10 +43,17 @@ interface Branch extends Choice {
   readonly connector: Connector | undefined;
 }
 
+/** The connector of a key, and the key as that knows it. */
+interface Found {
+  readonly branch: Branch;
+  readonly inner: string;
+}
+
 /**
  * Combines several connectors. An object is stored in the one with the highest priority whose policy accepts it. If
  * that is full, the next one is used; `full` if none is left. If the policy excludes this machine or zone, the
  * connector is inactive: its objects are unreachable here (`lost`), but its config is still passed on.
+ * Keys that a connector made before it became one of them stay valid.
  * @throws ClusterError `bad_options`, e.g. for duplicate names; errors of the connectors
  */
 export async function multiConnector(options: MultiConnectorOptions): Promise<Connector> {
@@ -175,7 +182,12 @@ class MultiConnector implements Connector {
   async getBatch(keys: readonly string[], options: CallOptions = {}): Promise<Reply<Uint8Array | undefined>[]> {
     this.#check(options);
     const replies: Reply<Uint8Array | undefined>[] = keys.map(() => ({ ok: true, value: undefined }));
-    const parsed = keys.map((key) => this.#parse(key));
+    const parsed = await Promise.all(
+      keys.map(async (key, at) => {
+        const failed = (error: StoreError): undefined => void (replies[at] = { ok: false, error });
+        return this.#parse(key) ?? this.#search(key, options).catch(failed);
+      }),
+    );
     for (const [at, found] of parsed.entries()) {
       if (found && !found.branch.connector) replies[at] = { ok: false, error: this.#dormant(keys[at] ?? '', found) };
     }
@@ -251,10 +263,13 @@ class MultiConnector implements Connector {
   ): Promise<T> {
     try {
       this.#check(options, key);
-      const found = this.#parse(key);
-      if (found === undefined) return Promise.resolve(nothing);
-      if (found.branch.connector === undefined) throw this.#dormant(key, found);
-      return work(found.branch.connector, found.inner);
+      const use = (found: Found | undefined): Promise<T> => {
+        if (found === undefined) return Promise.resolve(nothing);
+        if (found.branch.connector === undefined) throw this.#dormant(key, found);
+        return work(found.branch.connector, found.inner);
+      };
+      const parsed = this.#parse(key);
+      return parsed === undefined ? this.#search(key, options).then(use) : use(parsed);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -276,10 +291,22 @@ class MultiConnector implements Connector {
     throw new StoreError('bad_key', { key, store: this.name, detail: 'the names in it are too long together' });
   }
 
-  #parse(key: string): { readonly branch: Branch; readonly inner: string } | undefined {
+  #parse(key: string): Found | undefined {
     checkKey(key, this.name);
     const branch = this.#branches.find(({ front }) => key.startsWith(front));
-    return branch && { branch, inner: key.slice(branch.front.length) };
+    if (branch !== undefined) return { branch, inner: key.slice(branch.front.length) };
+    const maker = this.#branches.find(({ config }) => key.startsWith(`${config.name}.`));
+    return maker && { branch: maker, inner: key };
+  }
+
+  /** Keys of servers and of users' connectors need not name their maker. One that fails may have the object, unless another has it. */
+  async #search(key: string, options: CallOptions | undefined): Promise<Found | undefined> {
+    const answers = await Promise.allSettled(this.#open.map(({ connector }) => connector.exists(key, options)));
+    const branch = this.#open[answers.findIndex((answer) => answer.status === 'fulfilled' && answer.value)];
+    if (branch !== undefined) return { branch, inner: key };
+    for (const answer of answers)
+      if (answer.status === 'rejected' && (answer.reason as StoreError).code !== 'bad_key') throw answer.reason;
+    return undefined;
   }
 
   #dormant(key: string, { branch }: { readonly branch: Branch }): StoreError {
