@@ -161,11 +161,14 @@ export class Objects implements HandOver {
     }
   }
 
-  /** Keys name the node that holds the object, so objects cannot move. Running reads may finish. */
+  /** Keys name the node that holds the object, so objects cannot move. The node stays until their owners have dropped them. */
   async handOver({ quiet, deadline }: Draining): Promise<void> {
     await quiet;
     const { clock } = this.#options;
-    while (!deadline.aborted && this.#reading) await pause(pollMs, { clock });
+    const held = (): number => this.table.stats().objects;
+    while (!deadline.aborted && (this.#reading || held() > 0)) await pause(pollMs, { clock, signal: deadline });
+    if (held() > 0)
+      throw new ClusterError('unavailable', `${held()} results by key end with this node. Drop them sooner, or keep them in a store.`);
   }
 
   get #reading(): boolean {
