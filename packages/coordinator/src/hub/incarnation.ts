@@ -16,6 +16,7 @@ import { Members } from '../members/members.ts';
 import { keepsObjects } from '../members/node-info.ts';
 import type { RequestMetrics } from '../metrics/request-metrics.ts';
 import { NodeSpeeds } from '../placement/node-speeds.ts';
+import { Recalls } from '../placement/recalls.ts';
 import { ClusterNode } from '../session/node.ts';
 import type { Note } from '../session/session.ts';
 import { Standstill } from '../session/standstill.ts';
@@ -116,6 +117,7 @@ export class Incarnation {
   readonly metrics: RequestMetrics;
   readonly readTime: ReadTime;
   readonly speeds: NodeSpeeds = new NodeSpeeds();
+  readonly recalls: Recalls = new Recalls();
   readonly admission: Admission<OpenRequest>;
   /** Requests of jobs. They must not queue behind requests of callers, which may wait for these jobs. */
   readonly #children: Admission<OpenRequest>;
@@ -191,7 +193,10 @@ export class Incarnation {
         if (isDynamic && this.#isSetUp) this.metrics.listed.of(change).add();
       },
       keepsObjects: async (node) => keepsObjects(await ask(node, 'stats')),
-      changed: notice(options.changed),
+      changed: notice((node) => {
+        if (node.state === 'up' && this.#requests.size > 0) this.recalls.joined(node, this.nodes);
+        options.changed(node);
+      }),
       troubled: notice(options.troubled),
       jobsChanged: options.jobsChanged,
       connect: (addresses, hooks) =>

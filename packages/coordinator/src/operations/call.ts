@@ -12,7 +12,7 @@ import type { Hedge, RequestSpec, RequestTarget } from '../request/request-spec.
 import { specOf } from '../request/request-spec.ts';
 import type { CallProgress } from '../request/request.ts';
 import { Request } from '../request/request.ts';
-import type { CastHandler } from '../session/casts.ts';
+import type { CastHandler, FreeCast } from '../session/casts.ts';
 import { maxArgs, staysInOrder } from '../session/casts.ts';
 
 // A call from top to bottom:
@@ -179,6 +179,11 @@ class Call implements OpenRequest, CastHandler {
   #stopWatching(): void {
     this.#timer?.cancel();
     this.#unlisten?.();
+  }
+
+  get free(): FreeCast | undefined {
+    const { job, parts } = this.spec;
+    return parts[0] && { job, part: parts[0] };
   }
 
   get hasBegun(): boolean {

@@ -44,7 +44,8 @@ export function mapItems(
         given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
       if (options.concurrency !== undefined) return send(coordinator, job, args, given, { parts: [part] });
       const [placed, ofMap] = [window.place(part), window.mark];
-      const result = send(coordinator, job, args, given, { parts: [placed], ofMap });
+      // The window counts the call for its node, so it must stay there.
+      const result = send(coordinator, job, args, given, { parts: [{ ...placed, prefer: undefined }], ofMap });
       const ended = (): void => window.ended(placed, ofMap, clock.now());
       window.began(placed, ofMap);
       result.then(ended, ended);

@@ -27,6 +27,8 @@ export interface PartSpec {
    * not overlap.
    */
   readonly range?: Range;
+  /** The preferences by which load alone has placed it. Absent: it is bound to `nodes`. */
+  readonly prefer?: readonly Preference[] | undefined;
   /** Any node can do the work, and an error of the job would be the same at all of them. */
   readonly anywhere?: boolean;
   /**
@@ -100,7 +102,7 @@ export class Placement {
     return this.#nodes().all.length > maxCandidates ? 0 : undefined;
   }
 
-  #one({ shard, node, key, prefer }: Target, some: () => readonly ClusterNode[], turn?: number): PartSpec {
+  #one({ shard, node, key, prefer = [] }: Target, some: () => readonly ClusterNode[], turn?: number): PartSpec {
     if (node !== undefined) return { shard: undefined, value: none, nodes: [node] };
     const standings = this.#standings(prefer);
     if (shard !== undefined) return this.#ofShard(shard, standings);
@@ -108,6 +110,7 @@ export class Placement {
     return {
       shard: undefined,
       value: none,
+      prefer,
       nodes: standings.best(
         some().map(({ name }) => name),
         turn,
@@ -118,7 +121,7 @@ export class Placement {
   /** Places a call once per replica, or at the `max` best replicas. */
   replicas(target: Target, max: number = Infinity): PartSpec[] {
     const part = max <= maxCandidates ? this.single(target) : this.#one(target, () => this.#nodes().all);
-    return part.nodes.slice(0, max).map((node) => ({ ...part, nodes: [node], maps: undefined }));
+    return part.nodes.slice(0, max).map((node) => ({ ...part, nodes: [node], maps: undefined, prefer: undefined }));
   }
 
   /**
@@ -134,7 +137,7 @@ export class Placement {
     const standings = this.#standings(prefer);
     return this.#packed(parts).map((value, i) => {
       const names = this.#candidates.pick(this.#nodes(), prefer, this.#turn + i).map(({ name }) => name);
-      return { shard: i, value, nodes: standings.planned(names, this.#candidateTurn()), anywhere: true };
+      return { shard: i, value, nodes: standings.planned(names, this.#candidateTurn()), anywhere: true, prefer };
     });
   }
 

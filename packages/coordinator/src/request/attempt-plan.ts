@@ -158,10 +158,15 @@ export class AttemptPlan {
     return [{ do: 'bury', ordinal }];
   }
 
-  /** The attempt was stopped or refused because parts take turns. That is no failure, so its node is asked again. */
-  postponed(ordinal: number): PlanEffect[] {
+  /** The attempt was stopped or refused because parts take turns. That is no failure, so its node is asked again, after `instead`. */
+  postponed(ordinal: number, instead?: string): PlanEffect[] {
     if (!this.#forget(ordinal) || this.#over) return [];
     this.#untried.unshift(this.#nodes[ordinal] as string);
+    if (instead !== undefined) {
+      const others = this.#untried.splice(0).filter((node) => node !== instead);
+      this.#untried.push(instead, ...others);
+      return this.#castNext();
+    }
     if (this.#chosen !== ordinal) return this.#live.length > 0 ? [] : [{ do: 'rest', retry: 2 }];
     this.#chosen = undefined;
     return this.#castNext();

@@ -7,7 +7,7 @@ import type { NoticeSource } from '../contract/options.ts';
 import type { Window, WindowBudget } from '../limits/window-budget.ts';
 import { WindowDemand } from '../limits/window-demand.ts';
 import type { PartSpec } from '../placement/placement.ts';
-import type { CastHandler } from '../session/casts.ts';
+import type { CastHandler, FreeCast } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { acking } from './acking.ts';
 import { exitError } from './exit-error.ts';
@@ -125,6 +125,10 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.node = node;
     this.ordinal = ordinal;
     this.castAt = this.heard = this.#ackedAt = now;
+  }
+
+  get free(): FreeCast {
+    return { job: this.#options.job, part: this.part.spec };
   }
 
   /** The source of its progress and log values. */

@@ -200,12 +200,12 @@ export class Attempts {
     this.#sendKills();
   }
 
-  /** Asks again for a part whose attempt had to leave the executors to others. */
-  postpone(part: Part, attempt: PartAttempt): void {
+  /** Asks again for a part whose attempt had to leave the executors to others, or was recalled for the node `instead`. */
+  postpone(part: Part, attempt: PartAttempt, instead?: string): void {
     this.#record?.ended(attempt, 'cancelled');
     part.remove(attempt);
     if (part.attempt === attempt) part.attempt = undefined;
-    this.perform(part, part.plan.postponed(attempt.ordinal));
+    this.perform(part, part.plan.postponed(attempt.ordinal, instead));
   }
 
   /** All rows that arrived before the failure were read. */
@@ -485,6 +485,8 @@ export class Attempts {
 
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
+    if (error.code === 'maintenance' && error.detail === 'recalled')
+      return this.postpone(part, attempt, this.#incarnation.recalls.take(part.spec));
     if (
       this.options.events.mayWait(attempt, error) ||
       this.#waitsForMove(part, error) ||

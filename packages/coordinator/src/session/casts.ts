@@ -1,6 +1,7 @@
 import { ClusterError, SerialMap } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
 import { hasEscapedKeys, isBatchPart, isLarge, largeValues, tooOld } from '@muster/rexi';
+import type { Preference } from '../contract/options.ts';
 
 export interface CastSpec {
   readonly job: string;
@@ -73,6 +74,8 @@ export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, f
  * event.
  */
 export interface CastHandler {
+  /** Absent: the cast stays with its node. */
+  readonly free?: FreeCast | undefined;
   init?(): void;
   rows?(message: Rows): void;
   ping?(): void;
@@ -179,4 +182,10 @@ export function checkKeys(
   if (peer === undefined || peer.supports('escaped-keys')) return;
   if (hasEscapedKeys(args) || parts.some(({ shard }) => hasEscapedKeys(shard)))
     throw tooOld(peer, 'cannot read keys that start with a byte order mark, or "__proto__" in a Map');
+}
+
+/** A cast that another node may run instead. */
+export interface FreeCast {
+  readonly job: string;
+  readonly part: { readonly prefer?: readonly Preference[] | undefined };
 }

@@ -167,6 +167,7 @@ export const layouts: { readonly [Type in MessageType]: Layout<Extract<Message, 
     needs: 'attempt-facts',
     fields: { counter: u48, number: u32, first: u48 },
   },
+  recall: { tag: 41, lane: 'body', from: coordinator, needs: 'recalls', fields: { counters: list(u48, 6) } },
   // Messages that receivers may skip.
   'drain-time': { tag: 128, lane: 'control', from: worker, needs: 'time-to-drain', fields: { left: u32 } },
   overdue: {

@@ -289,6 +289,12 @@ export interface Recast {
   readonly first: number;
 }
 
+/** The node ends those of these jobs that no executor has yet, with `maintenance` and the detail `recalled`. The others go on. */
+export interface Recall {
+  readonly type: 'recall';
+  readonly counters: readonly number[];
+}
+
 /** Asks or tells a node something, by name (section 4.3). The answer is a `response` with the same id. */
 export interface Request {
   readonly type: 'request';
@@ -433,6 +439,7 @@ export type Message =
   | CastArgs
   | DrainTime
   | Overdue
+  | Recall
   | Recast;
 
 export type MessageType = Message['type'];

@@ -53,6 +53,7 @@ const allowed: Readonly<Record<MessageType, string>> = {
   'drain-time': '...w..',
   overdue: 'c.....',
   recast: 'c.....',
+  recall: 'c.....',
 };
 
 /** Rows, casts, values, and messages that must stay behind them. All others may overtake. */
@@ -62,6 +63,7 @@ const body: readonly MessageType[] = [
   'answer',
   'cast-args',
   'recast',
+  'recall',
   'reply',
   'last',
   'exit',

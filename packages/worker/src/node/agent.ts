@@ -51,6 +51,7 @@ const needsSession: ReadonlySet<string> = new Set([
   'answer',
   'overdue',
   'recast',
+  'recall',
 ]);
 
 /** Messages whose answers can be larger than themselves. */
@@ -341,6 +342,8 @@ export class Agent {
         return this.#asks.answered(message);
       case 'overdue':
         return this.jobs.termination.overdue(session, message);
+      case 'recall':
+        return this.jobs.termination.recall(session, message.counters);
       case 'recast':
         return this.jobs.recast(session, message);
     }

@@ -27,6 +27,7 @@ export type TerminationContext = AdmissionContext & { readonly admission: Admiss
 const maxCastDelay = 100;
 const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
 const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
+const givenBack: Reason = { code: 'maintenance', detail: 'recalled', message: 'The job goes to another node.' };
 const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
 
 /** The part of `finishMs` in which requests go on. In the rest, a handler that waits for one can end without a crash. */
@@ -209,6 +210,16 @@ export class Termination {
     for (const counter of counters) {
       const job = this.#jobs.table.get(session, counter);
       if (job !== undefined) storyOf(job).overdue = code === 'timeout' ? silent : overdue;
+    }
+  }
+
+  /** The coordinator has another node for those of these jobs that still wait. That is no failure. */
+  recall(session: Session, counters: readonly number[]): void {
+    for (const counter of counters) {
+      const job = this.#jobs.table.get(session, counter);
+      if ((job?.state !== 'queued' && job?.state !== 'placing') || isHandedOver(job)) continue;
+      this.#jobs.exits.send(session, counter, givenBack);
+      this.end(job);
     }
   }
 
