@@ -43,7 +43,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   memory    512 streams that are read slowly, and what an idle node costs
   sim       a cluster under virtual time: how much faster than real time
   fairness  one client fills a lane: how long the single calls of another one take
-  actors    acknowledged messages of durable actors on LMDB and JetStream, beside plain ones
+  actors    acknowledged messages of durable actors on LMDB and JetStream, beside plain ones; 200,000 on one node
   stream    events through each broker beside its bare client, large values by reference, jobs for each event
   members   a coordinator of 10 to 10,000 simulated nodes: time and memory for each open stream
   engine    the engine's document beside a plain actor and one in the same process; 1,000 checkpoints beside calls that append

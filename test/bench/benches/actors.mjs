@@ -1,5 +1,7 @@
 // @ts-check
-import { compare } from '../harness/compare.mjs';
+import { compare, isMeasured } from '../harness/compare.mjs';
+import { summary } from '../harness/figures.mjs';
+import { familyOf, proportionOf } from '../harness/processes.mjs';
 import { startMuster } from '../muster/cluster.mjs';
 import { progress } from '../harness/report.mjs';
 import { startChild } from '../harness/child.mjs';
@@ -12,14 +14,14 @@ const ms = 1_000;
 /** Actors begin, and code is compiled as it runs. */
 const warmUp = 3;
 
-/** @param {{ rounds: number }} options */
-export async function run({ rounds }) {
+/** @param {{ rounds: number, quick: boolean }} options */
+export async function run({ rounds, quick }) {
   const plain = await startMuster({ bench: 'actors', servers: 1 });
   const results = await beside({ log: 'lmdb', plain, rounds });
   if (isThere('nats-server')) results.push(...(await onJetStream({ plain, rounds })));
   else progress('JetStream is left out: there is no program nats-server on the path.');
   await plain.close();
-  return results;
+  return isMeasured('actors/many') ? [...results, ...(await many(quick ? 20_000 : 200_000))] : results;
 }
 
 /** @param {{ plain: import('../harness/side.mjs').Side, rounds: number }} options */
@@ -65,4 +67,27 @@ async function beside({ log, plain, rounds, logs }) {
   }
   await durable.close();
   return results;
+}
+
+/** Uses each actor, and then each again. A tenth is measured by both of its visits. @param {number} count */
+async function many(count) {
+  const muster = await startMuster({ bench: 'actors', servers: 1 });
+  const memory = () => muster.servers.flatMap(({ pid }) => familyOf(pid)).map(({ pid }) => proportionOf(pid) * 1.048576);
+  let peak = 0;
+  const watch = setInterval(() => (peak = Math.max(peak, memory().reduce((sum, one) => sum + one, 0))), 1_000);
+  const seconds = Array.from({ length: 10 }, () => 0);
+  for (const sum of [1, 2]) {
+    for (const [tenth, before] of seconds.entries()) {
+      const rate = await muster.client.ask('visit', { from: (tenth * count) / 10, to: ((tenth + 1) * count) / 10, sum });
+      seconds[tenth] = before + count / 10 / rate;
+      progress(`actors/many: visit ${sum}, tenth ${tenth + 1}: ${rate.toFixed(0)}/s, ${memory().map(Math.round).join(' + ')} MB`);
+    }
+  }
+  clearInterval(watch);
+  await muster.close();
+  return [
+    { name: 'actors/many', unit: 'messages/s', ...summary(seconds.map((each) => count / 5 / each)) },
+    { name: 'actors/many/last-tenth', unit: 'of the first', ...summary([(seconds[0] ?? 0) / (seconds[9] ?? 0)]) },
+    { name: 'actors/many/memory', unit: 'MB peak', ...summary([peak]) },
+  ];
 }

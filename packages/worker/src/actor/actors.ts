@@ -9,6 +9,7 @@ import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
 import { Lives, notDurable } from './journal/lives.ts';
 import type { DueActors } from './journal/lives.ts';
+import { Room } from './room.ts';
 import { readAddress } from './address.ts';
 import { givenUp, LogOrders } from './placement/log-orders.ts';
 import type { LogOrder } from '../contract/actor-order.ts';
@@ -16,7 +17,7 @@ import { logOrders } from '../contract/actor-order.ts';
 import type { ActorDown } from '../contract/orders.ts';
 import { orderEntry, readExit } from '../contract/orders.ts';
 import type { ActorRules } from '../contract/actor-rules.ts';
-import { wakes } from '../contract/actor-rules.ts';
+import { keepsState, wakes } from '../contract/actor-rules.ts';
 
 // The agent's side of actors. Their code runs in executor/actor/, and job/actor.ts defines them.
 //
@@ -26,9 +27,6 @@ import { wakes } from '../contract/actor-rules.ts';
 //   reminders/   knows when a durable actor must wake or expire
 //   placement/   answers coordinators that look for a log, or move it
 //   archive/     reads and copies logs for operators
-
-/** Maximum number of actors per node, including starting and ending ones. */
-const maxActors = 10_000;
 
 /** The actors of a node by kind and key. They belong to no session, but their messages do. */
 export class Actors implements HandOver {
@@ -41,6 +39,7 @@ export class Actors implements HandOver {
   readonly #entering: Set<JobView> = new Set();
   readonly #logOrders: LogOrders;
   readonly #lives: Lives;
+  readonly #room: Room = new Room();
   #closing = false;
   /** Called when a coordinator has begun to take the logs of the draining node. */
   #wanted: (() => void) | undefined;
@@ -303,7 +302,7 @@ export class Actors implements HandOver {
       const role = this.#roleOf(kind);
       // Its log may have left meanwhile, or its kind is durable only now.
       if (role?.rules.durable && !(await logs.has(`${kind}/${key}`).catch(() => false))) return;
-      if (role !== undefined && !this.#closing && this.#live.size < maxActors) this.#actor(role, key);
+      if (role !== undefined && !this.#closing && this.#room.has(keepsState(role.rules))) this.#actor(role, key);
     });
   }
 
@@ -317,16 +316,15 @@ export class Actors implements HandOver {
     const known = this.#live.get(name);
     if (known !== undefined) return known;
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
-    if (this.#live.size >= maxActors)
-      throw new ClusterError('overloaded', `The node already has ${maxActors} actors, the maximum.`);
-    const lives = this.#lives;
+    const [lives, room] = [this.#lives, this.#room];
+    room.enter(keepsState(rules));
     const forget = (): void => {
-      this.#live.delete(name);
+      if (this.#live.delete(name)) room.leave(keepsState(rules));
       // While the node drains, its log may be on its way.
       if (!this.#closing) lives.blank.ended(name);
     };
     const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
-    const made = new LiveActor({ ...this.#options, kind, key, rules, lives, newRules, forget });
+    const made = new LiveActor({ ...this.#options, kind, key, rules, lives, room, newRules, forget });
     this.#live.set(name, made);
     return made;
   }

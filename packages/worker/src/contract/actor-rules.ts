@@ -268,3 +268,8 @@ export function wakes({ reminds, sends, expireMs }: ActorRules): boolean {
 export function hasSnapshots({ snapshotMs, durable }: ActorRules): boolean {
   return snapshotMs > 0 && !durable;
 }
+
+/** Whether the next run of such an actor continues with the same state. */
+export function keepsState({ snapshotMs, durable }: ActorRules): boolean {
+  return snapshotMs > 0 || durable;
+}

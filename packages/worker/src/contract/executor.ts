@@ -225,6 +225,10 @@ export interface AcquireOptions {
   readonly isRead?: boolean;
   /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
   readonly fresh?: boolean;
+  /** Whether the task will probably `offer` its executor soon. Default: no. */
+  readonly yields?: (() => boolean) | undefined;
+  /** Whether it also waits for tasks that yield. Those may wait for this one, so the caller must limit the time. Default: no. */
+  readonly isPatient?: boolean;
   /** Whether all such tasks of the owner share one executor, which does not count towards the maximum. Default: no. */
   readonly aside?: boolean;
   /** Whether the owner's shared executors must be fewer than the maximum of all, so that exclusive jobs find a place. Default: no. */

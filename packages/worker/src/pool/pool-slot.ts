@@ -94,6 +94,7 @@ export class PoolSlot implements Slot {
   suspended = 0;
   /** Callbacks of idle users, which give the executor back on request. */
   readonly offers: Set<() => void> = new Set();
+  yields: Slot['yields'];
   /** These callbacks were called. */
   returning = false;
   executor: PooledExecutor | undefined;

@@ -153,6 +153,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       fresh = false,
       aside = false,
       leavesRoom = false,
+      yields,
+      isPatient = false,
       make,
       priority,
     }: AcquireOptions = {},
@@ -165,6 +167,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       fresh,
       aside,
       leavesRoom,
+      yields,
+      isPatient,
       priority,
       make: make === undefined ? this.#demand.defaultMake : keyOf(make),
     };
@@ -356,13 +360,14 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     await this.#launcher.close();
   }
 
-  #take(slot: PoolSlot, { isolation, incarnation, parks, isRead, aside }: ExecutorRequest): Executor {
+  #take(slot: PoolSlot, { isolation, incarnation, parks, isRead, aside, yields }: ExecutorRequest): Executor {
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
     // A job that was sent ahead may have begun just before its executor died.
     if (state.is === 'ending') return executor;
     if (state.is !== 'shared') executor.lend(isolation);
     slot.verdict = slot.job = undefined;
+    slot.yields = yields;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };

@@ -44,6 +44,8 @@ export interface Slot {
   suspended: number;
   /** Its users are idle, and give it back on request. */
   readonly offered: boolean;
+  /** That of its latest request. */
+  readonly yields?: ExecutorRequest['yields'];
 }
 
 /** A request for an executor. */
@@ -61,6 +63,10 @@ export interface ExecutorRequest {
   readonly aside?: boolean;
   /** See `AcquireOptions`. Default: no. */
   readonly leavesRoom?: boolean;
+  /** See `AcquireOptions`. */
+  readonly yields?: (() => boolean) | undefined;
+  /** See `AcquireOptions`. Default: no. */
+  readonly isPatient?: boolean;
   /** The required start options. */
   readonly make: string;
 }
@@ -100,6 +106,7 @@ export function choose<S extends Slot>(
   const idle = all.find(isIdle);
   // This is the usual case under load, and the other checks get slower with each waiting job.
   if (idle === undefined && all.some(willBeFree)) return { do: 'wait' };
+  if (idle === undefined && wish.isPatient === true && takesTurns(all, waiting)) return { do: 'wait' };
   // Muster's own actors leave their place as soon as they have their executor.
   const before = waiting().filter(({ aside }) => aside !== true);
   if (all.filter(isWorking).length + executorsFor([...before, wish]) <= limits.executors) return { do: 'wait' };
@@ -200,6 +207,12 @@ export function isSuspended(slot: Slot): boolean {
 export function mayResume(slots: Iterable<Slot>, limits: Limits): boolean {
   const working = [...slots].filter(isWorking);
   return working.length < limits.executors || !working.some(endsByItself);
+}
+
+/** Whether an executor is with a task that yields, or on its way to one. */
+function takesTurns(all: readonly Slot[], waiting: () => readonly ExecutorRequest[]): boolean {
+  const yields = (user: Slot | ExecutorRequest): boolean => user.yields?.() === true;
+  return all.some((slot) => isWorking(slot) && yields(slot)) || waiting().some(yields);
 }
 
 /** Whether it will certainly release its executor. */

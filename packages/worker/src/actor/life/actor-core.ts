@@ -87,6 +87,11 @@ export class ActorCore<M extends Letter> {
     return this.#phase === 'ready' && this.#idleSince !== undefined && this.#ending === undefined;
   }
 
+  /** Whether messages wait for its start. */
+  get isWanted(): boolean {
+    return this.#phase === 'starting' && this.waiting > 0;
+  }
+
   /** Whether it would lose state if it ended. */
   get isUnsaved(): boolean {
     return this.#unsaved !== undefined;

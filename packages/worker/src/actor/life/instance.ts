@@ -21,6 +21,8 @@ export interface InstanceOptions {
   readonly kind: string;
   /** A task number that no other task of the agent has. */
   readonly task: number;
+  /** Whether it will give its executor back once its present messages are handled. Default: no. */
+  readonly yields?: () => boolean;
   /** The packed arguments of `init`. */
   readonly args: () => Promise<Uint8Array>;
   /** Stores a snapshot of its state. */
@@ -95,17 +97,12 @@ export class Instance implements Running {
 
   /** Starts the actor. Resolves when its state is ready. @throws ClusterError */
   static async start(options: InstanceOptions, signal: AbortSignal): Promise<Instance> {
-    const { executors, rules, task, kind } = options;
+    const { rules, task, kind } = options;
     const args = await options.args();
     // The owner is this run, or the kind, so that no other tasks share the executor.
     const owner = rules.isolation === 'exclusive' ? `actor ${task}` : `actors ${kind}`;
     let executor: Executor;
-    do
-      executor = await executors.acquire('shared', owner, {
-        left: () => signal,
-        fresh: true,
-        aside: rules.isOwn === true,
-      });
+    do executor = await acquire(options, owner, signal);
     while (executor.ending);
     const instance = new Instance(options, executor, owner);
     if (signal.aborted) {
@@ -149,6 +146,11 @@ export class Instance implements Running {
   /** Whether its own module has this handler of the node's current one, and it gives rows in both or in neither. */
   hasAlike({ name, stream }: JobEntry): boolean {
     return this.#jobs.get(name)?.stream === stream;
+  }
+
+  /** Whether its process has no other actor. */
+  get isAlone(): boolean {
+    return this.#time.residents.size === 1;
   }
 
   /** Whether its last snapshot is still to come, if it takes any. */
@@ -378,6 +380,25 @@ export class Instance implements Running {
       last: never,
       rowKeys: never,
     };
+  }
+}
+
+/** On a full node, it waits for actors that are about to be idle, but leaves half of `startMs` for its start. @throws ClusterError */
+async function acquire({ executors, rules, yields, clock }: InstanceOptions, owner: string, signal: AbortSignal): Promise<Executor> {
+  const wish = { left: () => signal, fresh: true, aside: rules.isOwn === true, yields };
+  const until = clock.now() + rules.startMs / 2;
+  try {
+    return await executors.acquire('shared', owner, wish);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'overloaded') throw error;
+    const over = new AbortController();
+    const timer = clock.after(Math.max(0, until - clock.now()), () => over.abort(error));
+    const left = (): AbortSignal => AbortSignal.any([signal, over.signal]);
+    try {
+      return await executors.acquire('shared', owner, { ...wish, left, isPatient: true });
+    } finally {
+      timer.cancel();
+    }
   }
 }
 

@@ -20,7 +20,8 @@ import { Overstay } from './overstay.ts';
 import { Persistence } from './persistence.ts';
 import { maxPackingMs } from './process-time.ts';
 import type { ActorRules } from '../../contract/actor-rules.ts';
-import { hasSnapshots } from '../../contract/actor-rules.ts';
+import { hasSnapshots, keepsState } from '../../contract/actor-rules.ts';
+import type { Room } from '../room.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
 import { remindOf } from '../../contract/orders.ts';
@@ -41,6 +42,7 @@ export interface LiveActorOptions extends ActorsOptions {
   readonly key: string;
   readonly rules: ActorRules;
   readonly lives: Lives;
+  readonly room: Room;
   /** The rules of the current jobs module. Undefined: it does not contain the kind. */
   readonly newRules: () => ActorRules | undefined;
   /** The actor has ended, and nobody waits for it. */
@@ -122,7 +124,7 @@ export class LiveActor {
 
   /** Whether its next run continues with the same state. */
   get keeps(): boolean {
-    return this.#rules.snapshotMs > 0 || this.#rules.durable;
+    return keepsState(this.#rules);
   }
 
   /** Whether its state is newer than the snapshot from which another node would start it. */
@@ -264,14 +266,25 @@ export class LiveActor {
     this.#alarm.ringBy(this.#core.nextAt);
   }
 
-  /** While it is idle and its state is stored, it offers its executor to others. */
+  /** While it is idle and its state is stored, it offers its executor and its memory to others. */
   #offer(): void {
     const isOffered = this.keeps && this.#core.isIdle && !this.#core.isUnsaved;
     if (isOffered === (this.#withdraw !== undefined)) return;
     this.#withdraw?.();
+    this.#withdraw = undefined;
     const executor = isOffered ? this.#instance?.executor : undefined;
+    if (executor === undefined) return;
+    const { executors, room } = this.#options;
     const give = (): void => this.#perform(this.#core.end('idle', this.#now));
-    this.#withdraw = executor && this.#options.executors.offer?.(executor, give);
+    const withdraw = executors.offer?.(executor, give);
+    this.#withdraw = () => (withdraw?.(), room.withdraw(give));
+    if (this.#rules.isOwn !== true && this.#rules.idleMs > 0) room.offer(give);
+  }
+
+  /** Links and streams may last for ever. */
+  #yields(): boolean {
+    if (!this.keeps || this.#rules.isOwn === true || this.#watchers.areLinks || this.#core.isUnsaved) return false;
+    return !this.#running().some(({ entry }) => entry.stream);
   }
 
   #do(effect: ActorEffect<Message>): void {
@@ -312,7 +325,8 @@ export class LiveActor {
   }
 
   #start(): void {
-    const { clock } = this.#options;
+    const { clock, room } = this.#options;
+    const { turns } = room;
     const start = (signal: AbortSignal): Promise<Instance> => Instance.start(this.#instanceOptions(), signal);
     const rules = (): ActorRules => this.#rules;
     const supervisor = new Supervisor({
@@ -330,7 +344,7 @@ export class LiveActor {
     // The next run may start at another node, so the last snapshot must be stored first.
     void supervisor.ended.then(async (end) => {
       await this.#persistence.close();
-      this.#ended(end);
+      this.#ended(end, room.turns > turns);
     });
   }
 
@@ -351,6 +365,7 @@ export class LiveActor {
       task,
       clock,
       name: this.name,
+      yields: () => this.#yields(),
       args: () => this.#persistence.open(rules),
       up: (instance) => this.#up(instance),
       down: (cause) => this.#down(task, cause),
@@ -366,6 +381,7 @@ export class LiveActor {
 
   #up(instance: Instance): void {
     this.#instance = instance;
+    if (instance.isAlone) this.#options.room.turns += 1;
     this.#watchers.begin();
     this.#persistence.up();
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
@@ -437,7 +453,8 @@ export class LiveActor {
     this.#persistence.whenSaved(() => tell({ reason: 'crashed', cause }));
   }
 
-  #ended(end: SupervisorEnd): void {
+  /** `othersHaveStarted`: executors have gone to other actors since it asked for one. */
+  #ended(end: SupervisorEnd, othersHaveStarted: boolean): void {
     this.#supervisor = undefined;
     this.#instance = undefined;
     this.#overstay.over();
@@ -445,6 +462,7 @@ export class LiveActor {
     this.#fatal = error?.cause instanceof Crash ? error.cause : undefined;
     const shortage =
       error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
+    if (shortage !== undefined && othersHaveStarted && this.#core.isWanted) return this.#start();
     const cause = (shortage ?? error)?.text;
     if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
     else this.#tellEnd(this.#why);
