@@ -35,7 +35,6 @@ const { start, outputOf } = readerIn(lab, printed);
 /** Programs that need something from outside, which tests below or in test/long/guides.long.ts give them; and modules that nothing in their page loads. */
 const runApart = [
   'README.md: service.mjs',
-  'docs/guides/actors.md: counters.mjs',
   'docs/guides/beyond-one-machine.md: main.mjs',
   'docs/guides/dashboard.md: service.mjs',
   'docs/guides/http.md: service.ts',

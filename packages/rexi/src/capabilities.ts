@@ -30,6 +30,7 @@ export const capabilities: Readonly<
     | 'queue-children'
     | 'large-values'
     | 'service-objects'
+    | 'moving-snapshots'
     | 'recalls'
     | 'sole-keys',
     string
@@ -60,6 +61,7 @@ export const capabilities: Readonly<
     'Kills the programs of a job that descends from a queued one, before it reports its end: `ofQueue` in `cast`.',
   'large-values': 'Reads arguments and results that are as large as objects, in messages of up to 256 MiB (section 3).',
   'service-objects': 'Serves, or fetches, objects that a coordinator holds (section 4.1).',
+  'moving-snapshots': 'Gives, takes or carries snapshots of actors: `$snapshot` (section 4.5).',
   recalls: 'Gives back functions that have not begun, so that a new node can run them: `recall`.',
   'sole-keys': 'Reads the mark of a key that only its reply has (section 4.1).',
 };

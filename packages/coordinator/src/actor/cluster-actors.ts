@@ -1,6 +1,7 @@
 import type { Clock } from '@muster/base';
-import { badOptions, ClusterError } from '@muster/base';
-import type { Delivery, ValueCodec, WakeArgs } from '@muster/rexi';
+import { badOptions, ClusterError, systemClock } from '@muster/base';
+import type { Delivery, SnapshotAnswer, ValueCodec, WakeArgs } from '@muster/rexi';
+import { movingMark } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
@@ -17,6 +18,7 @@ import type { LogAnswer } from './placement/log-answer.ts';
 import { LogMoves } from './placement/log-moves.ts';
 import { monitorOf } from './monitor.ts';
 import type { Rosters, RostersOptions } from './placement/rosters.ts';
+import { SnapshotMoves } from './placement/snapshot-moves.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
 export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience' | 'lives'> {
@@ -73,10 +75,21 @@ export class ClusterActors {
   /** The open orders to leave a node. */
   readonly #departures: Set<{ readonly actor: string; readonly node: string }> = new Set();
   readonly #holders: Holders;
+  readonly #snapshots: SnapshotMoves;
   readonly #names: WeakMap<ActorHandle, ActorName> = new WeakMap();
 
   constructor(options: ClusterActorsOptions) {
     this.#options = options;
+    this.#snapshots = new SnapshotMoves({
+      clock: options.clock ?? systemClock,
+      nodes: () => options.nodes().all,
+      ask: async ({ name: node }, name, order) => {
+        const departure = { actor: actorOf(name), node };
+        if (order.do === 'end' || order.do === 'give') this.#departures.add(departure);
+        const answer = options.value(`${name.kind}.$snapshot`, order, {}, { ...this.#at(name, node), isOrder: true });
+        return (await answer.finally(() => this.#departures.delete(departure))) as SnapshotAnswer;
+      },
+    });
     const journey = (): string => options.journey?.() ?? '';
     this.#holders = new Holders({
       ...options,
@@ -99,6 +112,7 @@ export class ClusterActors {
 
   /** The state of a node has changed. If it drains, logs of durable actors that only it has go to other nodes. */
   changed(node: ActorHost): void {
+    this.#snapshots.changed(node);
     if (node.state === 'draining') void this.logMoves.drain(node).catch(nothing);
     else if (node.state === 'up') this.#joined(node);
   }
@@ -222,8 +236,10 @@ export class ClusterActors {
       if (name.node === undefined) await this.#untilAnyUp(name);
       const owner = /^home (.+)$/s.exec(error.detail ?? '')?.[1];
       if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
-      const isSought = error.detail === 'elsewhere';
-      const next = isSought ? this.#at(name, await this.#holders.locate(name)) : this.#target(name);
+      const hasSnapshot = this.#options.nodes().find(previous ?? '')?.jobs.has(name.kind + movingMark) === true;
+      const isSought = error.detail === 'elsewhere' || (hasSnapshot && error.detail === 'moved');
+      if (isSought && hasSnapshot && !this.#moves.has(actorOf(name))) this.#bring(name);
+      const next = isSought && !hasSnapshot ? this.#at(name, await this.#holders.locate(name)) : this.#target(name);
       await next.after;
       home = next.parts[0]?.nodes[0];
       sent?.(home);
@@ -253,6 +269,7 @@ export class ClusterActors {
       for (const node of name.node === undefined ? formerHomes(name, home, nodes.all) : [])
         if ((!hasMoved || node !== old.name) && nodes.find(node)?.session?.supports('actor-lives') === true)
           this.#end(actor, name, node, '$vacate');
+      if (name.node === undefined && this.#snapshots.concerns(name, nodes.find(home))) this.#bring(name, home);
     }
     const after = this.#moves.get(actor);
     return after === undefined ? at : { ...at, after };
@@ -287,9 +304,23 @@ export class ClusterActors {
     this.#departures.add(departure);
     const forget = (): void => void this.#departures.delete(departure);
     const moved = this.#options.value(`${name.kind}.${order}`, undefined, {}, target).then(forget, forget);
-    const gone = Promise.all([moved, this.#moves.get(actor)]).then(nothing);
-    this.#moves.set(actor, gone);
-    void gone.then(() => this.#moves.get(actor) === gone && this.#moves.delete(actor));
+    this.#holdBack(actor, Promise.allSettled([moved, this.#moves.get(actor)]).then(nothing));
+  }
+
+  /** Brings the actor's snapshot to the node for which messages wait. No `home`: its node has refused one. */
+  #bring(name: ActorName, home?: string): void {
+    const actor = actorOf(name);
+    const node = (): ActorHost | undefined => this.#options.nodes().find(home ?? this.#homeOf(name));
+    const bring = (): Promise<void> => this.#snapshots.bring(name, node, home === undefined);
+    const brought = this.#moves.get(actor)?.then(bring, bring) ?? bring();
+    brought.catch(() => this.#homes.forget(actor));
+    this.#holdBack(actor, brought);
+  }
+
+  #holdBack(actor: string, until: Promise<void>): void {
+    const over = (): void => void (this.#moves.get(actor) === until && this.#moves.delete(actor));
+    this.#moves.set(actor, until);
+    until.then(over, over);
   }
 }
 

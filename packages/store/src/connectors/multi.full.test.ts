@@ -161,3 +161,19 @@ describe('a policy', () => {
     expect(accepts(policy, undefined, [])).toBe(false);
   });
 });
+
+it.each([
+  ['names itself in its keys', () => file('old')],
+  ['has keys of another form', () => ({ kind: 'multi', name: 'old', connectors: [{ config: file('inner') }] })],
+])('Earlier keys stay valid when a connector that %s becomes a part', async (_, make) => {
+  const config = make();
+  const before = await openConnector(config);
+  const key = await before.put(Uint8Array.of(7));
+  await before.close();
+  const both = await multiConnector({ connectors: [{ config: memory('new') }, { config }] });
+  expect((await both.get(key))?.[0]).toBe(7);
+  expect((await both.getBatch([key])).map((reply) => reply.ok && reply.value?.[0])).toEqual([7]);
+  await both.evict(key);
+  expect(await both.exists(key)).toBe(false);
+  await both.close();
+});

@@ -9,6 +9,7 @@ import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
 import { Lives, notDurable } from './journal/lives.ts';
 import type { DueActors } from './journal/lives.ts';
+import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
 import { Room } from './room.ts';
 import { readAddress } from './address.ts';
 import { givenUp, LogOrders } from './placement/log-orders.ts';
@@ -17,7 +18,7 @@ import { logOrders } from '../contract/actor-order.ts';
 import type { ActorDown } from '../contract/orders.ts';
 import { orderEntry, readExit } from '../contract/orders.ts';
 import type { ActorRules } from '../contract/actor-rules.ts';
-import { keepsState, wakes } from '../contract/actor-rules.ts';
+import { hasSnapshots, keepsState, wakes } from '../contract/actor-rules.ts';
 
 // The agent's side of actors. Their code runs in executor/actor/, and job/actor.ts defines them.
 //
@@ -38,6 +39,7 @@ export class Actors implements HandOver {
   /** Messages to durable actors that wait until the node knows whether it has the log. */
   readonly #entering: Set<JobView> = new Set();
   readonly #logOrders: LogOrders;
+  readonly #snapshotOrders: SnapshotOrders | undefined;
   readonly #lives: Lives;
   readonly #room: Room = new Room();
   #closing = false;
@@ -65,12 +67,19 @@ export class Actors implements HandOver {
     options.logs.bringAlong();
     const notice = (order: string, actor: string): void => this.#lives.notice(order, actor);
     this.#logOrders = new LogOrders({ ...options, end, endAll, kinds, isBusy, notice });
+    this.#snapshotOrders = options.snapshots.copies && new SnapshotOrders(options.snapshots.copies, options);
     this.#lives = new Lives({ ...options, now: options.wallClock, isLive: (actor) => this.#live.has(actor) });
   }
 
   /** All actors that were started and not forgotten. */
   get all(): ActorInfo[] {
     return [...this.#live.values()].map(({ info }) => info);
+  }
+
+  /** The kinds whose snapshots can move to other nodes. */
+  get movingKinds(): string[] {
+    const entries = this.#snapshotOrders === undefined ? [] : [...this.#options.executors.jobs.values()];
+    return [...new Set(entries.flatMap(({ actor }) => (actor && hasSnapshots(actor.rules) ? actor.kind : [])))];
   }
 
   /** What observers are told of them, those with the most waiting messages first. */
@@ -109,6 +118,10 @@ export class Actors implements HandOver {
 
   /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
   #withLog(job: JobView, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
+    if (hasSnapshots(rules) && this.#hasLeft(`${kind}/${key}`) && job.session.supports('moving-snapshots')) {
+      const text = `The snapshot of actor ${kind}/${key} has left this node.`;
+      return entrance.refuse(new ClusterError('maintenance', text, { detail: 'elsewhere' }));
+    }
     if (!rules.durable) return void entrance.run();
     const name = `${kind}/${key}`;
     const { turns } = this.#options.logs;
@@ -125,6 +138,10 @@ export class Actors implements HandOver {
       this.#entering.delete(job);
     };
     introductions.after(job.session, () => void turns.take(name, enter));
+  }
+
+  #hasLeft(name: string): boolean {
+    return !this.#live.has(name) && this.#snapshotOrders?.isFenced(name) === true;
   }
 
   async #expectLog({ session }: JobView, name: string, { isLink = false }: Entrance): Promise<void> {
@@ -211,8 +228,10 @@ export class Actors implements HandOver {
     };
     for (const signal of [late, deadline])
       onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline ? 'over' : 'late')));
-    await this.close();
-    await this.#logOrders.givenAway(deadline, quiet);
+    const ended = this.close();
+    const snapshots = this.movingKinds.length > 0 ? this.#snapshotOrders?.givenAway(deadline, ended) : undefined;
+    const logs = ended.then(() => this.#logOrders.givenAway(deadline, quiet));
+    for (const outcome of await Promise.allSettled([logs, snapshots])) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
   /** Ends all actors with their `terminate`. Resolves when none is left. */
@@ -229,6 +248,7 @@ export class Actors implements HandOver {
     if (order === 'delete' || order === 'wake') return this.#tend(job, role, key, listener);
     if (order === 'list')
       return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
+    if (order === 'snapshot') return void this.#moveSnapshot(job, `${kind}/${key}`);
     if (order === 'read') return this.#read(job, role, key, listener);
     if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
     if (order === 'link') return this.#link(job, role, key, told);
@@ -241,12 +261,21 @@ export class Actors implements HandOver {
     const stays = order === 'vacate' || (order === 'move' && !this.#options.logs.isShared);
     if (stays && role.rules.durable) return told({ reason: 'none' });
     const ends = order === 'move' || order === 'vacate';
+    if (ends) this.#snapshotOrders?.leaves(`${kind}/${key}`);
     // It may still be trying to store its last snapshot.
     if (ends && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
     if (actor === undefined || actor.isDown) return told({ reason: 'none' });
     this.#of.set(job, actor);
     actor.watch(job, told);
     if (ends) void actor.end('moved');
+  }
+
+  async #moveSnapshot(job: JobView, name: string): Promise<void> {
+    try {
+      this.#options.answer(job, { reason: 'snapshot', ...(await this.#snapshotOrders?.perform(name, job)) });
+    } catch (cause) {
+      this.#options.fail(job, cause instanceof ClusterError ? cause : new ClusterError('unavailable', messageOf(cause), { cause }));
+    }
   }
 
   #link(job: JobView, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
@@ -302,6 +331,7 @@ export class Actors implements HandOver {
       const role = this.#roleOf(kind);
       // Its log may have left meanwhile, or its kind is durable only now.
       if (role?.rules.durable && !(await logs.has(`${kind}/${key}`).catch(() => false))) return;
+      if (role !== undefined && hasSnapshots(role.rules) && this.#hasLeft(`${kind}/${key}`)) return;
       if (role !== undefined && !this.#closing && this.#room.has(keepsState(role.rules))) this.#actor(role, key);
     });
   }
@@ -318,7 +348,9 @@ export class Actors implements HandOver {
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const [lives, room] = [this.#lives, this.#room];
     room.enter(keepsState(rules));
+    const ended = hasSnapshots(rules) ? this.#snapshotOrders?.lives(name, (): Promise<void> => made.end('moved')) : undefined;
     const forget = (): void => {
+      ended?.();
       if (this.#live.delete(name)) room.leave(keepsState(rules));
       // While the node drains, its log may be on its way.
       if (!this.#closing) lives.blank.ended(name);

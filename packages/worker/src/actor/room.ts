@@ -1,7 +1,8 @@
 import { ClusterError } from '@muster/rexi';
+import { Recent } from './recent.ts';
 
-/** Idle actors with stored state that a node keeps in memory. */
-const maxIdle = 10_000;
+/** Idle actors with stored state that a node keeps in memory, at about 50 KB each. Passers-by must not push out those in regular use. */
+const maxIdle = { passing: 1_000, regular: 10_000 };
 /** Actors of a node that would lose their state if they ended. */
 const maxUnstored = 10_000;
 /** All actors of a node. Only those that cannot end, such as linked ones, get near it. */
@@ -11,7 +12,8 @@ const maxActors = 100_000;
 export class Room {
   /** How often an actor has started in a new process. While that grows, those that wait for one will get their turn. */
   turns = 0;
-  readonly #idle: Set<() => void> = new Set();
+  readonly #idle: Record<keyof typeof maxIdle, Map<string, () => void>> = { passing: new Map(), regular: new Map() };
+  readonly #ended: Recent<true> = new Recent();
   #all = 0;
   #unstored = 0;
 
@@ -36,15 +38,22 @@ export class Room {
     if (!isStored) this.#unstored -= 1;
   }
 
-  /** An actor is idle, and ends when `give` is called. */
-  offer(give: () => void): void {
-    if (this.#idle.add(give).size <= maxIdle) return;
-    const [oldest = give] = this.#idle;
-    this.#idle.delete(oldest);
-    oldest();
+  /** Whether the actor has lately made room. If it is back already, it is in regular use. */
+  hasEnded(name: string): boolean {
+    return this.#ended.get(name) === true;
   }
 
-  withdraw(give: () => void): void {
-    this.#idle.delete(give);
+  /** An actor is idle, and ends when `give` is called. */
+  offer(name: string, group: keyof typeof maxIdle, give: () => void): void {
+    const idle = this.#idle[group].set(name, give);
+    if (idle.size <= maxIdle[group]) return;
+    const [[oldest, end] = [name, give]] = idle;
+    idle.delete(oldest);
+    this.#ended.set(oldest, true);
+    end();
+  }
+
+  withdraw(name: string): void {
+    if (!this.#idle.passing.delete(name)) this.#idle.regular.delete(name);
   }
 }

@@ -68,7 +68,7 @@ const flags = {
     'data-dir': option('DIR', "the node's own directory (default ./.muster/NAME)"),
     snapshots: option(
       'WHERE',
-      'keeps snapshots of actors in a directory, or in a store that a .json file (mode 0600) describes: {"kind": "redis", "url": "redis://…"}. Nodes may share it (default: snapshots in the data directory)',
+      'keeps snapshots of actors in a directory, or in a store that a .json file (mode 0600) describes: {"kind": "redis", "url": "redis://…"}. Nodes may share it (default: the server of --logs, or else snapshots in the data directory)',
       storePath,
     ),
     logs: option(

@@ -11,6 +11,7 @@ export const actorOrders: readonly ActorOrder[] = [
   'wake',
   'list',
   'read',
+  'snapshot',
   ...aboutLogs,
 ];
 
@@ -22,6 +23,8 @@ export const actorOrders: readonly ActorOrder[] = [
  * - `link` is answered like `down`, and starts the actor if necessary. Its arguments name the other actor. If the
  *   session of the link's coordinator is lost, the state of the other actor is unknown, so this one ends.
  * - `exit` reports the end of the other actor of a link. It is answered at once.
+ *
+ * `snapshot` finds and moves the snapshots of actors that are not durable, whether or not the node has the kind.
  *
  * Durable actors: `delete` deletes one, `list` is answered with keys of the kind, `read` with entries of a log, and `wake` with `due` if a reminder is.
  *
@@ -35,7 +38,7 @@ export const actorOrders: readonly ActorOrder[] = [
  * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
  * - `batch` is one step of a move for many logs.
  */
-export type ActorOrder = 'down' | 'move' | 'vacate' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | LogOrder;
+export type ActorOrder = 'down' | 'move' | 'vacate' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | 'snapshot' | LogOrder;
 
 /** Requests about a log. A node answers them whether or not its jobs have the kind. */
 export type LogOrder = (typeof aboutLogs)[number];

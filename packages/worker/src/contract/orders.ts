@@ -49,7 +49,7 @@ export function orderEntry(job: string, known: Iterable<JobEntry>): JobEntry | u
       actor: { ...actor, concurrent: true, order: order as ActorOrder },
     };
   }
-  if ((!logOrders.has(order) && order !== 'list') || kind.includes('/')) return undefined;
+  if ((!logOrders.has(order) && order !== 'list' && order !== 'snapshot') || kind.includes('/')) return undefined;
   const actor = { kind, rules: rulesOf(kind, {}), concurrent: true, order: order as ActorOrder };
   return { name: job, stream: false, isolation: 'shared', lane: '', actor };
 }

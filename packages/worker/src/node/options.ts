@@ -45,7 +45,8 @@ export interface NodeOptions {
   readonly dataDir: string;
   /**
    * The store for actors' snapshots: a directory, or a store such as `{ kind: 'redis', url: 'redis://…' }`. If nodes
-   * share it, an actor can continue on another node. Default: `snapshots` in the node's directory.
+   * share it, an actor keeps its state when its node is lost. Default: the store of `logs` if that is PostgreSQL, Redis or NATS, and
+   * otherwise `snapshots` in the node's directory.
    */
   readonly snapshots?: string | SnapshotStore;
   /**

@@ -33,7 +33,8 @@ import { ActorLogs } from '../actor/journal/actor-logs.ts';
 import { loadLogClient, loadLogCode } from '../actor/journal/log-code.ts';
 import { fileMemory } from '../actor/journal/store-memory.ts';
 import type { Snapshots } from '../actor/snapshots/snapshots.ts';
-import { fileSnapshots } from '../actor/snapshots/snapshots.ts';
+import { FileCopies } from '../actor/snapshots/copies.ts';
+import { LogSnapshots } from '../actor/snapshots/log-snapshots.ts';
 import { StoreSnapshots } from '../actor/snapshots/store-snapshots.ts';
 import type { Agent } from './agent.ts';
 import { ofOption, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
@@ -365,8 +366,8 @@ export class NodeTree {
     const { note, labels } = this.#options;
     const code = await import('./agent.ts');
     const holdings = await holdingsFile(this.#options.dataDir);
-    const snapshots = await this.#openSnapshots();
     const logs = this.#actorLogs();
+    const snapshots = await this.#openSnapshots(logs);
     const descriptors = new Descriptors(this.#clock);
     const { executors, objects, constants } = this;
     const agent = new code.Agent({
@@ -412,9 +413,13 @@ export class NodeTree {
   }
 
   /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
-  async #openSnapshots(): Promise<Snapshots> {
-    const { dataDir, snapshots = join(dataDir, 'snapshots') } = this.#options;
-    if (typeof snapshots === 'string') return fileSnapshots(snapshots);
+  async #openSnapshots(logs: ActorLogs): Promise<Snapshots> {
+    const { dataDir, snapshots } = this.#options;
+    if (typeof snapshots === 'string') return new FileCopies(snapshots);
+    if (snapshots === undefined) {
+      const files = new FileCopies(join(dataDir, 'snapshots'), `node ${this.identity.id}`);
+      return logs.isShared ? new LogSnapshots(() => logs.store(), files) : files;
+    }
     const store = new StoreSnapshots(snapshots);
     await store.open().catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw ofOption('snapshots', error);

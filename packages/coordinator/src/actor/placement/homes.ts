@@ -35,6 +35,10 @@ export class Homes {
       for (const [actor, owner] of this.#claims) if (owners.includes(owner)) this.#claims.delete(actor);
   }
 
+  forget(actor: string): void {
+    this.#homes.delete(actor);
+  }
+
   /** Stores the actor's node. Returns what was stored before. */
   move(actor: string, home: Home): Home | undefined {
     const before = this.#homes.get(actor);

@@ -72,6 +72,7 @@ export class Instance implements Running {
   readonly task: number;
   /** Rejects when it has crashed, and resolves when it was stopped. */
   readonly ended: Promise<void>;
+  usesTimers = false;
   readonly #options: InstanceOptions;
   readonly #time: ProcessTime;
   /** The jobs of the module with which it has started. */
@@ -365,6 +366,7 @@ export class Instance implements Running {
         else if (operation === 'move') this.#offered(request);
         else if (operation === 'prepared') this.#prepared(request, payload.length > 0);
         else if (operation === 'check') this.#checked(request, payload);
+        else if (operation === 'timers') this.usesTimers = true;
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);
         else if (logOperations.has(operation)) this.#operate(request, operation, payload);
         else this.executor.answer(request, false, noObjects);

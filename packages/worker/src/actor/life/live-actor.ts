@@ -51,7 +51,9 @@ export interface LiveActorOptions extends ActorsOptions {
 
 /** One actor of this node. It carries out the decisions of `ActorCore`, and a supervisor restarts it. */
 export class LiveActor {
+  readonly name: string;
   readonly #options: LiveActorOptions;
+  readonly #isRegular: boolean;
   readonly #core: ActorCore<Message>;
   readonly #messages: Map<JobView, Message> = new Map();
   readonly #exitListeners: (() => void)[] = [];
@@ -83,6 +85,8 @@ export class LiveActor {
 
   constructor(options: LiveActorOptions) {
     this.#options = options;
+    this.name = nameOf(options);
+    this.#isRegular = options.room.hasEnded(this.name);
     this.#alarm = new Alarm(options.clock, () => this.#perform(this.#core.tick(this.#now)));
     this.#since = options.clock.now();
     this.#rules = options.rules;
@@ -98,11 +102,6 @@ export class LiveActor {
     const admit = (): void => this.#admit();
     this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
     this.#perform(this.#core.begin());
-  }
-
-  get name(): string {
-    const { kind, key } = this.#options;
-    return `${kind}/${key}`;
   }
 
   get info(): ActorInfo {
@@ -277,8 +276,10 @@ export class LiveActor {
     const { executors, room } = this.#options;
     const give = (): void => this.#perform(this.#core.end('idle', this.#now));
     const withdraw = executors.offer?.(executor, give);
-    this.#withdraw = () => (withdraw?.(), room.withdraw(give));
-    if (this.#rules.isOwn !== true && this.#rules.idleMs > 0) room.offer(give);
+    this.#withdraw = () => (withdraw?.(), room.withdraw(this.name));
+    // The end of any other would cost a snapshot, or its timers.
+    const isPassing = this.#rules.durable && !this.#isRegular && this.#instance?.usesTimers === false;
+    if (this.#rules.isOwn !== true && this.#rules.idleMs > 0) room.offer(this.name, isPassing ? 'passing' : 'regular', give);
   }
 
   /** Links and streams may last for ever. */

@@ -77,7 +77,7 @@ export class Persistence {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
-    return codec.pack({ key, confirms: true, plans: true, steps: true });
+    return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true });
   }
 
   /** Handles a request of the actor's own task to its log. */

@@ -8,7 +8,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
 import { rulesOf } from '../../contract/actor-rules.ts';
 import type { Snapshots } from './snapshots.ts';
-import { fileSnapshots, memorySnapshots } from './snapshots.ts';
+import { FileCopies } from './copies.ts';
+import { memorySnapshots } from './snapshots.ts';
 import { StoreSnapshots } from './store-snapshots.ts';
 
 /** What nodes share, and whether it can be reached: to read, and to write. */
@@ -47,7 +48,7 @@ const textOf = (bytes: Uint8Array | undefined): string | undefined => bytes && B
 
 describe.each<[string, () => Snapshots]>([
   ['memory', memorySnapshots],
-  ['files', () => fileSnapshots(join(dir, 'files'))],
+  ['files', () => new FileCopies(join(dir, 'files'))],
   ['a store', () => new StoreSnapshots({ kind: 'snapshots' })],
   ['a store of files', () => new StoreSnapshots({ kind: 'file', directory: join(dir, 'store') })],
 ])('snapshots in %s', (_where, make) => {
@@ -135,7 +136,7 @@ describe('snapshots in a store', () => {
 
 it('a file that cannot take the place of the one before leaves nothing of itself', async () => {
   const place = join(dir, 'taken');
-  const one = fileSnapshots(place).of('a/1');
+  const one = new FileCopies(place).of('a/1');
   await one.write(bytesOf('first'));
   const [file] = (await readdir(place)) as [string];
   await rm(join(place, file));
@@ -150,14 +151,14 @@ it('what a node has left that was killed while it wrote goes when the next one w
   const left = (of: string): string => join(place, `${of.repeat(64)}.snapshot.${'0'.repeat(36)}`);
   for (const file of [left('a'), left('b'), join(place, 'notes')]) await writeFile(file, 'half of i');
   for (const file of [left('a'), join(place, 'notes')]) await utimes(file, 0, 0);
-  await fileSnapshots(place).of('a/1').write(bytesOf('whole'));
+  await new FileCopies(place).of('a/1').write(bytesOf('whole'));
   const there = (await readdir(place)).map((name) => join(place, name));
   expect(there).toHaveLength(3);
   expect(there).toEqual(expect.arrayContaining([left('b'), join(place, 'notes')]));
 });
 
 it('a directory that the system does not make is told', async () => {
-  await expect(fileSnapshots('/proc/muster/below').of('a/1').write(bytesOf('first'))).rejects.toMatchObject({
+  await expect(new FileCopies('/proc/muster/below').of('a/1').write(bytesOf('first'))).rejects.toMatchObject({
     code: 'ENOENT',
   });
 });
@@ -190,7 +191,7 @@ it('An actor resumes from its last complete snapshot if a power failure has dama
 
 it('A snapshot that a later build has written is refused by its version, in a file and in a store', async () => {
   const later = Buffer.from([0xc1, 0x4d, 0x53, 2, 0, 0, 0, 0, 1]);
-  const files = fileSnapshots(join(dir, 'later')).of('a');
+  const files = new FileCopies(join(dir, 'later')).of('a');
   await files.write(later);
   await expect(files.read()).rejects.toThrow(
     'version 2, written by a later version of muster; this node supports version 1',

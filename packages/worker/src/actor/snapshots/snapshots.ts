@@ -3,13 +3,15 @@ import { createHash, randomUUID } from 'node:crypto';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { flush, makeDirectory, replaceFile, whenFree } from '@muster/base/files';
+import type { SnapshotState } from '@muster/rexi';
 import { ClusterError, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
 
 // A snapshot on its way from the executor to a store:
 //
 //   SnapshotWriter   writes those of one actor in order, and repeats a failed write (keeping.ts)
-//   Snapshots        is the store of a node: `memorySnapshots`, `fileSnapshots`, or `StoreSnapshots`, which nodes share
+//   Snapshots        is the store of a node: `memorySnapshots`, `FileCopies`, or `LogSnapshots` and `StoreSnapshots`, which nodes share
+//   SnapshotOrders   gives it to a coordinator, which carries it to another node
 
 /**
  * The latest snapshot of one actor. Only one run of the actor uses it at a time: it reads first, and then writes one
@@ -26,7 +28,33 @@ export interface Snapshot {
 export interface Snapshots {
   /** The snapshot of the actor with this name (`index/shard-7`). */
   of(name: string): Snapshot;
+  /** Absent: they do not move between nodes. */
+  readonly copies?: Copies;
   close(): Promise<void>;
+}
+
+/** A snapshot as one node has it. Empty `bytes`: its actor has removed it. */
+export interface Copy {
+  readonly bytes: Uint8Array;
+  readonly at: number;
+  readonly state: SnapshotState;
+}
+
+/** The snapshots of a node by the digests of their actors' names, since files have no other name. */
+export interface Copies {
+  /** The same text on all nodes that share them. It begins with `node ` if none can. */
+  store(): Promise<string>;
+  /** Those that may have to move before the node ends. */
+  ids(): Promise<string[]>;
+  mayHaveLeft(id: string): boolean;
+  get(id: string): Promise<Copy | undefined>;
+  put(id: string, copy: Omit<Copy, 'state'>): Promise<void>;
+  /** `bytes`: those that were given. */
+  mark(id: string, state: SnapshotState, bytes?: Uint8Array): Promise<void>;
+}
+
+export function digestOf(content: string | Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex');
 }
 
 /**
@@ -56,15 +84,11 @@ export function memorySnapshots(): Snapshots {
  * Stores one file per actor. If nodes share the directory, actors can continue at another node. A file is replaced as a
  * whole, so that an interrupted write or a power failure leaves the previous one.
  */
-export function fileSnapshots(dir: string): Snapshots {
+export function filesById(dir: string): (id: string) => Snapshot {
   let cleanUp: Promise<void> | undefined;
   const removeStaleOnce = (newest: string): Promise<void> =>
     (cleanUp ??= removeStale(dir, newest).catch(() => undefined));
-  return {
-    of: (name) =>
-      fileSnapshot(dir, join(dir, `${createHash('sha256').update(name).digest('hex')}.snapshot`), removeStaleOnce),
-    close: () => Promise.resolve(),
-  };
+  return (id) => fileSnapshot(dir, join(dir, `${id}.snapshot`), removeStaleOnce);
 }
 
 /** Maximum duration of a write in ms: an hour. */

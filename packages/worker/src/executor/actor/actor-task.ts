@@ -30,6 +30,8 @@ interface ActorArgs {
   readonly confirms?: boolean;
   /** Whether the agent knows the requests `remind` and `delete`. */
   readonly plans?: boolean;
+  /** Whether it wants the request `timers`. */
+  readonly timers?: boolean;
   /** Whether it knows the request `check`. */
   readonly checks?: boolean;
   /** Whether it knows the request `send`, and entries of the kind `step`. */
@@ -204,6 +206,12 @@ export class ActorTask extends RunningTask {
     if (!this.#messages.delete(message)) return;
     if (this.#isTrap(message)) this.#reportOwnWork(false);
     this.#gate.leave(message);
+  }
+
+  #noteTimers(): void {
+    if (!this.#usesTimers && (this.args as ActorArgs).timers === true)
+      this.host.send({ type: 'request', task: this.id, request: 0, operation: 'timers', payload: empty });
+    this.#usesTimers = true;
   }
 
   #isTrap({ job }: RunningTask): boolean {
@@ -444,7 +452,7 @@ export class ActorTask extends RunningTask {
       node: host.node,
       dataDir: host.dataDir,
       signal: context.signal,
-      after: (ms, run) => ((this.#usesTimers = true), this.#after(ms, run)),
+      after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
       saved: () => this.saved(this),
       warn: (message, fields) => this.#log(message, fields),

@@ -1,0 +1,198 @@
+import type { Clock } from '@muster/base';
+import { ClusterError, messageOf, pause, warn } from '@muster/base';
+import type { SnapshotAnswer, SnapshotOrder, SnapshotPiece } from '@muster/rexi';
+import { movingMark } from '@muster/rexi';
+import type { ActorHost, ActorName } from './actor-place.ts';
+import { noActor } from './log-answer.ts';
+
+export interface SnapshotMovesOptions {
+  readonly clock: Clock;
+  readonly nodes: () => readonly ActorHost[];
+  readonly ask: (node: ActorHost, name: ActorName, order: SnapshotOrder) => Promise<SnapshotAnswer>;
+}
+
+interface Heard extends SnapshotAnswer {
+  readonly node: ActorHost;
+}
+
+const reachable: ReadonlySet<string> = new Set(['up', 'suspect', 'draining', 'resting']);
+/** How long a drain waits for a node that may just have restarted, in ms. The draining node waits 5 s. */
+const returnMs = 4_000;
+/** Failed attempts after which a search gives up. */
+const maxFailures = 5;
+
+/**
+ * Brings snapshots to the nodes of their actors. Unlike a log, a snapshot does not decide where its actor lives, and one that is lost
+ * keeps no actor from starting. So nobody records where they are: a draining node gives them to any other, and a search asks all nodes.
+ */
+export class SnapshotMoves {
+  readonly #options: SnapshotMovesOptions;
+  /** By node: where it keeps snapshots, as far as it has said. */
+  readonly #stores: Map<string, string | undefined> = new Map();
+  /** Nodes that are away with their snapshots, and of which nobody was warned yet. */
+  readonly #lost: Set<string> = new Set();
+  /** Nodes whose absence needs no warning, or no further one. */
+  readonly #excused: WeakSet<ActorHost> = new WeakSet();
+  readonly #draining: Set<ActorHost> = new Set();
+
+  constructor(options: SnapshotMovesOptions) {
+    this.#options = options;
+  }
+
+  /** Whether another node may have the snapshot of an actor that is to run on this one. */
+  concerns({ kind }: ActorName, home: ActorHost | undefined): boolean {
+    return home?.jobs.has(kind + movingMark) === true && this.#options.nodes().length + this.#lost.size > 1;
+  }
+
+  changed(node: ActorHost): void {
+    if (!takesPart(node)) return;
+    if (node.state === 'up') this.#excused.delete(node);
+    if (reachable.has(node.state)) this.#lost.delete(node.name);
+    else this.#miss(node);
+    if (node.state === 'draining' && !this.#draining.has(node)) void this.#drained(node);
+  }
+
+  /** Resolves when the actor can start at its home. `wasRefused`: another service has taken it from there. @throws ClusterError `unavailable` */
+  async bring(name: ActorName, home: () => ActorHost | undefined, wasRefused: boolean): Promise<void> {
+    for (let failures = 0; ; await pause(50, this.#options)) {
+      const node = home();
+      // The message will find out what has become of it.
+      if (node === undefined || (node.state !== 'up' && node.state !== 'suspect') || !takesPart(node)) return;
+      try {
+        if (await this.#search(name, node, wasRefused)) return;
+      } catch (cause) {
+        if ((failures += 1) < maxFailures) continue;
+        const text = `The actor ${name.kind}/${name.key} cannot run: its snapshot cannot be read: ${messageOf(cause)}`;
+        throw new ClusterError('unavailable', text, { detail: 'snapshot', cause });
+      }
+    }
+  }
+
+  /** False: the nodes must be asked again. */
+  async #search(name: ActorName, home: ActorHost, wasRefused: boolean): Promise<boolean> {
+    const { ask, nodes } = this.#options;
+    const own = await this.#hear(home, name, 'where');
+    if (own.state === 'live') return true;
+    const asked = name.node !== undefined && holds(own) ? [] : this.#others(home);
+    const heard = await Promise.all(asked.map((node) => this.#hear(node, name, 'where')));
+    const running = heard.filter(({ state }) => state === 'live');
+    await Promise.all(running.map(({ node }) => ask(node, name, { do: 'end' })));
+    // The other service may already reach a node that has come back.
+    const isBehind = wasRefused && own.hasLeft && nodes().some(({ state }) => !reachable.has(state));
+    if (running.length > 0 || (isBehind && name.node === undefined && heard.every(({ state }) => state !== 'arrived'))) return false;
+    const all = [own, ...heard.filter(({ store }) => store !== own.store)];
+    const best = bestOf(own, all);
+    if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all))) return false;
+    for (const { node } of all.filter((each) => holds(each) && each.store !== own.store && each.store !== best?.store))
+      await ask(node, name, { do: 'give' });
+    if (best === undefined || best === own) return !own.isFenced || ask(home, name, { do: 'claim' }).then(() => true);
+    const { pieces = [] } = await ask(best.node, name, { do: 'give' });
+    await this.#carry(pieces, best.node, [home]);
+    return pieces.length > 0;
+  }
+
+  /** No node that answers holds the snapshot. Returns whether the actor begins with `init`. */
+  async #fallBack(name: ActorName, own: Heard, all: readonly Heard[]): Promise<boolean> {
+    const copies = all.filter(({ state }) => state === 'given').sort(newestFirst);
+    if (copies.some(({ hasLeft }) => hasLeft)) return false;
+    for (const node of this.#options.nodes())
+      if (node.jobs.size === 0 && node.trouble !== undefined && own.store?.startsWith('node ')) this.#miss(node);
+    const lost = [...this.#lost].filter((node) => this.#stores.get(node) !== own.store);
+    this.#lost.clear();
+    if (lost.length > 0)
+      warn(
+        `The snapshots on ${lost.join(', ')} cannot be reached. Actors that had one there begin with init or from an older copy, perhaps ` +
+          `${name.kind}/${name.key}. To keep their state, give all nodes one PostgreSQL, Redis or NATS as --logs.`,
+        { code: 'MUSTER_ACTOR' },
+      );
+    if (copies[0] !== undefined) await this.#options.ask(copies[0].node, name, { do: 'reclaim' });
+    return copies.length === 0;
+  }
+
+  #miss(node: ActorHost): void {
+    if (!this.#excused.has(node)) this.#lost.add(node.name);
+    this.#excused.add(node);
+  }
+
+  /** If this fails, the snapshots stay, and count as lost while their node is away. */
+  async #drained(node: ActorHost): Promise<void> {
+    this.#draining.add(node);
+    for (let attempt = 0; attempt < maxFailures && node.state === 'draining'; attempt += 1) {
+      const isOver = await this.#carryAll(node).then(
+        () => true,
+        () => false,
+      );
+      if (isOver) break;
+    }
+    await this.#options.ask(node, noActor, { do: 'done' }).catch(() => undefined);
+    this.#draining.delete(node);
+  }
+
+  async #carryAll(from: ActorHost): Promise<void> {
+    const staying = (): ActorHost[] => this.#others(from).filter(({ state }) => state === 'up' || state === 'resting');
+    const mayCome = (): boolean => from.state === 'draining' && this.#options.nodes().some(({ state }) => !reachable.has(state));
+    for (let ms = 0; ms < returnMs && staying().length === 0 && mayCome(); ms += 100) await pause(100, this.#options);
+    if (staying().length === 0) return;
+    // A node without snapshots does not wait for these questions.
+    this.#excused.add(from);
+    const [own, ...others] = await Promise.all([from, ...staying()].map((node) => this.#hear(node, noActor, 'store')));
+    if (others.some(({ store }) => store === own?.store)) return;
+    for (let turn = 0; from.state === 'draining' && staying().length > 0; turn += 1) {
+      const { pieces } = await this.#options.ask(from, noActor, { do: 'next' });
+      if (pieces === undefined) return void this.#excused.add(from);
+      if (pieces.length === 0) continue;
+      this.#excused.delete(from);
+      const targets = staying();
+      await this.#carry(pieces, from, [...targets.splice(turn % targets.length), ...targets]);
+    }
+  }
+
+  /** Brings snapshots, of which these are the first pieces, to the first target that takes them. If none does, their node keeps them. */
+  async #carry(first: readonly SnapshotPiece[], from: ActorHost, targets: readonly ActorHost[]): Promise<void> {
+    const { ask } = this.#options;
+    const [to, ...others] = targets;
+    try {
+      if (to === undefined) throw new ClusterError('maintenance', 'No other node can take snapshots.');
+      await ask(to, noActor, { do: 'take', pieces: first });
+      for (const { id, size, bytes } of first)
+        for (let offset = bytes.length; offset < size; ) {
+          const { pieces = [] } = await ask(from, noActor, { do: 'read', id, offset });
+          await ask(to, noActor, { do: 'take', pieces });
+          offset += pieces[0]?.bytes.length || size;
+        }
+    } catch (error) {
+      if (others.length > 0) return this.#carry(first, from, others);
+      await ask(from, noActor, { do: 'reclaim', ids: first.map(({ id }) => id) });
+      throw error;
+    }
+  }
+
+  #others(than: ActorHost): ActorHost[] {
+    return this.#options.nodes().filter((node) => node !== than && reachable.has(node.state) && takesPart(node));
+  }
+
+  async #hear(node: ActorHost, name: ActorName, question: 'where' | 'store'): Promise<Heard> {
+    const answer = await this.#options.ask(node, name, { do: question });
+    this.#stores.set(node.name, answer.store);
+    return { ...answer, node };
+  }
+}
+
+/** The newest snapshot that counts. But a node that was lost keeps its own against one with which the actor has begun again meanwhile. */
+function bestOf(own: Heard, all: readonly Heard[]): Heard | undefined {
+  const isMakeshift = (other: Heard): boolean =>
+    other !== own && other.state === 'own' && other.node.state !== 'draining' && holds(own) && own.state !== 'shared';
+  return all.filter((each) => holds(each) && !isMakeshift(each)).sort(newestFirst)[0];
+}
+
+function holds({ state }: Heard): boolean {
+  return state !== undefined && state !== 'given';
+}
+
+function newestFirst(a: Heard, b: Heard): number {
+  return (b.at ?? 0) - (a.at ?? 0);
+}
+
+function takesPart({ jobs }: ActorHost): boolean {
+  return [...jobs.keys()].some((job) => job.endsWith(movingMark));
+}

@@ -1,0 +1,37 @@
+/** What coordinators and nodes say about the snapshots of actors that are not durable (PROTOCOL.md, section 4.5). */
+
+/** A node lists a hidden job `kind` + this for each kind whose snapshots can move. */
+export const movingMark = '.$snapshot[]';
+
+/** `own`: this node has taken it. `arrived`: it came from another node. `given`: it has left, and this is a copy. `shared`: all nodes have it. */
+export type SnapshotState = 'own' | 'arrived' | 'given' | 'shared';
+
+/** Some bytes of a snapshot. One of size 0 says that its actor has removed it. */
+export interface SnapshotPiece {
+  /** The SHA-256 of the actor's name, in hexadecimal. */
+  readonly id: string;
+  /** When it was taken, in ms since the epoch. */
+  readonly at: number;
+  readonly size: number;
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+export type SnapshotOrder =
+  | { readonly do: 'store' | 'where' | 'end' | 'give' | 'claim' | 'next' | 'done' }
+  | { readonly do: 'reclaim'; readonly ids?: readonly string[] }
+  | { readonly do: 'read'; readonly id: string; readonly offset: number }
+  | { readonly do: 'take'; readonly pieces: readonly SnapshotPiece[] };
+
+export interface SnapshotAnswer {
+  /** Nodes with the same one see the same snapshots. */
+  readonly store?: string;
+  /** Absent: the node has nothing of the actor. */
+  readonly state?: SnapshotState | 'live' | undefined;
+  readonly at?: number | undefined;
+  /** The node refuses messages to the actor until it is claimed. */
+  readonly isFenced?: boolean;
+  /** The actor has left a moment ago, and may be on its way. */
+  readonly hasLeft?: boolean;
+  readonly pieces?: readonly SnapshotPiece[];
+}

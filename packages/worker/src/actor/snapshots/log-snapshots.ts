@@ -1,0 +1,122 @@
+import { ClusterError, wallClock } from '@muster/base';
+import type { LogStore } from '@muster/log';
+import type { SnapshotState } from '@muster/rexi';
+import { withLog } from '../journal/whole-log.ts';
+import { Turns } from '../turns.ts';
+import type { FileCopies } from './copies.ts';
+import type { Copies, Copy, Snapshot, Snapshots } from './snapshots.ts';
+import { digestOf } from './snapshots.ts';
+
+/** Each entry begins with the version (1 byte), the time of its snapshot (6), that one's size (4), and its own offset in it (4). */
+const headerBytes = 15;
+const logOf = (id: string): string => `/snapshot/${id}`;
+
+/**
+ * Snapshots in the log store that all nodes share, so they need no setting and no permission of their own. The node's files stay in
+ * use for earlier builds: each snapshot is also written there, and one that such a build has left there is brought into the store.
+ */
+export class LogSnapshots implements Snapshots, Copies {
+  readonly copies: Copies = this;
+  readonly #open: () => Promise<LogStore>;
+  readonly #files: FileCopies;
+  readonly #turns: Turns = new Turns();
+
+  constructor(open: () => Promise<LogStore>, files: FileCopies) {
+    this.#open = open;
+    this.#files = files;
+  }
+
+  of(name: string): Snapshot {
+    const id = digestOf(name);
+    let exists = true;
+    return {
+      read: async () => {
+        const copy = await this.get(id);
+        exists = Boolean(copy?.bytes.length);
+        return exists ? copy?.bytes : undefined;
+      },
+      write: async (bytes = new Uint8Array(0)) => {
+        if ((exists ||= bytes.length > 0)) await this.put(id, { bytes, at: wallClock() });
+      },
+    };
+  }
+
+  async store(): Promise<string> {
+    return 'logs';
+  }
+
+  /** Brings the files into the store, so that none has to move. */
+  async ids(): Promise<string[]> {
+    const ids = await this.#files.ids();
+    const bring = async (id: string): Promise<unknown> => (await this.#files.get(id))?.state === 'given' || this.get(id);
+    while (ids.length > 0) await Promise.all(ids.splice(0, 32).map(bring));
+    return [];
+  }
+
+  mayHaveLeft(): boolean {
+    return false;
+  }
+
+  get(id: string): Promise<Copy | undefined> {
+    return this.#turns.take(id, async () => {
+      const [file, { copy, end }] = await Promise.all([this.#files.get(id), this.#read(id)]);
+      if (file === undefined || file.state === 'given') return copy ?? file;
+      const isNewer = file.at > (copy?.at ?? -Infinity);
+      if (isNewer) await this.#append(id, file, end);
+      await this.#files.mark(id, 'given', file.bytes);
+      return isNewer ? { ...file, state: 'shared' } : copy;
+    });
+  }
+
+  /** The file comes first, so it has the snapshot while the store is away. */
+  put(id: string, copy: Omit<Copy, 'state'>): Promise<void> {
+    return this.#turns.take(id, async () => {
+      await this.#files.file(id).write(copy.bytes.length > 0 ? copy.bytes : undefined);
+      await this.#append(id, copy);
+      await this.#files.mark(id, 'given', copy.bytes);
+    });
+  }
+
+  /** Nothing leaves the store. A copy that counts again comes into it with the next `get`. */
+  async mark(id: string, state: SnapshotState): Promise<void> {
+    if (state === 'own') await this.#turns.take(id, () => this.#files.mark(id, state));
+  }
+
+  async close(): Promise<void> {}
+
+  /** The last complete snapshot. */
+  async #read(id: string): Promise<{ copy: Copy | undefined; end: number }> {
+    return withLog(await this.#open(), logOf(id), async (log) => {
+      let copy: Copy | undefined;
+      let [parts, end] = [[] as Uint8Array[], 0];
+      for await (const { value, position } of log.read()) {
+        const entry = Buffer.from(value);
+        if (entry[0] !== 1)
+          throw new ClusterError('version_mismatch', `The snapshot has version ${entry[0]}. Upgrade this node.`);
+        const [at, size, offset] = [entry.readUIntBE(1, 6), entry.readUInt32BE(7), entry.readUInt32BE(11)];
+        if (offset === 0) parts = [];
+        parts.push(entry.subarray(headerBytes));
+        if (offset + entry.length - headerBytes === size) copy = { bytes: Buffer.concat(parts), at, state: 'shared' };
+        end = position;
+      }
+      return { copy, end };
+    });
+  }
+
+  /** Each entry names the one before it, so those of two writers do not mix. */
+  async #append(id: string, { bytes, at }: Omit<Copy, 'state'>, behind?: number): Promise<void> {
+    const store = await this.#open();
+    const step = Math.min(store.maxBytes - 4, 2 ** 20) - headerBytes;
+    await withLog(store, logOf(id), async (log) => {
+      const before = behind ?? (await log.end());
+      for (let offset = 0, after = before; offset === 0 || offset < bytes.length; offset += step) {
+        const header = Buffer.alloc(headerBytes, 1);
+        header.writeUIntBE(Math.round(at), 1, 6);
+        header.writeUInt32BE(bytes.length, 7);
+        header.writeUInt32BE(offset, 11);
+        after = await log.append([Buffer.concat([header, bytes.subarray(offset, offset + step)])], { after });
+      }
+      if (before > 0) await log.trim(before);
+    });
+  }
+}

@@ -1,0 +1,104 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Cluster } from '@muster/coordinator';
+import { startRedis } from '@muster/rigs/servers';
+import type { ObjectRef } from '@muster/store';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { until } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/deployments.mjs', import.meta.url));
+const keys = [...'abcdefgh', 'large'];
+let lab: Lab;
+beforeEach(() => void (lab = new Lab({ spares: 0 })));
+afterEach(() => lab.close());
+
+async function add(cluster: Cluster, by: number, prefix = ''): Promise<unknown[]> {
+  return [...new Set(await Promise.all(keys.map((key) => cluster.actor('counter', prefix + key).call('add', by))))];
+}
+
+async function stop(node: Worker, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+  process.kill(node.pid, signal);
+  await node.ended;
+}
+
+const whenUp = (cluster: Cluster, count: number) =>
+  until(`${count} nodes are up`, () => cluster.nodes().filter(({ state }) => state === 'up').length === count);
+const again = ({ id, address }: Worker, ...args: string[]) => lab.node(id, { jobs, args: ['--listen', address, ...args] });
+
+async function pair(...args: string[]) {
+  const [a, b] = (await lab.nodes(['a', 'b'], { jobs, args })) as [Worker, Worker];
+  return { a, b, cluster: await lab.cluster([a.address, b.address]) };
+}
+
+it('Snapshots follow their actors through a restart under the load of two services, and only a lost node causes a warning', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  const warnings = () => warn.mock.calls.filter(([text]) => String(text).includes('snapshots'));
+  const { a, b, cluster } = await pair();
+  const services = [cluster, await lab.cluster([a.address, b.address])];
+  await Promise.all([add(cluster, 100), add(cluster, 5, 'removed ')]);
+  const load = { isOver: false, rounds: 0 };
+  const loops = services.map(async (service) => {
+    for (; !load.isOver; load.rounds += 1) await add(service, 1, 'busy ');
+  });
+  await stop(a);
+  expect(await add(cluster, 10)).toEqual([110]);
+  await add(cluster, -5, 'removed ');
+  const back = await again(a);
+  await Promise.all(services.map((service) => whenUp(service, 2)));
+  load.isOver = true;
+  await Promise.all(loops);
+  expect(await add(cluster, 0, 'busy ')).toEqual([load.rounds]);
+  expect(await add(cluster, 1)).toEqual([111]);
+  expect(await add(cluster, 1, 'removed ')).toEqual([1]);
+  expect(warnings()).toEqual([]);
+
+  await stop(back, 'SIGKILL');
+  await until('a is lost', () => cluster.nodes().some(({ state }) => state === 'dialling'));
+  expect(new Set(await add(cluster, 0))).toEqual(new Set([110, 111]));
+  expect(warnings()).toHaveLength(1);
+}, 120_000);
+
+it('Snapshots go to a shared log store as its nodes restart with it, and a node with an empty disk finds them there', async () => {
+  const redis = await startRedis();
+  onTestFinished(() => redis.stop());
+  const logs = join(lab.dir, 'logs.json');
+  writeFileSync(logs, JSON.stringify({ kind: 'redis', url: redis.url }), { mode: 0o600 });
+  const { a, b, cluster } = await pair();
+  await add(cluster, 100);
+  await stop(a);
+  const back = await again(a, '--logs', logs);
+  await whenUp(cluster, 2);
+  expect(await add(cluster, 1)).toEqual([101]);
+  await stop(b);
+  await stop(back);
+  const c = await lab.node('c', { jobs, args: ['--logs', logs] });
+  expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
+}, 120_000);
+
+it('A drain waits for a result by key, and the node takes its share of the waiting calls when it is back', async () => {
+  const { a, cluster } = await pair('--executors', '1');
+  const ref = (await cluster.call('make', null, { node: 'a', result: 'key' })) as ObjectRef;
+  const stopped = stop(a);
+  await whenUp(cluster, 1);
+  expect(await cluster.call('size', { ref })).toBe(300_000);
+  await ref.drop();
+  await stopped;
+
+  const args = { on: 'b', file: join(lab.dir, 'open') };
+  const free = Array.from({ length: 5 }, () => cluster.call('held', args));
+  const named = cluster.call('held', args, { node: 'b' });
+  await again(a, '--executors', '1');
+  await Promise.all(free.slice(2));
+  writeFileSync(args.file, '');
+  expect(await Promise.all([...free, named])).toEqual([...'bbaaab']);
+}, 120_000);
+
+it('Simultaneous messages to more actors than executors wait for their turn', async () => {
+  const node = await lab.node('a', { jobs, args: ['--executors', '1'] });
+  const cluster = await lab.cluster([node.address]);
+  expect(await Promise.all([...'abcd'].map((key) => cluster.actor('loner', key).call('add', 1)))).toEqual([1, 1, 1, 1]);
+}, 120_000);
