@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
@@ -12,7 +12,7 @@ import type { Worker } from '../harness/worker.ts';
 const jobs = fileURLToPath(new URL('../fixtures/jobs/deployments.mjs', import.meta.url));
 const keys = [...'abcdefgh', 'large'];
 let lab: Lab;
-beforeEach(() => void (lab = new Lab({ spares: 0 })));
+beforeEach(() => void (lab = new Lab({ spares: 0, timeouts: 'real' })));
 afterEach(() => lab.close());
 
 async function add(cluster: Cluster, by: number, prefix = ''): Promise<unknown[]> {
@@ -77,6 +77,23 @@ it('Snapshots go to a shared log store as its nodes restart with it, and a node 
   await stop(back);
   const c = await lab.node('c', { jobs, args: ['--logs', logs] });
   expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
+}, 120_000);
+
+it('A node that returns with an older copy of its snapshots gets the newer ones', async () => {
+  const [own, backup] = [join(lab.dir, 'data-a', 'snapshots'), join(lab.dir, 'backup')];
+  const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
+  const alone = await lab.cluster([a.address]);
+  await add(alone, 100);
+  await stop(a);
+  cpSync(own, backup, { recursive: true });
+  const back = await again(a);
+  const cluster = await lab.cluster([a.address, b.address]);
+  expect(await add(cluster, 10)).toEqual([110]);
+  await stop(back);
+  cpSync(backup, own, { recursive: true });
+  await again(a);
+  await whenUp(cluster, 2);
+  expect(await add(cluster, 1)).toEqual([111]);
 }, 120_000);
 
 it('A drain waits for a result by key, and the node takes its share of the waiting calls when it is back', async () => {

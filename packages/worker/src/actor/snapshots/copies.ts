@@ -1,8 +1,9 @@
 // oxlint-disable-next-line no-restricted-imports -- the identity of a directory
 import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { readdir, readFile, stat, utimes, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { wallClock } from '@muster/base';
 import { makeDirectory, replaceFile } from '@muster/base/files';
 import type { SnapshotState } from '@muster/rexi';
 import type { Copies, Copy, Snapshot, Snapshots } from './snapshots.ts';
@@ -10,14 +11,18 @@ import { digestOf, filesById } from './snapshots.ts';
 
 interface Mark {
   readonly state: SnapshotState;
-  /** Of a snapshot that has left. If the file has changed since, an earlier build has run the actor here. */
-  readonly digest?: string;
+  /** The time of the file would not survive a backup. */
+  readonly at: number;
+  /** If the file has another one, an earlier build has run the actor here since. */
+  readonly digest: string;
+  /** Whether other nodes may have copies. */
+  readonly hasMoved: boolean;
 }
 
 const removed = new Uint8Array(0);
 
 /**
- * Snapshots in a directory, in the files of the first release. One that has ever moved has a mark beside it. One that leaves stays as a
+ * Snapshots in a directory, in the files of the first release. Each has a mark beside it. One that leaves stays as a
  * copy, for a rollback and for the loss of its next node. A mark without a file keeps such copies from undoing a removal.
  */
 export class FileCopies implements Snapshots, Copies {
@@ -38,8 +43,12 @@ export class FileCopies implements Snapshots, Copies {
     const file = this.file(id);
     const write = async (snapshot: Uint8Array | undefined): Promise<void> => {
       await file.write(snapshot);
-      // The time of the mark becomes that of the removal.
-      if (snapshot === undefined && this.#markOf(id) !== undefined) await this.mark(id, 'arrived');
+      const { state, at = 0, hasMoved = false } = this.#markOf(id) ?? {};
+      if (snapshot === undefined && !hasMoved) return rm(this.#path(id, 'mark'), { force: true });
+      // The clock of its former node may be ahead.
+      const copy = { bytes: snapshot ?? removed, at: Math.max(wallClock(), at + 1) };
+      // A power failure may lose this mark. The snapshot counts without one.
+      await writeFile(this.#path(id, 'mark'), textOf(state === 'arrived' ? state : 'own', copy, hasMoved), { mode: 0o600 });
     };
     return { read: () => file.read(), write };
   }
@@ -55,7 +64,7 @@ export class FileCopies implements Snapshots, Copies {
 
   async ids(): Promise<string[]> {
     const files = existsSync(this.#dir) ? await readdir(this.#dir) : [];
-    return [...new Set(files.flatMap((file) => /^([0-9a-f]{64})\.(?:snapshot|moved)$/.exec(file)?.[1] ?? []))];
+    return [...new Set(files.flatMap((file) => /^([0-9a-f]{64})\.(?:snapshot|mark)$/.exec(file)?.[1] ?? []))];
   }
 
   mayHaveLeft(id: string): boolean {
@@ -65,27 +74,26 @@ export class FileCopies implements Snapshots, Copies {
   async get(id: string): Promise<Copy | undefined> {
     const [bytes = removed, mark] = [await this.file(id).read(), this.#markOf(id)];
     if (bytes === removed && mark === undefined) return undefined;
-    const { mtimeMs } = await stat(this.#path(id, bytes === removed ? 'moved' : 'snapshot'));
-    const isOwn = mark === undefined || (mark.state === 'given' && mark.digest !== digestOf(bytes));
-    return { bytes, at: Math.round(mtimeMs), state: isOwn ? 'own' : mark.state };
+    if (mark?.digest === digestOf(bytes)) return { bytes, at: mark.at, state: mark.state };
+    const { mtimeMs } = await stat(this.#path(id, bytes === removed ? 'mark' : 'snapshot'));
+    return { bytes, at: Math.round(mtimeMs), state: 'own' };
   }
 
-  async put(id: string, { bytes, at }: Omit<Copy, 'state'>): Promise<void> {
-    await this.file(id).write(bytes.length > 0 ? bytes : undefined);
-    await this.mark(id, 'arrived');
-    await utimes(this.#path(id, bytes.length > 0 ? 'snapshot' : 'moved'), at / 1_000, at / 1_000);
+  async put(id: string, copy: Omit<Copy, 'state'>): Promise<void> {
+    await this.file(id).write(copy.bytes.length > 0 ? copy.bytes : undefined);
+    await this.mark(id, 'arrived', copy);
   }
 
-  async mark(id: string, state: SnapshotState, bytes?: Uint8Array): Promise<void> {
+  async mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void> {
     await makeDirectory(this.#dir);
-    await replaceFile(this.#path(id, 'moved'), JSON.stringify({ version: 1, state, digest: bytes && digestOf(bytes) }));
+    await replaceFile(this.#path(id, 'mark'), textOf(state, copy, true));
   }
 
   async close(): Promise<void> {}
 
   /** A mark that cannot be read counts as none, so its snapshot counts. */
   #markOf(id: string): Mark | undefined {
-    const path = this.#path(id, 'moved');
+    const path = this.#path(id, 'mark');
     try {
       return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as Mark) : undefined;
     } catch {
@@ -93,7 +101,11 @@ export class FileCopies implements Snapshots, Copies {
     }
   }
 
-  #path(id: string, ending: 'snapshot' | 'moved'): string {
+  #path(id: string, ending: 'snapshot' | 'mark'): string {
     return join(this.#dir, `${id}.${ending}`);
   }
+}
+
+function textOf(state: SnapshotState, { bytes, at }: Omit<Copy, 'state'>, hasMoved: boolean): string {
+  return JSON.stringify({ version: 1, state, at, digest: digestOf(bytes), hasMoved });
 }

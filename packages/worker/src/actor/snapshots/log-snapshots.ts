@@ -63,7 +63,7 @@ export class LogSnapshots implements Snapshots, Copies {
       if (file === undefined || file.state === 'given') return copy ?? file;
       const isNewer = file.at > (copy?.at ?? -Infinity);
       if (isNewer) await this.#append(id, file, end);
-      await this.#files.mark(id, 'given', file.bytes);
+      await this.#files.mark(id, 'given', file);
       return isNewer ? { ...file, state: 'shared' } : copy;
     });
   }
@@ -73,13 +73,13 @@ export class LogSnapshots implements Snapshots, Copies {
     return this.#turns.take(id, async () => {
       await this.#files.file(id).write(copy.bytes.length > 0 ? copy.bytes : undefined);
       await this.#append(id, copy);
-      await this.#files.mark(id, 'given', copy.bytes);
+      await this.#files.mark(id, 'given', copy);
     });
   }
 
   /** Nothing leaves the store. A copy that counts again comes into it with the next `get`. */
-  async mark(id: string, state: SnapshotState): Promise<void> {
-    if (state === 'own') await this.#turns.take(id, () => this.#files.mark(id, state));
+  async mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void> {
+    if (state === 'own') await this.#turns.take(id, () => this.#files.mark(id, state, copy));
   }
 
   async close(): Promise<void> {}

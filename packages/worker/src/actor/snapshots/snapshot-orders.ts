@@ -112,7 +112,7 @@ export class SnapshotOrders {
       await this.#end(id);
       const copy = await this.#copies.get(id);
       if (copy === undefined) return [];
-      await this.#copies.mark(id, 'given', copy.bytes);
+      await this.#copies.mark(id, 'given', copy);
       this.#leftAt.set(id, this.#options.clock.now());
       return [pieceOf(id, copy, 0)];
     });
@@ -179,10 +179,11 @@ export class SnapshotOrders {
   /** Lets the actor start here. */
   #claim(id: string, evenIfGiven: boolean): Promise<void> {
     return this.#turns.take(id, async () => {
-      const isGiven = (await this.#copies.get(id))?.state === 'given';
+      const copy = await this.#copies.get(id);
+      const isGiven = copy?.state === 'given';
       if (isGiven && !evenIfGiven) return;
       if (evenIfGiven) for (const session of this.#options.sessions()) this.#lists.get(session)?.add(id);
-      if (isGiven || this.#copies.mayHaveLeft(id)) await this.#copies.mark(id, 'own');
+      if (copy && (isGiven || this.#copies.mayHaveLeft(id))) await this.#copies.mark(id, 'own', copy);
       this.#leftAt.set(id, undefined);
     });
   }

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { FileCopies } from './copies.ts';
+import { digestOf, filesById } from './snapshots.ts';
 
 /** No test can cut the power, so this one listens to what the disk is asked. */
 function listen(): string[] {
@@ -31,7 +31,7 @@ it('A snapshot in a file counts as written or removed only when the disk has its
   const dir = await files.mkdtemp(join(tmpdir(), 'muster-snapshots-'));
   onTestFinished(() => files.rm(dir, { recursive: true }));
   const steps = listen();
-  const snapshot = new FileCopies(dir).of('counter/a');
+  const snapshot = filesById(dir)(digestOf('counter/a'));
   await snapshot.write(Uint8Array.of(1));
   expect(steps.splice(0)).toEqual(['write and flush', 'rename', `flush ${dir}`]);
   await snapshot.write(undefined);

@@ -9,7 +9,7 @@ import { JobsBench } from '../../../test/jobs-bench.ts';
 import { rulesOf } from '../../contract/actor-rules.ts';
 import type { Snapshots } from './snapshots.ts';
 import { FileCopies } from './copies.ts';
-import { memorySnapshots } from './snapshots.ts';
+import { digestOf, filesById, memorySnapshots } from './snapshots.ts';
 import { StoreSnapshots } from './store-snapshots.ts';
 
 /** What nodes share, and whether it can be reached: to read, and to write. */
@@ -136,7 +136,7 @@ describe('snapshots in a store', () => {
 
 it('a file that cannot take the place of the one before leaves nothing of itself', async () => {
   const place = join(dir, 'taken');
-  const one = new FileCopies(place).of('a/1');
+  const one = filesById(place)(digestOf('a/1'));
   await one.write(bytesOf('first'));
   const [file] = (await readdir(place)) as [string];
   await rm(join(place, file));
@@ -151,7 +151,7 @@ it('what a node has left that was killed while it wrote goes when the next one w
   const left = (of: string): string => join(place, `${of.repeat(64)}.snapshot.${'0'.repeat(36)}`);
   for (const file of [left('a'), left('b'), join(place, 'notes')]) await writeFile(file, 'half of i');
   for (const file of [left('a'), join(place, 'notes')]) await utimes(file, 0, 0);
-  await new FileCopies(place).of('a/1').write(bytesOf('whole'));
+  await filesById(place)(digestOf('a/1')).write(bytesOf('whole'));
   const there = (await readdir(place)).map((name) => join(place, name));
   expect(there).toHaveLength(3);
   expect(there).toEqual(expect.arrayContaining([left('b'), join(place, 'notes')]));

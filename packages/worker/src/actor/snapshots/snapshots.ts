@@ -49,8 +49,7 @@ export interface Copies {
   mayHaveLeft(id: string): boolean;
   get(id: string): Promise<Copy | undefined>;
   put(id: string, copy: Omit<Copy, 'state'>): Promise<void>;
-  /** `bytes`: those that were given. */
-  mark(id: string, state: SnapshotState, bytes?: Uint8Array): Promise<void>;
+  mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void>;
 }
 
 export function digestOf(content: string | Uint8Array): string {
