@@ -26,7 +26,8 @@ async function stop(node: Worker, signal: NodeJS.Signals = 'SIGTERM'): Promise<v
 
 const whenUp = (cluster: Cluster, count: number) =>
   until(`${count} nodes are up`, () => cluster.nodes().filter(({ state }) => state === 'up').length === count);
-const again = ({ id, address }: Worker, ...args: string[]) => lab.node(id, { jobs, args: ['--listen', address, ...args] });
+const again = ({ id, address }: Worker, ...args: string[]) =>
+  lab.node(id, { jobs, args: ['--listen', address, ...args] });
 
 async function pair(...args: string[]) {
   const [a, b] = (await lab.nodes(['a', 'b'], { jobs, args })) as [Worker, Worker];

@@ -72,15 +72,29 @@ async function beside({ log, plain, rounds, logs }) {
 /** Uses each actor, and then each again. A tenth is measured by both of its visits. @param {number} count */
 async function many(count) {
   const muster = await startMuster({ bench: 'actors', servers: 1 });
-  const memory = () => muster.servers.flatMap(({ pid }) => familyOf(pid)).map(({ pid }) => proportionOf(pid) * 1.048576);
+  const memory = () =>
+    muster.servers.flatMap(({ pid }) => familyOf(pid)).map(({ pid }) => proportionOf(pid) * 1.048576);
   let peak = 0;
-  const watch = setInterval(() => (peak = Math.max(peak, memory().reduce((sum, one) => sum + one, 0))), 1_000);
+  const watch = setInterval(
+    () =>
+      (peak = Math.max(
+        peak,
+        memory().reduce((sum, one) => sum + one, 0),
+      )),
+    1_000,
+  );
   const seconds = Array.from({ length: 10 }, () => 0);
   for (const sum of [1, 2]) {
     for (const [tenth, before] of seconds.entries()) {
-      const rate = await muster.client.ask('visit', { from: (tenth * count) / 10, to: ((tenth + 1) * count) / 10, sum });
+      const rate = await muster.client.ask('visit', {
+        from: (tenth * count) / 10,
+        to: ((tenth + 1) * count) / 10,
+        sum,
+      });
       seconds[tenth] = before + count / 10 / rate;
-      progress(`actors/many: visit ${sum}, tenth ${tenth + 1}: ${rate.toFixed(0)}/s, ${memory().map(Math.round).join(' + ')} MB`);
+      progress(
+        `actors/many: visit ${sum}, tenth ${tenth + 1}: ${rate.toFixed(0)}/s, ${memory().map(Math.round).join(' + ')} MB`,
+      );
     }
   }
   clearInterval(watch);

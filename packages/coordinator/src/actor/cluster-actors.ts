@@ -236,7 +236,11 @@ export class ClusterActors {
       if (name.node === undefined) await this.#untilAnyUp(name);
       const owner = /^home (.+)$/s.exec(error.detail ?? '')?.[1];
       if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
-      const hasSnapshot = this.#options.nodes().find(previous ?? '')?.jobs.has(name.kind + movingMark) === true;
+      const hasSnapshot =
+        this.#options
+          .nodes()
+          .find(previous ?? '')
+          ?.jobs.has(name.kind + movingMark) === true;
       const isSought = error.detail === 'elsewhere' || (hasSnapshot && error.detail === 'moved');
       if (isSought && hasSnapshot && !this.#moves.has(actorOf(name))) this.#bring(name);
       const next = isSought && !hasSnapshot ? this.#at(name, await this.#holders.locate(name)) : this.#target(name);

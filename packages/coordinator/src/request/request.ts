@@ -146,9 +146,12 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   /** Goes on after this promise, if the request still waits in this incarnation. */
   #stepAfter(promise: Promise<unknown>, step: () => void): void {
     const incarnation = this.#incarnation;
-    promise.then(() => {
-      if (this.#state.is === 'waiting' && !this.#parts.isLate && this.#incarnation === incarnation) this.#step(step);
-    }, (error: ClusterError) => this.failWith(error));
+    promise.then(
+      () => {
+        if (this.#state.is === 'waiting' && !this.#parts.isLate && this.#incarnation === incarnation) this.#step(step);
+      },
+      (error: ClusterError) => this.failWith(error),
+    );
   }
 
   /** The request has a place and a timer by now, so an unexpected error must end it like any other. */

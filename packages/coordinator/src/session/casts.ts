@@ -1,7 +1,6 @@
 import { ClusterError, SerialMap } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
 import { hasEscapedKeys, isBatchPart, isLarge, largeValues, tooOld } from '@muster/rexi';
-import type { Preference } from '../contract/options.ts';
 
 export interface CastSpec {
   readonly job: string;
@@ -187,5 +186,5 @@ export function checkKeys(
 /** A cast that another node may run instead. */
 export interface FreeCast {
   readonly job: string;
-  readonly part: { readonly prefer?: readonly Preference[] | undefined };
+  readonly part: { readonly prefer?: readonly ('local' | Readonly<Record<string, string>>)[] | undefined };
 }

@@ -231,7 +231,8 @@ export class Actors implements HandOver {
     const ended = this.close();
     const snapshots = this.movingKinds.length > 0 ? this.#snapshotOrders?.givenAway(deadline, ended) : undefined;
     const logs = ended.then(() => this.#logOrders.givenAway(deadline, quiet));
-    for (const outcome of await Promise.allSettled([logs, snapshots])) if (outcome.status === 'rejected') throw outcome.reason;
+    for (const outcome of await Promise.allSettled([logs, snapshots]))
+      if (outcome.status === 'rejected') throw outcome.reason;
   }
 
   /** Ends all actors with their `terminate`. Resolves when none is left. */
@@ -274,7 +275,10 @@ export class Actors implements HandOver {
     try {
       this.#options.answer(job, { reason: 'snapshot', ...(await this.#snapshotOrders?.perform(name, job)) });
     } catch (cause) {
-      this.#options.fail(job, cause instanceof ClusterError ? cause : new ClusterError('unavailable', messageOf(cause), { cause }));
+      this.#options.fail(
+        job,
+        cause instanceof ClusterError ? cause : new ClusterError('unavailable', messageOf(cause), { cause }),
+      );
     }
   }
 
@@ -348,7 +352,9 @@ export class Actors implements HandOver {
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const [lives, room] = [this.#lives, this.#room];
     room.enter(keepsState(rules));
-    const ended = hasSnapshots(rules) ? this.#snapshotOrders?.lives(name, (): Promise<void> => made.end('moved')) : undefined;
+    const ended = hasSnapshots(rules)
+      ? this.#snapshotOrders?.lives(name, (): Promise<void> => made.end('moved'))
+      : undefined;
     const forget = (): void => {
       ended?.();
       if (this.#live.delete(name)) room.leave(keepsState(rules));

@@ -38,7 +38,8 @@ export const actorOrders: readonly ActorOrder[] = [
  * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
  * - `batch` is one step of a move for many logs.
  */
-export type ActorOrder = 'down' | 'move' | 'vacate' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | 'snapshot' | LogOrder;
+export type ActorOrder =
+  'down' | 'move' | 'vacate' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | 'snapshot' | LogOrder;
 
 /** Requests about a log. A node answers them whether or not its jobs have the kind. */
 export type LogOrder = (typeof aboutLogs)[number];

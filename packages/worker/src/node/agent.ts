@@ -12,7 +12,16 @@ import type {
   Response,
   Timer,
 } from '@muster/rexi';
-import { chance, Channel, CloseCode, ClusterError, constants as tableOf, movingMark, ProtocolError, tooOld } from '@muster/rexi';
+import {
+  chance,
+  Channel,
+  CloseCode,
+  ClusterError,
+  constants as tableOf,
+  movingMark,
+  ProtocolError,
+  tooOld,
+} from '@muster/rexi';
 import { Registry } from '@muster/metrics';
 import type { Executors } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
@@ -254,7 +263,8 @@ export class Agent {
     this.jobs.metrics.know(this.#executors.jobs.values());
     const jobs = jobsOf(this.#executors);
     for (const session of this.#sessions.all)
-      if (session.state === 'open') this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs, session), ...this.#writers });
+      if (session.state === 'open')
+        this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs, session), ...this.#writers });
   }
 
   /** Ends all links, jobs and actors. This takes at most K, or `actorsMs` if actors need that. */
@@ -548,7 +558,12 @@ export class Agent {
     const places = message.type === 'session-accepted' ? this.jobs.places : [];
     channel?.send(
       message.type === 'session-accepted'
-        ? { ...message, jobs: this.#withMarks(message.jobs, channel.peer), ...(places.length > 0 && { places }), ...this.#writers }
+        ? {
+            ...message,
+            jobs: this.#withMarks(message.jobs, channel.peer),
+            ...(places.length > 0 && { places }),
+            ...this.#writers,
+          }
         : message,
     );
     // This coordinator was not linked when the drain was announced.

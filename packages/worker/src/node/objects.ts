@@ -168,7 +168,10 @@ export class Objects implements HandOver {
     const held = (): number => this.table.stats().objects;
     while (!deadline.aborted && (this.#reading || held() > 0)) await pause(pollMs, { clock, signal: deadline });
     if (held() > 0)
-      throw new ClusterError('unavailable', `${held()} results by key end with this node. Drop them sooner, or keep them in a store.`);
+      throw new ClusterError(
+        'unavailable',
+        `${held()} results by key end with this node. Drop them sooner, or keep them in a store.`,
+      );
   }
 
   get #reading(): boolean {

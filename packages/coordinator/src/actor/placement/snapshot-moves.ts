@@ -79,7 +79,8 @@ export class SnapshotMoves {
     await Promise.all(running.map(({ node }) => ask(node, name, { do: 'end' })));
     // The other service may already reach a node that has come back.
     const isBehind = wasRefused && own.hasLeft && nodes().some(({ state }) => !reachable.has(state));
-    if (running.length > 0 || (isBehind && name.node === undefined && heard.every(({ state }) => state !== 'arrived'))) return false;
+    if (running.length > 0 || (isBehind && name.node === undefined && heard.every(({ state }) => state !== 'arrived')))
+      return false;
     const all = [own, ...heard.filter(({ store }) => store !== own.store)];
     const best = bestOf(own, all);
     if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all))) return false;
@@ -130,7 +131,8 @@ export class SnapshotMoves {
 
   async #carryAll(from: ActorHost): Promise<void> {
     const staying = (): ActorHost[] => this.#others(from).filter(({ state }) => state === 'up' || state === 'resting');
-    const mayCome = (): boolean => from.state === 'draining' && this.#options.nodes().some(({ state }) => !reachable.has(state));
+    const mayCome = (): boolean =>
+      from.state === 'draining' && this.#options.nodes().some(({ state }) => !reachable.has(state));
     for (let ms = 0; ms < returnMs && staying().length === 0 && mayCome(); ms += 100) await pause(100, this.#options);
     if (staying().length === 0) return;
     // A node without snapshots does not wait for these questions.
@@ -155,7 +157,7 @@ export class SnapshotMoves {
       if (to === undefined) throw new ClusterError('maintenance', 'No other node can take snapshots.');
       await ask(to, noActor, { do: 'take', pieces: first });
       for (const { id, size, bytes } of first)
-        for (let offset = bytes.length; offset < size; ) {
+        for (let offset = bytes.length; offset < size;) {
           const { pieces = [] } = await ask(from, noActor, { do: 'read', id, offset });
           await ask(to, noActor, { do: 'take', pieces });
           offset += pieces[0]?.bytes.length || size;

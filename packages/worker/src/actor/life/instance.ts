@@ -386,7 +386,11 @@ export class Instance implements Running {
 }
 
 /** On a full node, it waits for actors that are about to be idle, but leaves half of `startMs` for its start. @throws ClusterError */
-async function acquire({ executors, rules, yields, clock }: InstanceOptions, owner: string, signal: AbortSignal): Promise<Executor> {
+async function acquire(
+  { executors, rules, yields, clock }: InstanceOptions,
+  owner: string,
+  signal: AbortSignal,
+): Promise<Executor> {
   const wish = { left: () => signal, fresh: true, aside: rules.isOwn === true, yields };
   const until = clock.now() + rules.startMs / 2;
   try {

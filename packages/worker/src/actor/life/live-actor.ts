@@ -279,7 +279,8 @@ export class LiveActor {
     this.#withdraw = () => (withdraw?.(), room.withdraw(this.name));
     // The end of any other would cost a snapshot, or its timers.
     const isPassing = this.#rules.durable && !this.#isRegular && this.#instance?.usesTimers === false;
-    if (this.#rules.isOwn !== true && this.#rules.idleMs > 0) room.offer(this.name, isPassing ? 'passing' : 'regular', give);
+    if (this.#rules.isOwn !== true && this.#rules.idleMs > 0)
+      room.offer(this.name, isPassing ? 'passing' : 'regular', give);
   }
 
   /** Links and streams may last for ever. */

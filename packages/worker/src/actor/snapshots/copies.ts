@@ -48,7 +48,9 @@ export class FileCopies implements Snapshots, Copies {
       // The clock of its former node may be ahead.
       const copy = { bytes: snapshot ?? removed, at: Math.max(wallClock(), at + 1) };
       // A power failure may lose this mark. The snapshot counts without one.
-      await writeFile(this.#path(id, 'mark'), textOf(state === 'arrived' ? state : 'own', copy, hasMoved), { mode: 0o600 });
+      await writeFile(this.#path(id, 'mark'), textOf(state === 'arrived' ? state : 'own', copy, hasMoved), {
+        mode: 0o600,
+      });
     };
     return { read: () => file.read(), write };
   }
@@ -57,7 +59,8 @@ export class FileCopies implements Snapshots, Copies {
     if (this.#store) return this.#store;
     const path = join(this.#dir, 'identity');
     await makeDirectory(this.#dir);
-    if (!statSync(path, { throwIfNoEntry: false })?.size) await writeFile(path, randomUUID(), { flag: 'a', mode: 0o600 });
+    if (!statSync(path, { throwIfNoEntry: false })?.size)
+      await writeFile(path, randomUUID(), { flag: 'a', mode: 0o600 });
     // Nodes may append at the same time. The first one decides.
     return (this.#store = (await readFile(path, 'utf8')).slice(0, 36));
   }

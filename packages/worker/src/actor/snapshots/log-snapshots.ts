@@ -48,7 +48,8 @@ export class LogSnapshots implements Snapshots, Copies {
   /** Brings the files into the store, so that none has to move. */
   async ids(): Promise<string[]> {
     const ids = await this.#files.ids();
-    const bring = async (id: string): Promise<unknown> => (await this.#files.get(id))?.state === 'given' || this.get(id);
+    const bring = async (id: string): Promise<unknown> =>
+      (await this.#files.get(id))?.state === 'given' || this.get(id);
     while (ids.length > 0) await Promise.all(ids.splice(0, 32).map(bring));
     return [];
   }

@@ -66,7 +66,8 @@ export class SnapshotOrders {
     if (order.do === 'next') return this.#next(session);
     if (order.do === 'read') return { pieces: [await this.#read(checked(order.id), order.offset, session)] };
     if (order.do === 'take') await Promise.all(order.pieces.map((piece) => this.#take(piece, session)));
-    else if (order.do === 'reclaim') await Promise.all((order.ids ?? [id]).map((one) => this.#claim(checked(one), true)));
+    else if (order.do === 'reclaim')
+      await Promise.all((order.ids ?? [id]).map((one) => this.#claim(checked(one), true)));
     else if (order.do === 'claim') await this.#claim(id, false);
     else if (order.do === 'end') await this.#end(id);
     else if (order.do === 'done') this.#done(session);
@@ -108,7 +109,8 @@ export class SnapshotOrders {
   /** Nothing: another coordinator was faster. */
   #give(id: string): Promise<SnapshotPiece[]> {
     return this.#turns.take(id, async () => {
-      if (!this.#live.has(id) && this.#copies.mayHaveLeft(id) && (await this.#copies.get(id))?.state === 'given') return [];
+      if (!this.#live.has(id) && this.#copies.mayHaveLeft(id) && (await this.#copies.get(id))?.state === 'given')
+        return [];
       await this.#end(id);
       const copy = await this.#copies.get(id);
       if (copy === undefined) return [];
