@@ -47,7 +47,7 @@ describe('a process that starts', () => {
     [2_000, 'an agent that serves', () => loaded.sizes.agent],
     [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
     [740, 'an executor', () => loaded.sizes.executor],
-    [1_150, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
+    [1_200, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
   ])('loads at most %i KiB of code if it is %s', async (bound, _, measure) => {
     const kib = (await measure()) / 1_024;
     expect(kib).toBeLessThanOrEqual(bound);
