@@ -79,6 +79,8 @@ export function queue(options: QueueOptions = {}): QueueDeclaration {
   const actor = ownActor({
     concurrent: Object.keys(handlers),
     idleMs: 'never',
+    // A new owner must answer before the jobs of the other copies lose their lease.
+    [Symbol.for('muster.actor.claim')]: Math.min(Math.ceil(declared.settings.lease / 3), 5_000),
     // A caller that dies must not crash the queue of all others.
     finishMs: 30_000,
     startMs: 300_000,

@@ -19,8 +19,10 @@ export interface ActorsOptions {
   readonly sessions: () => readonly SessionView[];
   /** Ends a running message. */
   readonly fail: (job: JobView, error: ClusterError) => void;
-  /** Answers a request about an actor. */
-  readonly answer: (job: JobView, down: ActorDown) => void;
+  /** Answers a request about an actor. Bytes are an answer that is packed already. */
+  readonly answer: (job: JobView, down: ActorDown | Uint8Array) => void;
+  /** Resolves when this node may take the log of a kind with `claimMs`. Absent: no other copy of the service uses the node's log store. */
+  readonly claim?: (kind: string, ms: number) => Promise<void>;
   /** Returns an unused task number of the agent. */
   readonly nextTask: () => number;
   /** Records an event of the node. */

@@ -241,6 +241,11 @@ export class Actors implements HandOver {
     await Promise.all([...this.#live.values()].map((actor) => actor.end('closing')));
   }
 
+  /** Ends one actor, if it runs. */
+  protected async end(actor: string, why: 'moved' | 'closing'): Promise<void> {
+    await this.#live.get(actor)?.end(why);
+  }
+
   /** Handles a request about an actor. If there is no such actor, the answer comes at once. */
   #order(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
     const { kind, order } = role;

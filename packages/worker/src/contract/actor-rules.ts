@@ -102,6 +102,8 @@ export interface ActorRules {
   readonly finishMs?: number;
   /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
   readonly isOwn?: boolean;
+  /** For a queue: another copy of the service takes over when its owner has been silent for so many ms. */
+  readonly claimMs?: number;
   /** Default: its actors do not expire. */
   readonly expireMs?: number;
   /** Whether it has `onReminder`. Default: no. */
@@ -114,6 +116,7 @@ export interface ActorRules {
 
 /** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
 const ownMark = Symbol.for('muster.actor.own');
+const claimMark = Symbol.for('muster.actor.claim');
 
 const whole = (min: number, is: string): Rule => ({ ...anInteger(min, 2 ** 31 - 1), is });
 const optional = ({ holds, is }: Rule): Rule => ({ holds: (value) => value === undefined || holds(value), is });
@@ -142,6 +145,7 @@ const checks: Rules<ActorRules> = {
   sends: optional(aSwitch),
   version: optional(whole(1, 'a whole number, 1 or more')),
   isOwn: aMark,
+  claimMs: optional(someTime),
 };
 
 /** The paths of options that differ from the rule's name. */
@@ -227,6 +231,7 @@ export function rulesOf(
     ...(manner.sends !== undefined && { sends: manner.sends }),
     ...(manner.version !== undefined && { version: manner.version }),
     ...(ownMark in manner && { isOwn: true }),
+    ...(claimMark in manner && { claimMs: manner[claimMark] as number }),
   };
   const wrong = wrongRule(rules);
   if (wrong === undefined) return rules;

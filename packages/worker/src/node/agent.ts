@@ -68,7 +68,7 @@ const hasAnswer: ReadonlySet<string> = new Set(['cast', 'request', 'object-get']
 
 export interface AgentOptions extends Pick<
   JobsOptions,
-  'wallClock' | 'snapshots' | 'logs' | 'holdings' | 'showJobData'
+  'wallClock' | 'snapshots' | 'logs' | 'actors' | 'holdings' | 'showJobData'
 > {
   readonly id: string;
   /** The node's incarnation, as its links have proved it. */

@@ -38,6 +38,7 @@ import { LogSnapshots } from '../actor/snapshots/log-snapshots.ts';
 import { StoreSnapshots } from '../actor/snapshots/store-snapshots.ts';
 import type { Agent } from './agent.ts';
 import { ofOption, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
+import { actorsOfCopy } from './copy.ts';
 import { DialledServices } from './dialled-services.ts';
 import type { Health, Phase } from './health/health.ts';
 import { healthOf } from './health/health.ts';
@@ -384,6 +385,7 @@ export class NodeTree {
       showJobData: this.#options.showJobData,
       snapshots,
       logs,
+      actors: await actorsOfCopy(this.#options, this.#entropy),
       holdings,
       objects,
       ...(labels && { labels }),

@@ -16,6 +16,8 @@ export interface HeldEventsOptions {
   readonly failed: (failure: Failure) => void;
   /** Its handler has ended, so the next message can start, even if this answer is still delayed. */
   readonly handlerEnded: () => void;
+  /** Whether another copy of the service may have taken the log. Then a message that only reads must ask the log too. Default: no. */
+  readonly isContested?: boolean;
 }
 
 /** What a message changes beside the state. */
@@ -42,6 +44,7 @@ export class HeldEvents implements ExecutorEvents {
   #isRepetition = false;
   /** They are saved with its next events. */
   #sent: Outgoing[] | undefined;
+  #hasAsked = false;
   /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
   hasEffects = false;
 
@@ -58,6 +61,7 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   rows(task: number, count: number, batch: Uint8Array): void {
+    this.#askLog();
     const kept = this.#options.journal.isSaved ? batch : Buffer.from(batch);
     this.#hold((events) => events.rows(task, count, kept));
   }
@@ -162,7 +166,15 @@ export class HeldEvents implements ExecutorEvents {
     else handlerEnded();
   }
 
+  /** Output waits for the answer. It costs nothing while a write is under way. */
+  #askLog(): void {
+    const { journal, isContested = false } = this.#options;
+    if (isContested && !this.#hasAsked) journal.whenOwned(() => undefined);
+    this.#hasAsked = true;
+  }
+
   #hold(say: (events: ExecutorEvents) => void): void {
+    this.#askLog();
     const { journal, events } = this.#options;
     if (journal.isSaved) return say(events);
     journal.whenSaved(() => this.#isGone || this.#say(say));

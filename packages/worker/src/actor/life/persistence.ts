@@ -68,6 +68,7 @@ export class Persistence {
     await this.#journal?.close();
     this.#loss = undefined;
     try {
+      if (this.#rules.claimMs !== undefined) await this.#options.claim?.(kind, this.#rules.claimMs);
       const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
         this.#lostLog(life.journal, loss),
       );
@@ -123,8 +124,10 @@ export class Persistence {
     if (life === undefined || journal === undefined) return message.turn(turn);
     const { executor, actor, failed } = turn;
     const effects = this.#effectsOf(message.job, life, due?.reminder);
+    // Muster's own actors ask their log themselves.
+    const isContested = this.#options.claim !== undefined && this.#rules.isOwn !== true;
     const hold = (events: ExecutorEvents): ExecutorEvents =>
-      (message.held = new HeldEvents({ events, journal, life: effects, executor, failed, handlerEnded }));
+      (message.held = new HeldEvents({ events, journal, life: effects, executor, failed, handlerEnded, isContested }));
     message.turn({ executor, actor, failed, hold, args: due?.args });
   }
 
@@ -163,7 +166,7 @@ export class Persistence {
 
   /** The error that sends a waiting message to the node that has taken the log. Undefined: the log was not lost. */
   redirection(): ClusterError | undefined {
-    return this.#loss && lossError(this.#options.name, this.#loss, true);
+    return this.#loss && lossError(this.#options, this.#loss, true);
   }
 
   /** Resolves when another node could start the actor. */
@@ -211,7 +214,7 @@ export class Persistence {
     if (isCurrent) this.#loss = loss;
     if (isCurrent) note('actor-log-lost', { actor: name, cause });
     for (const { job, held } of [...messages.values()]) {
-      if (held?.journal === journal) fail(job, lossError(name, loss, isTaken && !held.hasEffects));
+      if (held?.journal === journal) fail(job, lossError(this.#options, loss, isTaken && !held.hasEffects));
     }
     if (!isCurrent) return;
     if (isTaken) this.#options.end('moved');
@@ -225,7 +228,13 @@ export class Persistence {
 }
 
 /** The error for a message to an actor that has lost its log. `isUndone`: it has had no effect, so it may be sent to the actor's new node. */
-function lossError(name: string, { cause, owner }: JournalLoss, isUndone: boolean): ClusterError {
+function lossError(
+  { name, logs, claim }: PersistenceOptions,
+  { cause, owner }: JournalLoss,
+  isUndone: boolean,
+): ClusterError {
   const text = `The actor ${name} was stopped: ${cause}.${isUndone ? '' : ' Events of this message may have been stored.'}`;
-  return new ClusterError(isUndone ? 'maintenance' : 'executor_lost', text, { detail: homeOf(owner) });
+  // A node of the same name belongs to another copy of the service. The caller cannot go there, so it starts the actor anew.
+  const detail = claim !== undefined && owner === logs.node ? 'elsewhere' : homeOf(owner);
+  return new ClusterError(isUndone ? 'maintenance' : 'executor_lost', text, { detail });
 }

@@ -3,6 +3,7 @@ import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
 import { ClusterError, formatRef, mapCallsPerNode, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/journal/actor-logs.ts';
+import type { ActorsOptions } from '../../actor/actors-options.ts';
 import { Actors } from '../../actor/actors.ts';
 import { Crash } from '../../actor/life/crash.ts';
 import type { Turn } from '../../actor/life/message.ts';
@@ -63,6 +64,8 @@ export interface JobsOptions {
   readonly snapshots?: Snapshots;
   /** Where the state of durable actors is. Default: in memory. */
   readonly logs?: ActorLogs;
+  /** Makes the node's actors. Default: plain `Actors`. */
+  readonly actors?: ((options: ActorsOptions) => Actors) | undefined;
   /** Where the node keeps what it knows of its shards. Default: in memory. */
   readonly holdings?: HoldingsStore;
   /** Milliseconds since the epoch. Default: the machine's. */
@@ -109,7 +112,7 @@ export class Jobs implements JobsContext {
   readonly writers: () => string[];
 
   constructor(options: JobsOptions) {
-    const { clock, constants, executors, port, log = noLog } = options;
+    const { clock, constants, executors, port, log = noLog, actors = (given) => new Actors(given) } = options;
     this.clock = clock;
     this.constants = constants;
     this.executors = executors;
@@ -137,7 +140,7 @@ export class Jobs implements JobsContext {
         this.exits.said(job, lines);
       },
     });
-    this.actors = new Actors({
+    this.actors = actors({
       clock,
       executors,
       snapshots: options.snapshots ?? memorySnapshots(),
@@ -312,9 +315,10 @@ export class Jobs implements JobsContext {
   }
 
   /** A question about an actor never runs in an executor. */
-  #answer(job: Job, value: unknown): void {
+  #answer(job: Job, answer: unknown): void {
     if (job.state === 'dying' || job.isOver) return;
-    this.termination.sendOrEnd(job, { type: 'reply', counter: job.counter, value: codec.pack(value) });
+    const value = answer instanceof Uint8Array ? answer : codec.pack(answer);
+    this.termination.sendOrEnd(job, { type: 'reply', counter: job.counter, value });
     this.termination.finish(job);
   }
 

@@ -1,0 +1,78 @@
+import { virtualClock } from '@muster/base/testing';
+import type { Log } from '@muster/log';
+import { memoryLogs } from '@muster/log';
+import { describe, expect, it } from 'vitest';
+import { Claim } from './claim.ts';
+
+const ms = 1_000;
+
+function world() {
+  const [clock, store, cut] = [virtualClock(), memoryLogs(), new Set<string>()];
+  const logOf = (address: string): Log =>
+    new Proxy(store.open('claim'), {
+      get(log, name: 'end') {
+        if (cut.has(address)) throw new Error('The store is away.');
+        return log[name]?.bind(log);
+      },
+    });
+  const claimOf = (address: string, copy = address): Claim =>
+    new Claim({ open: async () => logOf(address), self: { version: 1, copy, address, ms }, clock, changed() {} });
+  const pass = async (time: number): Promise<void> => {
+    for (let left = time; left > 0; left -= 20) {
+      clock.advance(20);
+      await new Promise(setImmediate);
+    }
+  };
+  return { store, cut, claimOf, pass };
+}
+
+describe('The claim of a queue', () => {
+  it('stays with the first of two copies that start together, in a log that stays short', async () => {
+    const { store, claimOf, pass } = world();
+    const [a, b] = [claimOf('a'), claimOf('b')];
+    await pass(20 * ms);
+    await b.take();
+    expect([a.holder, b.holder]).toMatchObject([{ term: 1 }, { term: 1, address: 'a' }]);
+    let entries = 0;
+    for await (const _ of store.open('claim').read()) entries += 1;
+    expect(entries).toBeLessThan(40);
+  });
+
+  it('passes on at once after a release, and to a node of the same copy that asks for it', async () => {
+    const { claimOf, pass } = world();
+    const [a, sibling, b] = [claimOf('a'), claimOf('a2', 'a'), claimOf('b')];
+    await pass(ms);
+    await sibling.take();
+    expect(sibling.isMine).toBe(true);
+    await a.release();
+    await sibling.release();
+    await pass(ms / 2);
+    expect(b.isMine).toBe(true);
+  });
+
+  it('is taken from a silent holder, who does not take it back', async () => {
+    const { cut, claimOf, pass } = world();
+    const [a, b] = [claimOf('a'), claimOf('b')];
+    await pass(ms);
+    cut.add('a');
+    await pass(ms / 2);
+    expect(b.isMine).toBe(false);
+    await pass(2 * ms);
+    cut.clear();
+    await a.take();
+    expect([a.isMine, b.isMine]).toEqual([false, true]);
+  });
+
+  it('stays with its holder through an outage of the store', async () => {
+    const { cut, claimOf, pass } = world();
+    const [, b] = [claimOf('a'), claimOf('b')];
+    await pass(ms);
+    cut.add('a').add('b');
+    await pass(5 * ms);
+    cut.delete('b');
+    await pass(ms / 4);
+    cut.clear();
+    await pass(2 * ms);
+    expect(b.holder).toMatchObject({ address: 'a', term: 1 });
+  });
+});
