@@ -75,7 +75,7 @@ const ofQueues = (['count', 'postgres', 'jobs', 'job', 'args'] as const).filter(
 function queueOrder(from: readonly Scenario[]): QueueOrder {
   const { count, postgres, jobs: module, job, args } = given;
   if (ofQueues.length > 0 && from.some(({ queue }) => queue === undefined))
-    throw badUsage(`--${ofQueues[0]} needs --scenario queue-lmdb, queue-postgres or both.`);
+    throw badUsage(`--${ofQueues[0]} needs --scenario queue-lmdb, queue-postgres or queue-copies.`);
   if (postgres !== undefined && !(URL.canParse(postgres) && /^postgres(?:ql)?:\/\/[^/]/.test(postgres)))
     throw badUsage('--postgres must be like postgres://user@host:5432/database.');
   const order = { say, postgres, count };

@@ -14,6 +14,7 @@ import { Proxy } from '../proxy/proxy.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { endRun, sentence, type RunOrder, type RunReport } from '../runs/run.ts';
 import type { QueueRow, QueueStrike } from '../runs/scenario.ts';
+import { Copies } from './copies.ts';
 import { Database } from './database.ts';
 import { strike, type Scene } from './strikes.ts';
 import { Works } from './works.ts';
@@ -25,7 +26,9 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
   const dir = mkdtempSync(join(tmpdir(), 'muster-queue-'));
   const given = order.queue?.postgres;
   const database = row.log === 'postgres' && given === undefined ? new Database() : undefined;
-  const proxy = row.log === 'postgres' ? await Proxy.open({ seed: order.seed }) : undefined;
+  const length = row.log === 'postgres' ? (row.copies ?? 1) : 0;
+  const proxies = await Promise.all(Array.from({ length }, () => Proxy.open({ seed: order.seed })));
+  const [proxy] = proxies;
   const remove = (): void => {
     rmSync(dir, { recursive: true, force: true });
     database?.remove();
@@ -37,12 +40,15 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
     const queue = `chaos_${randomBytes(4).toString('hex')}`;
     const [jobs, logs] = [join(dir, 'jobs.mjs'), join(dir, 'logs.json')];
     writeFileSync(jobs, moduleOf(order, row, queue));
-    if (proxy !== undefined) {
-      const url = new URL(given ?? (await (database as Database).create()));
-      [proxy.host, proxy.target] = [url.hostname.replaceAll(/[[\]]/g, ''), Number(url.port || 5_432)];
-      url.host = proxy.authority;
+    const server = given ?? (await database?.create());
+    const useProxy = (through: Proxy): void => {
+      const url = new URL(server ?? '');
+      [through.host, through.target] = [url.hostname.replaceAll(/[[\]]/g, ''), Number(url.port || 5_432)];
+      url.host = through.authority;
       writeFileSync(logs, JSON.stringify({ kind: 'postgres', url }), { mode: 0o600 });
-    }
+    };
+    if (proxy !== undefined) useProxy(proxy);
+    const copies = row.copies === undefined ? undefined : new Copies(proxies, useProxy);
     const args = [
       '--spares',
       '1',
@@ -50,15 +56,17 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
       '8',
       '--no-polling',
       ...(proxy === undefined ? [] : ['--logs', logs]),
+      ...(copies === undefined ? [] : ['--peers', 'none']),
     ];
     const env = order.queue?.own === undefined ? {} : process.env;
-    const lab = await chaosLab({ nodes: 3, jobs, args, env, constants, coordinator: false, seed: order.seed });
+    const nodes = copies === undefined ? 3 : 0;
+    const lab = await chaosLab({ nodes, jobs, args, env, constants, coordinator: false, seed: order.seed });
     const random = new Random(`${order.scenario.name}/${order.seed}`);
     const works = new Works(lab, random.fork('services'), { queue, own: order.queue?.own });
     const strikes = row.strikes.filter((what) => given === undefined || !/^(?:kill|stop) database/.test(what));
-    return await run(order, random.shuffled(strikes), { lab, works, random, queue, database, proxy });
+    return await run(order, random.shuffled(strikes), { lab, works, random, queue, database, proxy, copies });
   } finally {
-    await proxy?.close();
+    await Promise.all(proxies.map((each) => each.close()));
     await database?.stop();
     process.off('exit', remove);
     remove();
@@ -79,7 +87,7 @@ function moduleOf({ queue: { own } = {}, isPlanted }: RunOrder, { planted }: Que
 
 async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scene): Promise<RunReport> {
   const { scenario, seed, queue: { own, count = own === undefined ? 2_000 : 100, say } = {} } = order;
-  const { lab, works } = scene;
+  const { lab, works, copies } = scene;
   const { ledger } = works;
   const began = now();
   const tell = (text: string): void => say?.(`    ${scenario.name}, ${Math.round((now() - began) / 1_000)} s: ${text}`);
@@ -87,8 +95,8 @@ async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scen
   const violations: Broken[] = [];
   const fired: QueueStrike[] = [];
   try {
-    works.startService();
-    works.startService();
+    if (copies === undefined) while (works.services.length < 2) works.startService();
+    else for (const id of copies.proxies.keys()) await copies.start(id, scene);
     for (const what of strikes) {
       // The fault comes in the middle of its share of the jobs, and after the queue has worked again.
       const [share, { attempts }] = [count / strikes.length, ledger];

@@ -7,6 +7,7 @@ import { childrenOf, isAlive } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
 import type { Proxy } from '../proxy/proxy.ts';
 import type { QueueStrike, QueueVictim } from '../runs/scenario.ts';
+import type { Copies } from './copies.ts';
 import type { Database } from './database.ts';
 import { lease } from './recorded.ts';
 import { patience, type Works } from './works.ts';
@@ -20,6 +21,8 @@ export interface Scene {
   readonly database: Database | undefined;
   /** In front of the database. */
   readonly proxy: Proxy | undefined;
+  /** Undefined: the nodes are one cluster. */
+  readonly copies: Copies | undefined;
 }
 
 /** Time in ms after which the queue has given the jobs of a silent node to others. */
@@ -28,7 +31,8 @@ const lasting: ReadonlySet<QueueStrike> = new Set(['stop agent', 'stop runner', 
 
 /** Resolves when the fault is over, and all that was killed has been started again. */
 export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
-  const { lab, works, random, database, proxy } = scene;
+  const { lab, works, random, database } = scene;
+  if (what === 'restart copies') return restartAll(scene);
   const [how, whom] = what.split(' ') as [string, QueueVictim | 'owner'];
   const owner = await until('the queue runs', () => ownerOf(scene), patience);
   const isOwner = whom === 'owner' || whom === 'queue' || (what !== 'cut node' && random.chance(0.5));
@@ -42,14 +46,8 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
   const party = whom === 'service' || whom === 'database' ? 'services' : node.id;
   lab.timeline.note(party, how === 'kill' || how === 'stop' ? how : 'fault', what);
 
-  if (how === 'cut') {
-    const links = whom === 'database' ? [proxy] : [...lab.proxies.values()];
-    const isAll = (link: Proxy): boolean => link === proxy || link === lab.proxy(node.id);
-    const fault = { kind: random.pick(['hold', 'black-hole'] as const) };
-    for (const link of links) link?.fault(fault, ({ from }) => isAll(link) || from.endsWith(node.id));
-    await pause(ms);
-    for (const link of links) link?.heal();
-  } else if (how === 'drain') lab.drain(node.id);
+  if (how === 'cut') await cut(whom, node, ms, scene);
+  else if (how === 'drain') lab.drain(node.id);
   else {
     const pids = await until(
       `there is something to ${what}`,
@@ -71,12 +69,39 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
 
   if (what === 'kill service') works.startService();
   else if (what === 'kill database') await database?.start();
-  else if (what === 'kill agent' || what === 'kill node' || how === 'drain') {
-    await node.gone(`node ${node.id}`, patience);
-    await pause(random.between(0, lease));
-    await lab.restartAgent(node.id);
-  }
+  else if (/^(?:kill|drain) (?:agent|node|owner)$/.test(what)) await restart(node, scene);
   lab.timeline.note(party, 'heal', `${what} is over`);
+}
+
+async function cut(
+  whom: string,
+  { id }: NodeProcess,
+  ms: number,
+  { lab, random, proxy, copies }: Scene,
+): Promise<void> {
+  const toDatabase = whom === 'database' ? proxy : copies?.proxies.get(id);
+  const links = toDatabase === undefined ? [...lab.proxies.values()] : [toDatabase];
+  const isAll = (link: Proxy): boolean => link === toDatabase || link === lab.proxy(id);
+  const fault = { kind: random.pick(['hold', 'black-hole'] as const) };
+  for (const link of links) link.fault(fault, ({ from }) => isAll(link) || from.endsWith(id));
+  await pause(ms);
+  for (const link of links) link.heal();
+}
+
+/** Starts a node again that is ending. The service of a copy ends and starts with it. */
+async function restart(node: NodeProcess, scene: Scene): Promise<void> {
+  const { lab, random, copies } = scene;
+  copies?.killService(node.id);
+  await node.gone(`node ${node.id}`, patience);
+  await pause(random.between(0, lease));
+  await (copies?.start(node.id, scene) ?? lab.restartAgent(node.id));
+}
+
+async function restartAll(scene: Scene): Promise<void> {
+  for (const node of [...scene.lab.nodes.values()]) {
+    scene.lab.drain(node.id);
+    await restart(node, scene);
+  }
 }
 
 /** The process in which the queue has started last. */
@@ -94,7 +119,7 @@ function pidsOf(whom: string, node: NodeProcess, queue: number, { works, random,
   if (whom === 'database') return database?.pids ?? [];
   if (whom === 'agent') return [node.pid];
   if (whom === 'executors') return node.executors.filter((pid) => pid !== queue);
-  if (whom === 'node') return [...new Set([...treeOf(node.pid), ...node.marked])];
+  if (whom === 'node' || whom === 'owner') return [...new Set([...treeOf(node.pid), ...node.marked])];
   return childrenOf(node.pid).flatMap(({ pid, command }) => (command.includes('runner/main.js') ? pid : []));
 }
 

@@ -50,8 +50,8 @@ export class Works {
     return [...this.#services.keys()];
   }
 
-  startService(): void {
-    const { addresses: nodes, secret, env, timeline } = this.#lab;
+  startService(nodes: readonly string[] = this.#lab.addresses): Child {
+    const { secret, env, timeline } = this.#lab;
     const main = new URL('./service-main.js', import.meta.url);
     const child = fork(main, { env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
     const service = new Child(child.on('error', () => undefined));
@@ -63,6 +63,7 @@ export class Works {
       this.#services.delete(service);
       if (signal !== 'SIGKILL') this.ledger.broken.add(`A service has failed: ${service.errors}`);
     });
+    return service;
   }
 
   /** Waits for as long as jobs begin. @throws ChaosError as soon as a promise is broken */

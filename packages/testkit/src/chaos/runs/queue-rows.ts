@@ -27,6 +27,26 @@ export const queueRows: readonly Scenario[] = [
     ...same,
   },
   {
+    name: 'queue-copies',
+    says: 'three copies of a service that share only PostgreSQL are restarted in turn, killed and cut off from it; the same must hold',
+    queue: {
+      log: 'postgres',
+      copies: 3,
+      strikes: [
+        'restart copies',
+        'kill owner',
+        'kill node',
+        'kill queue',
+        'stop agent',
+        'cut owner',
+        'cut node',
+        'kill database',
+      ],
+    },
+    needs: 'postgres',
+    ...same,
+  },
+  {
     name: 'queue-killed',
     says: 'the process of a queue is killed, and a service; the same must hold',
     queue: { log: 'lmdb', strikes: ['kill queue', 'kill service'], planted: 'forgetful' },

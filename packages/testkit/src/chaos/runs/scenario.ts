@@ -72,10 +72,17 @@ export type BankStrike = 'kill' | 'drain' | 'unlist' | 'roll-back' | 'partition'
 export type QueueVictim = 'agent' | 'runner' | 'executors' | 'queue' | 'node' | 'service' | 'database';
 
 /** What happens while jobs go through a queue. `owner`: the node that has the queue. */
-export type QueueStrike = `${'kill' | 'stop'} ${QueueVictim}` | `cut ${'node' | 'owner' | 'database'}` | 'drain node';
+export type QueueStrike =
+  | `${'kill' | 'stop'} ${QueueVictim}`
+  | `cut ${'node' | 'owner' | 'database'}`
+  | 'drain node'
+  | 'restart copies'
+  | 'kill owner';
 
 export interface QueueRow {
   readonly log: 'lmdb' | 'postgres';
+  /** So many copies of a service share only the database, and a cut separates one of them from it. Default: one cluster. */
+  readonly copies?: number;
   /** Each happens once, in random order. */
   readonly strikes: readonly QueueStrike[];
   readonly planted?: 'forgetful' | 'hasty';
