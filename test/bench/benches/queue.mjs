@@ -3,7 +3,7 @@ import { startChild } from '../harness/child.mjs';
 import { compare, isMeasured } from '../harness/compare.mjs';
 import { summary } from '../harness/figures.mjs';
 import { progress } from '../harness/report.mjs';
-import { startSide } from '../harness/side.mjs';
+import { startCopies, startSide } from '../harness/side.mjs';
 import { newSecret, scratch, startMuster } from '../muster/cluster.mjs';
 import { freePorts } from '../yardsticks/moleculer-call.mjs';
 import { isThere } from '../yardsticks/store-servers.mjs';
@@ -14,6 +14,7 @@ export const about = 'background jobs, next to BullMQ and Graphile Worker';
 
 const moduleOf = (/** @type {string} */ path) => new URL(`../${path}.mjs`, import.meta.url).href;
 const rate = /** @type {const} */ ({ figure: 'rate', unit: 'jobs/s', better: 'higher' });
+const cpu = /** @type {const} */ ({ figure: 'cpu', unit: 'ms', better: 'lower' });
 const p50 = /** @type {const} */ ({ figure: 'p50', unit: 'ms', better: 'lower' });
 
 /** @type {Record<string, import('../harness/queue-loads.mjs').Order>} */
@@ -28,7 +29,12 @@ const orders = {
 
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
-  return [...(await besideBullMq(rounds)), ...(await onPostgres(rounds)), ...(await withMillion(rounds))];
+  return [
+    ...(await besideBullMq(rounds)),
+    ...(await onPostgres(rounds)),
+    ...(await withCopies(rounds)),
+    ...(await withMillion(rounds)),
+  ];
 }
 
 /** @param {string} name @param {string[]} persistence @returns {Promise<Side>} */
@@ -63,13 +69,40 @@ async function besideBullMq(rounds) {
   return results;
 }
 
+function startPostgres() {
+  return startChild(moduleOf('yardsticks/store-servers'), 'postgres', { databases: 3 }).catch(() =>
+    progress('PostgreSQL is left out: it is not installed.'),
+  );
+}
+
+/** Two copies of a service share only the database. Each adds jobs and works them off. @param {number} rounds */
+async function withCopies(rounds) {
+  const name = 'queue/postgres/copies';
+  const server = isMeasured(name) ? await startPostgres() : undefined;
+  if (server === undefined) return [];
+  const [ours, plain, batching] = /** @type {string[]} */ (server.ready);
+  const graphile = moduleOf('yardsticks/queue-graphile');
+  const sides = [
+    await startCopies('Muster', moduleOf('muster/queue-copy'), { url: ours }, server.pid),
+    await startCopies('Graphile Worker', graphile, { url: plain }, server.pid),
+    await startCopies('Graphile Worker, batching', graphile, { url: batching, isBatching: true }, server.pid),
+  ];
+  const order = { load: 'add-and-work', count: 1_000 };
+  const wanted = [
+    { name, ...rate },
+    { name: `${name}/cpu`, ...cpu },
+  ];
+  const results = await compare({ label: name, sides: sides.map((side) => [side, order]), wanted, rounds, warmUp: 2 });
+  await Promise.all(sides.map((side) => side.close()));
+  await server.close();
+  return results;
+}
+
 /** @param {number} rounds */
 async function onPostgres(rounds) {
   const name = 'queue/postgres/add-and-work';
   if (!isMeasured(name)) return [];
-  const server = await startChild(moduleOf('yardsticks/store-servers'), 'postgres', { databases: 3 }).catch(() =>
-    progress('PostgreSQL is left out: it is not installed.'),
-  );
+  const server = await startPostgres();
   if (server === undefined) return [];
   const [ours, ...theirs] = /** @type {string[]} */ (server.ready);
   const sides = [await startMuster({ bench: 'queue', servers: 1, logs: { kind: 'postgres', url: ours } })];

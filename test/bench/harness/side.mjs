@@ -56,6 +56,31 @@ export async function startSide(options) {
 }
 
 /**
+ * A side of two equal processes, which each get the whole order. The module exports `copy`, whose verb `measure` returns a count.
+ * @param {string} name @param {string} module @param {object} options @param {number} database its pid
+ * @returns {Promise<Side>}
+ */
+export async function startCopies(name, module, options, database) {
+  const client = await startChild(module, 'copy', options);
+  const servers = [client, await startChild(module, 'copy', options)];
+  const pids = servers.map(({ pid }) => pid);
+  const measure = async (/** @type {object} */ order) => {
+    const began = performance.now();
+    const all = await Promise.all(servers.map((copy) => copy.ask('measure', order)));
+    const count = all.reduce((sum, figures) => sum + figures.count, 0);
+    return { count, rate: (1_000 * count) / (performance.now() - began) };
+  };
+  return {
+    name,
+    servers,
+    client,
+    measure: (order) => withProcessorTime([...pids, database], () => measure(order)),
+    profile: (label, order) => profiled(label, pids, () => measure(order)),
+    close: async () => void (await Promise.all(servers.map((copy) => copy.close()))),
+  };
+}
+
+/**
  * With `cpu`, the milliseconds of processor time that all processes together have taken for each of `count`: the same on a machine
  * that others use as well, where times are theirs, too.
  * @param {readonly number[]} pids

@@ -28,3 +28,9 @@ export async function client({ url }) {
   };
   return { verbs: { measure: (order) => measure(/** @type {any} */ (queue), order) }, close: () => utils.release() };
 }
+
+/** A process that does both. @param {{ url: string, isBatching: boolean }} options @returns {Promise<import('../harness/child.mjs').Role>} */
+export async function copy(options) {
+  const [worker, adder] = [await serve(options), await client(options)];
+  return { ...adder, close: async () => void (await Promise.all([worker.close?.(), adder.close?.()])) };
+}
