@@ -4,10 +4,10 @@ import { Cluster } from 'muster';
 import { expect, it, onTestFinished } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 
-const jobs = new URL('../fixtures/jobs/copies.mjs', import.meta.url);
 const patience = { timeout: 60_000 };
 
-async function startCopy(kind: string, url: string) {
+async function startCopy(kind: string, url: string, module = 'copies') {
+  const jobs = new URL(`../fixtures/jobs/${module}.mjs`, import.meta.url);
   const said: unknown[] = [];
   const say = (...line: unknown[]): void => void said.push(line);
   const logger = { info: () => undefined, warn: say, error: say };
@@ -23,7 +23,8 @@ it.skipIf(lacksPgBouncer())(
     onTestFinished(() => bouncer.stop());
     const owner = await startCopy('postgres', bouncer.url);
     const first = await owner.mails.add('echo', 1);
-    const other = await startCopy('postgres', bouncer.url);
+    const other = await startCopy('postgres', bouncer.url, 'copies-next');
+    expect(await (await other.mails.add('newer', 0)).result()).toBe('newer');
     expect(await other.mails.result(first.id)).toBe(1);
     const large = 'x'.repeat(1_000_000);
     expect(await (await other.mails.add('echo', large)).result()).toBe(large);
@@ -33,7 +34,7 @@ it.skipIf(lacksPgBouncer())(
     for (const { id } of staying)
       await expect.poll(async () => (await other.mails.get(id))?.progress, patience).toBeTypeOf('number');
     for (const { id } of staying) await other.mails.cancel(id);
-    expect(await owner.mails.stats()).toMatchObject({ completed: 2, cancelled: 2, running: 0 });
+    expect(await owner.mails.stats()).toMatchObject({ completed: 3, cancelled: 2, running: 0 });
     expect([...owner.said, ...other.said]).toEqual([]);
 
     expect(await owner.counter.call('add', 1)).toBe(1);

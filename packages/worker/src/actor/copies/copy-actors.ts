@@ -1,6 +1,6 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
-import { messageOf, within } from '@muster/base';
-import { ClusterError, ValueCodec } from '@muster/rexi';
+import { messageOf, pause, within } from '@muster/base';
+import { ClusterError, ValueCodec, workHandler } from '@muster/rexi';
 import type { JobView, SessionView } from '../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 import { Actors } from '../actors.ts';
@@ -35,6 +35,8 @@ interface Waiting {
 const queueKey = 'queue';
 const queuePart = new ValueCodec().pack({ actor: queueKey });
 const releaseMs = 1_000;
+/** How long the first messages to another copy wait for a runner of this one. */
+const runnerMs = 5_000;
 
 /** The actors of a node whose service may run several times. */
 export class CopyActors extends Actors {
@@ -43,6 +45,8 @@ export class CopyActors extends Actors {
   /** By the number of their task. */
   readonly #waiting: Map<number, Waiting> = new Map();
   readonly #visits: Map<string, Visit> = new Map();
+  /** By queue: the wait for the first message of a runner. */
+  readonly #runners: Map<string, { readonly heard: AbortController; readonly over: Promise<void> }> = new Map();
   #relay: Relay | undefined;
   /** Visits pass for messages of this session, since a node starts no durable actor before a coordinator has introduced it. */
   #session: SessionView | undefined;
@@ -66,7 +70,21 @@ export class CopyActors extends Actors {
     const waiting = { job, told };
     this.#waiting.set(task.id, waiting);
     const route = (): void => void (this.#waiting.has(task.id) && this.#route(waiting, claim.stranger));
-    claim.looked.then(route).catch(told.refuse);
+    claim.looked.then(() => this.#behindRunner(job, claim, route)).catch(told.refuse);
+  }
+
+  /** In a deployment, the owner learns of new jobs from the runners of the new copy. Until then it would refuse to add them. */
+  #behindRunner(job: JobView, { stranger }: Claim, route: () => void): Promise<void> | void {
+    const queue = queueOf(job);
+    let runner = this.#runners.get(queue);
+    if (runner === undefined) {
+      const heard = new AbortController();
+      runner = { heard, over: pause(runnerMs, { clock: this.#options.clock, signal: heard.signal }) };
+      this.#runners.set(queue, runner);
+    }
+    if (job.entry.name !== `${queue}.${workHandler}`) return stranger ? runner.over.then(route) : route();
+    runner.heard.abort(null);
+    route();
   }
 
   override leave(job: JobView): void {
