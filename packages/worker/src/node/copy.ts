@@ -17,7 +17,7 @@ export async function actorsOfCopy(
   // A single node's directory is its own.
   if (logs.kind === 'memory' || (logs.kind === 'lmdb' && !isLocal)) return undefined;
   const { CopyActors } = await import('../actor/copies/copy-actors.ts');
-  const { createHmac } = process.getBuiltinModule('node:crypto');
+  const { createHmac } = await import('node:crypto');
   const address = Buffer.from(entropy.bytes(12)).toString('hex');
   // Each local cluster has a secret of its own.
   const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
