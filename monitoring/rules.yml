@@ -1,4 +1,4 @@
-# Alerts for Prometheus. docs/guides/alerts.md says what to do about each.
+# Alerts for Prometheus. README.md in this folder says what to do about each.
 # Nodes must be scraped by a job called "muster".
 groups:
   - name: muster

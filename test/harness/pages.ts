@@ -19,6 +19,7 @@ export const pages: readonly string[] = [
   'docs/guarantees',
   'docs/reference',
   ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}`),
+  'monitoring',
   'examples',
   ...readdirSync(join(root, 'examples')).map((name) => `examples/${name}`),
 ].flatMap((dir) => namesIn(dir).flatMap((name) => (name.endsWith('.md') ? [join(dir, name)] : [])));

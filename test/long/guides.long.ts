@@ -21,12 +21,12 @@ describe('The first program of a guide prints what the guide says', () => {
 
 describe('The program in', () => {
   it('the guide to monitoring exports the metrics of a cluster through OpenTelemetry', async () => {
-    const output = await outputOf('docs/guides/monitor-a-cluster.md', 'telemetry.mjs');
+    const output = await outputOf('docs/guides/monitor-a-cluster.md', 'telemetry.ts');
     expect(output.join('\n')).toMatch(/name: 'muster.requests.ended'/);
   });
 
   it('the guide to jobs checks arguments', async () => {
-    const { address } = await lab.node('images', { jobs: printed.path('docs/guides/write-a-job.md', 'images.mjs') });
+    const { address } = await lab.node('images', { jobs: printed.path('docs/guides/write-a-job.md', 'images.ts') });
     const cluster = await lab.cluster([address]);
     expect(await cluster.call('resize', { image: 'cat.png', width: 64 })).toMatchObject({ on: 'images' });
     const { code, message } = await failureOf(cluster.call('resize', { image: 'cat.png', width: -1 }));
@@ -63,7 +63,7 @@ describe('The program in', () => {
     const port = await freePort();
     const jobs = printed.path('README.md', 'jobs.mjs');
     await lab.node('edge-1', { jobs, args: ['--dial', `127.0.0.1:${port}`] });
-    expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.mjs', `127.0.0.1:${port}`)).toEqual([
+    expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.ts', `127.0.0.1:${port}`)).toEqual([
       "[ 'edge-1' ]",
     ]);
   });
@@ -80,11 +80,11 @@ describe('The program in', () => {
     const args = ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
     const { address } = await lab.node('tls', { jobs: printed.path('README.md', 'jobs.mjs'), args });
     expect(address).toMatch(/^wss:/);
-    expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.mjs', address)).toEqual(['3']);
+    expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.ts', address)).toEqual(['3']);
   });
 
   it('the guide to writing a connector has one that passes the suite', async () => {
-    const page = 'docs/guides/write-a-connector.md';
+    const page = 'docs/reference/extending.md';
     const report = start([printed.path(page, 'bucket.test.mjs')]);
     const { code } = await within('the suite of the guide has ended', 110_000, report.ended);
     const failures = report.output.split('\n').filter((line) => /not ok|^ *(error|code|actual|expected):/.test(line));

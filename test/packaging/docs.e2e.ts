@@ -35,25 +35,25 @@ const { start, outputOf } = readerIn(lab, printed);
 /** Programs that need something from outside, which tests below or in test/long/guides.long.ts give them; and modules that nothing in their page loads. */
 const runApart = [
   'README.md: service.mjs',
-  'docs/guides/beyond-one-machine.md: main.mjs',
-  'docs/guides/dashboard.md: service.mjs',
+  'docs/guides/beyond-one-machine.md: main.ts',
+  'docs/guides/dashboard.md: service.ts',
   'docs/guides/http.md: service.ts',
-  'docs/guides/look-into-a-cluster.md: look.mjs',
-  'docs/guides/monitor-a-cluster.md: telemetry.mjs',
-  'docs/guides/nodes-that-dial.md: service.mjs',
-  'docs/guides/nodes-that-join-and-leave.md: main.mjs',
-  'docs/guides/nodes-that-join-and-leave.md: redis-nodes.mjs',
-  'docs/guides/prove-no-orphans.md: orphans.test.ts',
+  'docs/guides/look-into-a-cluster.md: look.ts',
+  'docs/guides/monitor-a-cluster.md: telemetry.ts',
+  'docs/guides/nodes-that-dial.md: service.ts',
+  'docs/guides/nodes-that-join-and-leave.md: main.ts',
+  'docs/guides/test-your-jobs.md: jobs.test.ts',
   'docs/guides/run-from-a-terminal.md: backup.mjs',
   'docs/guides/run-in-steps.md: resource-jobs.mjs',
   'docs/guides/streams.md: archive.mjs',
   'docs/guides/streams.md: camera.mjs',
-  'docs/guides/write-a-connector.md: bucket.test.mjs',
-  'docs/guides/write-a-job.md: images.mjs',
+  'docs/reference/extending.md: bucket.test.mjs',
+  'docs/guides/write-a-job.md: images.ts',
   'packages/batch/README.md: mine.test.mjs',
   'packages/log/README.md: mine.test.mjs',
   'packages/muster/README.md: main.mjs',
   'packages/stream/README.md: mine.test.mjs',
+  'packages/testkit/LAB.md: orphans.test.ts',
   'packages/worker/README.md: node.mjs',
 ];
 
@@ -130,21 +130,22 @@ describe('The program in', () => {
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
     const port = await freePort();
-    const service = start([printed.path('docs/guides/dashboard.md', 'service.mjs'), ...addresses], {
+    const service = start([printed.path('docs/guides/dashboard.md', 'service.ts'), ...addresses], {
       PORT: String(port),
+      ADMIN_COOKIES: 'session=ann',
     });
     const url = `http://127.0.0.1:${port}/ops/`;
     await until('the service listens', () => service.output.includes(url));
-    expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
-    expect(await (await fetch(`${url}api/jobs`)).json()).toMatchObject({ list: [], missing: [] });
+    expect((await fetch(url)).status).toBe(404);
+    const admin = { headers: { cookie: 'session=ann' } };
+    expect(await (await fetch(url, admin)).text()).toContain('<title>Muster</title>');
+    expect(await (await fetch(`${url}api/jobs`, admin)).json()).toMatchObject({ list: [], missing: [] });
     expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe('This is the service.\n');
     service.signal('SIGKILL');
   });
 
   it('a guide that shows only a module shows one that loads', async () => {
     const modules = [
-      'actors/counters',
-      'nodes-that-join-and-leave/redis-nodes',
       'run-from-a-terminal/backup',
       'run-in-steps/resource-jobs',
     ].map((path) => {
@@ -178,11 +179,16 @@ describe('The program in', () => {
     }
   });
 
+  it('the guide to tests has tests that pass', async () => {
+    const report = await outputOf('docs/guides/test-your-jobs.md', 'jobs.test.ts');
+    expect(report).toContainEqual(expect.stringMatching(/ pass 2\b/));
+  });
+
   it('the guide to operators tells what runs, and what it cannot reach', async () => {
     const [address = ''] = addresses;
     using held = await holdPort();
     const gone = `ws://127.0.0.1:${held.port}`;
-    expect(await outputOf('docs/guides/look-into-a-cluster.md', 'look.mjs', address, gone)).toEqual([
+    expect(await outputOf('docs/guides/look-into-a-cluster.md', 'look.ts', address, gone)).toEqual([
       'a 0 jobs, and 0 more',
       `${gone} unreachable`,
     ]);
@@ -191,7 +197,7 @@ describe('The program in', () => {
   it('the guide to nodes that join and leave reads them from a file', async () => {
     const [address = ''] = addresses;
     writeFileSync(join(lab.dir, 'nodes.txt'), `${address} # a comment\n`);
-    expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.mjs')).toEqual(["[ 'a' ]"]);
+    expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.ts')).toEqual(["[ 'a' ]"]);
   });
 
   it("the worker's README starts a node, and drains it", async () => {

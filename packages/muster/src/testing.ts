@@ -55,6 +55,10 @@ export type TestContext<Part = never, Row = never> = JobContext<any, { part: Par
 /**
  * Makes a context with which a test calls a job, a handler of an actor or a checkpoint in its own process. `ctx.seen` has what that has logged,
  * reported and recorded. Objects and the document are in memory.
+ *
+ * No timer fires: call its `run` in `ctx.seen.timers`. `dataDir` and `tmpDir` default to a new temporary directory,
+ * which nobody removes. Requests of `ctx.cluster` ignore all options but `limit`, and a job's error is the `cause` of
+ * `job_failed`. Schemas, sizes and reminders are not validated.
  * @example
  * const ctx = testContext({ part: 'cat.png' });
  * assert.equal(await resize.run({ width: 320 }, ctx), 'cat-320.png');

@@ -15,8 +15,11 @@ export interface StoreConfig {
   /** 1 to 32 letters, digits, `-` and `_`. It identifies the same objects in all processes. */
   readonly name: string;
   readonly connector: ConnectorConfig;
+  /** Each process caches this many bytes of what it has read. Default: 64 MiB. */
   readonly cacheBytes?: number | undefined;
+  /** With `frozen`, all readers share one frozen value, and bytes are not copied. Default: `fresh`. */
   readonly values?: 'fresh' | 'frozen' | undefined;
+  /** Compresses large values, with zstd if this Node has it, and otherwise with brotli. Default: no compression. */
   readonly compress?: CompressOptions | undefined;
 }
 

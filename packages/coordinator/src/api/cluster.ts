@@ -185,6 +185,10 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   /**
    * Carries out a plan of `rebalance` with your jobs: copies replicas, stores the new map on the nodes, and drops the old replicas when nothing
    * reads them. After a crash or an error, call it again: whole copies are kept. While another service moves shards, it waits.
+   *
+   * All nodes of the new map must be up. A cluster stores one map of at most 4,096 shards, and a plan without moves
+   * only stores it. A later move drops the old replicas of nodes that were unavailable, and refills a node that has
+   * lost its data directory.
    * @example
    * await cluster.moveShards(plan, { export: 'exportShard', import: 'importShard', drop: 'dropShard' });
    * @throws ClusterError `bad_options` for an outdated plan, `incomplete` for a shard without a replica; what the jobs throw

@@ -40,6 +40,9 @@ class Unresolved {}
  * loops.
  *
  * Before it was resolved, an access throws StoreError `not_resolved`, unless it can block.
+ *
+ * Until it is resolved, `instanceof` is false, and it is sent to jobs as its key. It is never falsy. Native functions
+ * such as `Buffer.concat` need the result of `resolve`.
  */
 export function lazy<T>(ref: ObjectRef<T>, options: LazyOptions = {}): T {
   warnOfUnknown(options, ['shape', 'block'], 'lazy');

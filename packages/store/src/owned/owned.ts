@@ -20,7 +20,20 @@ export interface BorrowOptions extends CallOptions {
 
 export const usualBorrow = 10_000;
 
-/** The single owner of an object, which is removed when the owner drops it or its process dies. */
+/**
+ * The single owner of an object, which is removed when the owner drops it or its process dies.
+ *
+ * An owned or borrowed object can be part of a job's arguments, result or rows, and goes to one receiver. A request
+ * that would bring it to several jobs fails with `bad_options`. Such a request is never hedged, and is retried only if
+ * a node refused the job, or its process or node died. Sending the same handle twice, or putting it into a stored
+ * value, a snapshot, a log line or progress, fails with `not_serializable`.
+ *
+ * If the object does not arrive:
+ * - After a request that failed before it left your process, you own the object again.
+ * - After a request that failed before a job began, you can send it again for 40 s. It expires after a minute.
+ * - If a job may have begun, the object is released with that job. Do not send it again.
+ * - In a result or row that nobody receives, it is released within a minute.
+ */
 export class Owned<T> extends Holding<T> implements AsyncDisposable {
   protected readonly held = 'owned';
 

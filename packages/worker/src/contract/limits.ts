@@ -4,6 +4,10 @@ import { ClusterError } from '@muster/rexi';
  * The limits of one run of a job. Absent: no limit. A job that exceeds one is killed and fails with `limit`, with the
  * name as `detail` and both values in the message. The first five apply to the process and its descendants, so a job
  * that declares one of them has its own executor.
+ *
+ * A peak of less than 100 ms may go unseen. Where the kernel limits `memory`, files in `/dev/shm` count too. The
+ * strictest limit of job, lane and node applies. If a shared process exceeds a limit of its node, all its jobs fail
+ * with `executor_lost`.
  */
 export interface JobLimits {
   /**

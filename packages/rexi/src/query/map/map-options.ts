@@ -13,7 +13,14 @@ export interface MapManner {
   readonly concurrency?: number;
   /** False: results come as they are ready. Default: in the order of their items. */
   readonly ordered?: boolean;
-  /** The most items that travel in one call. The job still gets one at a time. Default 1. */
+  /**
+   * The most items that travel in one call. The job still gets one at a time. Default 1.
+   *
+   * A batch has at most 1 MiB of items. It returns after 250 ms or 1 MiB of results, and its remaining items are sent
+   * again. Its items share one `ctx`, the job's `limits` and the `timeout`. If the whole batch fails, they run again
+   * one by one, unless `retry` is 0 for that error. Items are sent alone if they contain owned or borrowed objects, or
+   * if a job maps them.
+   */
   readonly batch?: number;
   /** Milliseconds for which a batch that is not full waits for more items. Default 10. */
   readonly batchWait?: number;
@@ -22,7 +29,11 @@ export interface MapManner {
    * Default: three times `concurrency` times `batch`, and more while short calls wait at the nodes.
    */
   readonly buffer?: number;
-  /** Deliver `{ index, item, value }` or `{ index, item, error }` for each item. Default: deliver values, and throw the first error. */
+  /**
+   * Deliver `{ index, item, value }` or `{ index, item, error }` for each item. Default: deliver values, and throw the first error.
+   *
+   * `unknown_job`, `bad_options`, `cancelled` and `closed` still end the map.
+   */
   readonly partial?: boolean;
 }
 
