@@ -83,7 +83,8 @@ export class ExecutorProcess implements PooledExecutor {
   /** Before the executor has sent its capabilities, only the messages of the first release are used. */
   #codecs: MessageCodecs = codecsFor();
   readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
-  readonly #aborted: Set<number> = new Set();
+  /** The reasons of aborted tasks. */
+  readonly #aborted: Map<number, string> = new Map();
   readonly #gone: Promise<void>;
   #killing: Promise<void> | undefined;
   #why = '';
@@ -174,20 +175,21 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   abort(task: number, reason: string): void {
-    this.#aborted.add(task);
+    this.#aborted.set(task, reason);
     this.#keeper.delayed('interrupted');
     this.#send({ type: 'abort', task, reason });
   }
 
+  /** Idle actors do not count beside others. Where they make room, some are always ending, and new ones would start ever more processes. */
   get aborted(): number {
-    if (this.#aborted.size === 0) return 0;
-    for (const task of this.#aborted) if (!this.#events.has(task)) this.#aborted.delete(task);
-    return this.#aborted.size;
+    if (this.#aborted.size === 0 || this.leaving) return this.#aborted.size;
+    return [...this.#aborted.values()].filter((reason) => reason !== 'idle').length;
   }
 
   get leaving(): boolean {
-    const { aborted } = this;
-    return aborted > 0 && aborted >= this.#events.size;
+    if (this.#aborted.size === 0) return false;
+    for (const task of this.#aborted.keys()) if (!this.#events.has(task)) this.#aborted.delete(task);
+    return this.#aborted.size > 0 && this.#aborted.size >= this.#events.size;
   }
 
   answer(request: number, ok: boolean, payload: Uint8Array): void {
