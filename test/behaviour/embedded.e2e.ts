@@ -285,3 +285,31 @@ describe('A shutdown', () => {
     await logged(/^warn unfinished background jobs are lost.*"jobs":1/);
   });
 });
+
+describe('A local cluster with a queue', () => {
+  it('lets a running background job finish when it closes', async () => {
+    const { cluster, gate } = await embed(withQueue, { constants: { killGrace: 50 } });
+    await cluster.queue('work').add('pass', gate);
+    await until('it runs', () => existsSync(`${gate}.reached`), 100_000);
+    const closed = cluster.close();
+    writeFileSync(gate, '');
+    await closed;
+    expect(existsSync(`${gate}.passed`)).toBe(true);
+  });
+
+  it('tells a program with only a schedule of keepAlive, which holds it until the cluster closes', async () => {
+    const cwd = project(withQueue.replace('attempts: 1', "schedules: { rare: { job: 'pid', cron: '0 3 29 2 *' } }"));
+    const program = `import { Cluster } from '${pathToFileURL(built('index.js')).href}';
+      function warn(_, message) {
+        if (!message.includes('cluster.keepAlive()')) return;
+        cluster.keepAlive();
+        setTimeout(() => cluster.close().then(() => console.log('stayed')), 500).unref();
+      }
+      const cluster = await Cluster.local({ jobs: 'jobs.mjs', nodes: 1, spares: 0, logger: { ...console, warn } });
+      await cluster.queue('work').stats();`;
+    writeFileSync(join(cwd, 'main.mjs'), program);
+    const child = spawnNode(['main.mjs'], { cwd });
+    await child.ended;
+    expect(child.output).toContain('stayed');
+  });
+});

@@ -1,11 +1,10 @@
 import { fileURLToPath } from 'node:url';
 import { operate } from '@muster/coordinator';
-import { dashboard, type Role } from '@muster/dashboard';
+import { dashboard, serveDashboard, type Role } from '@muster/dashboard';
 import { afterAll, describe, expect, it } from 'vitest';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
 import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { serviceWithPage } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/operated-queue.mjs', import.meta.url));
@@ -74,6 +73,17 @@ describe('`muster queue`', () => {
     expect(await command('uploads', 'remove', id)).toMatch(/^1 .*has no job/);
   });
 
+  it('runs a delayed job now, and removes jobs by a filter and a schedule', async () => {
+    const add = (key: string) => uploads.add('echo', key, { key, delay: 3_600_000 });
+    const [job] = await Promise.all([add('kept'), add('gone'), add('gone')]);
+    expect(await json('uploads', 'remove-all', '--state', 'delayed', '--key', 'gone')).toEqual({ removed: 2 });
+    await command('uploads', 'run-now', job.id);
+    expect(await job.result()).toBe('kept');
+    await uploads.schedule('ada', { job: 'echo', cron: '0 3 29 2 *' });
+    expect(await command('uploads', 'unschedule', 'ada')).toMatch(/^0 /);
+    expect(await command('uploads', 'unschedule', 'ada')).toMatch(/^2 /);
+  });
+
   it.each([
     ['upload', 'no queue "upload"; they have mails, uploads'],
     ['uploads add ehco', '"ehco"'],
@@ -97,6 +107,14 @@ it('The node that has a queue shows its metrics', async () => {
   });
 });
 
+it('Messages to a queue are neither in the events of its node nor in the metrics of a service', async () => {
+  const events = async (): Promise<string> => JSON.stringify((await operator.events()).answers);
+  await events();
+  await failed('mails', 'told');
+  expect(await events()).toContain('"job":"broken"');
+  expect((await events()) + JSON.stringify(cluster.metrics().families)).not.toContain('"mails.');
+});
+
 describe('The dashboard', () => {
   const mails = cluster.queue('mails');
 
@@ -107,6 +125,10 @@ describe('The dashboard', () => {
     const shown = await (await page.fetch(new Request('http://here.test/api/queues'))).text();
     expect(shown).toMatch(new RegExp(`"id":"${id}"[^}]*"error":"hidden"`));
     expect(shown).not.toContain('private');
+    const opened = await (
+      await page.fetch(new Request(`http://here.test/api/queued-jobs?queue=mails&id=${id}`))
+    ).text();
+    expect([opened.includes('"stack":"hidden"'), opened.includes('private')]).toEqual([true, false]);
     const act = async (fields: object): Promise<number> => {
       const headers = { 'content-type': 'application/json', host: 'here.test', origin: 'http://here.test' };
       const body = JSON.stringify({ queue: 'mails', ...fields });
@@ -122,10 +144,10 @@ describe('The dashboard', () => {
   });
 
   it.skipIf(lacksBrowser)(
-    'has a view of queues with failed jobs and schedules, and no buttons for observers',
+    'shows queues also outside a service, opens their jobs, counts those that wait, and folds unused views away',
     async () => {
       await failed('uploads', 'seen.png');
-      const service = await serviceWithPage(operator, cluster);
+      const service = await serveDashboard({ observer: operator, listen: '127.0.0.1:0' });
       const browser = await startBrowser();
       try {
         const { page, complaints } = await openPage(browser, `${service.url}#/queues`);
@@ -133,6 +155,18 @@ describe('The dashboard', () => {
         await section.getByText('cannot read seen.png').waitFor();
         expect(await section.textContent()).toContain('yearly');
         expect([await section.getByRole('button').count(), complaints]).toEqual([0, []]);
+        await section.getByRole('link', { name: 'broken' }).first().click();
+        expect(await page.locator('.attempt').textContent()).toMatch(
+          /Attempt on a .*failed.*seen\.png.*operated-queue\.mjs/s,
+        );
+        await until('nothing waits', async () => (await mails.stats()).waiting === 0);
+        await mails.pause();
+        await Promise.all(Array.from({ length: 17 }, () => mails.add('echo')));
+        await page.getByRole('link', { name: 'Overview', exact: true }).click();
+        await page.locator('figure', { hasText: /Jobs waiting\s*17/ }).waitFor();
+        expect(await page.locator('nav').textContent()).toMatch(/Clean-upQueuesPartsMore$/);
+        await page.getByRole('button', { name: 'More', exact: true }).click();
+        await page.getByRole('link', { name: 'Actors' }).waitFor();
       } finally {
         await browser.close();
         await service.close();

@@ -115,5 +115,6 @@ describe.skipIf(lacksPostgres())('On PostgreSQL, a connector and a log', () => {
       [{ ...tls, servername: 'other.test' }, /tls.servername/],
     ] as const)
       await expect(postgresLogs({ url, tls: wrong })).rejects.toThrow(cause);
+    await expect(postgresLogs({ url })).rejects.toThrow('sslrootcert=FILE');
   });
 });

@@ -2,12 +2,15 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { prepareInbox } from '@muster/queue';
+import { Cluster } from 'muster';
 import pg from 'pg';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { lacksPgBouncer, sql, startPgBouncer } from '@muster/rigs/postgres';
 import { freePort } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
+import { moduleWith } from '../harness/queues.ts';
+import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/inbox.mjs', import.meta.url));
 const lab = new Lab({ spares: 0, timeouts: 'real' });
@@ -58,3 +61,40 @@ it.skipIf(lacksPgBouncer())(
     }
   },
 );
+
+it.skipIf(lacksPgBouncer())(
+  'A temporary queue says so, and leaves committed jobs in the inbox until they have finished',
+  async () => {
+    const server = await lazyServer();
+    const inbox = { url: server.url, schema: 'passing' };
+    await prepareInbox('work', inbox);
+    const transaction = new pg.Client(server.url);
+    await transaction.connect();
+    onTestFinished(() => transaction.end());
+    const said: string[] = [];
+    const note = (facts: object): void => void said.push(JSON.stringify(facts));
+    const options = {
+      jobs: moduleWith(lab, { work: { inbox } }),
+      nodes: 1,
+      spares: 0,
+      logger: { info: note, warn: note, error: note },
+    };
+    await using first = await Cluster.local(options);
+    const work = first.queue('work', { schema: inbox.schema });
+    const { id } = await work.add('echo', 1, { transaction, delay: 86_400_000 });
+    await (await work.add('echo', 2, { transaction })).result();
+    await until('one row is left', async () => (await sql(server, 'select from passing.inbox')).length === 1);
+    await first.close();
+    expect(said.filter((line) => /is temporary.*dataDir/.test(line))).toHaveLength(1);
+    await using second = await Cluster.local(options);
+    expect(await second.queue('work').get(id)).toMatchObject({ state: 'delayed', args: 1 });
+  },
+);
+
+it('A node whose queue cannot read its inbox shows that in its health', async () => {
+  const env = { ...lab.env, INBOX_URL: `postgres://127.0.0.1:${await freePort()}/none` };
+  const node = await lab.node('blind', { jobs, env, args: ['--peers', 'none', '--health-port', '0'] });
+  const read = async (path: string) => (await fetch(new URL(path, String(node.lines('ready')[0]?.['metrics'])))).text();
+  await expect.poll(() => read('/readyz'), { timeout: 60_000 }).toContain('cannot read its inbox');
+  expect(await read('/metrics')).toMatch(/^muster_queue_unreachable_seconds{queue="orders"} [1-9]/m);
+});

@@ -1,11 +1,14 @@
+import { useSignal } from '@preact/signals';
 import { render } from 'preact';
 import type { ComponentType, JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
+import type { Listed } from '../src/wire/answers.ts';
 import type { View as ViewName } from '../src/wire/events.ts';
 import { Dialogs } from './parts/dialog.tsx';
 import { headline, Pill } from './parts/verdict.tsx';
 import { linkTo, place } from './state/place.ts';
 import { connect, hello, look } from './state/server.ts';
+import { useAnswer } from './state/use-answer.ts';
 import { Actors } from './views/actors.tsx';
 import { CleanUps } from './views/clean-ups.tsx';
 import { Errors } from './views/errors.tsx';
@@ -42,7 +45,29 @@ const views: Readonly<Record<string, MenuItem>> = {
 } satisfies Record<Exclude<ViewName, 'node'>, MenuItem>;
 
 /** Only a service that shows the page among its own knows them. */
-const ofService = new Set(['requests', 'events', 'queues', 'pipelines', 'runs']);
+const ofService = new Set(['requests', 'events', 'pipelines', 'runs']);
+
+function Menu({ view }: { readonly view: string }): JSX.Element {
+  const showsAll = useSignal(false);
+  const hasTopics = Boolean(useAnswer<Listed<unknown>>('topics', {}, 15_000).value?.list.length);
+  const unused: readonly string[] = [...(look.value?.unused ?? []), ...(hasTopics ? [] : ['events'])];
+  const all = Object.entries(views).filter(([id]) => hello.value?.isInService === true || !ofService.has(id));
+  const used = all.filter(([id]) => id === view || !unused.includes(id));
+  return (
+    <nav aria-label="Views">
+      {(showsAll.value ? all : used).map(([id, [text]]) => (
+        <a key={id} href={linkTo(id)} aria-current={id === view ? 'page' : undefined}>
+          {text}
+        </a>
+      ))}
+      {used.length < all.length && (
+        <button aria-expanded={showsAll.value} onClick={() => (showsAll.value = !showsAll.value)}>
+          {showsAll.value ? 'Less' : 'More'}
+        </button>
+      )}
+    </nav>
+  );
+}
 
 function Page(): JSX.Element {
   const { view, name } = place.value;
@@ -74,15 +99,7 @@ function Page(): JSX.Element {
           </svg>
           muster
         </a>
-        <nav aria-label="Views">
-          {Object.entries(views)
-            .filter(([id]) => hello.value?.isInService === true || !ofService.has(id))
-            .map(([id, [text]]) => (
-              <a key={id} href={linkTo(id)} aria-current={id === view ? 'page' : undefined}>
-                {text}
-              </a>
-            ))}
-        </nav>
+        <Menu view={view} />
         <div class="corner">
           {view !== 'overview' && <Pill />}
           {hello.value?.name !== undefined && (

@@ -92,8 +92,9 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
   const now = (): number => clock.now();
   const requests = new Requests(cluster, now);
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
-  const watcher = new Watcher({ source, clock, always, format, seen });
-  const answers = new PageAnswers({ source, watcher, requests, queues: new QueueLooks(), cluster, now, format });
+  const queues = new QueueLooks({ source, cluster, now, format, nodes: () => watcher.facts });
+  const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });
+  const answers = new PageAnswers({ source, watcher, requests, queues, cluster, now, format });
   const about = {
     server: Buffer.from(systemEntropy.bytes(6)).toString('hex'),
     isInService: cluster !== undefined,

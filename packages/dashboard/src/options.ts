@@ -23,7 +23,7 @@ export interface DashboardOptions {
   readonly observer?: Source;
   /** Changes them: `operate` with the key of an operator. Needs `may`. Default: the page is read-only. */
   readonly operator?: Actions;
-  /** The cluster of this service: the page then also shows its requests, and the queues, pipelines and runs that it can reach. Default: none. */
+  /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach. Default: none. */
   readonly cluster?: ServiceCluster;
   /**
    * The role of the visitor, by your own login. Any other answer, and an error, give a 404. For an open page it is asked again every 2 s.

@@ -25,7 +25,7 @@ export const catalogue = {
     of: 'node',
     type: 'gauge',
     labels: ['queue'],
-    help: 'For how long the node has not reached a queue of its jobs module, or has seen that two nodes each keep one of that name. 0: neither.',
+    help: 'For how long the node has not reached a queue of its jobs module or that queue its inbox, or has seen that two nodes each keep one of that name. 0: neither.',
   },
   muster_jobs: {
     of: 'node',

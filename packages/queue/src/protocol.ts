@@ -6,6 +6,9 @@ import type { QueueErrorCode } from './errors.ts';
 export const actorKey = 'queue';
 /** The handler for runners. A kind that has it is a queue. */
 export const workHandler = 'work-off';
+/** A renamed queue has the first handler, whose name ends with that of the new queue. That one has the second. */
+export const giveHandler = 'give-to-';
+export const takeHandler = 'take-over';
 /** Larger arguments and results travel in messages of their own, and go to the queue's store if it has one. */
 export const inlineBytes = 65_536;
 /** A message takes no further jobs when their values have so many bytes. */
@@ -131,6 +134,12 @@ export interface WatchMessage {
 
 export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean;
+  /** Why its inbox cannot be read. Absent: all is well. */
+  readonly inboxError?: string;
+  /** Its jobs are lost when its nodes end, except those of transactions. Absent: they are kept. */
+  readonly isTemporary?: true;
+  /** The queue that takes over its jobs. Absent: it was not renamed. */
+  readonly renamedTo?: string;
   /** For how many milliseconds the job that has been due longest has waited. */
   readonly oldest: number;
   /** Of arguments and results in the queue's memory. */
@@ -282,6 +291,22 @@ export interface WorkAnswer {
   readonly places?: number | undefined;
   /** The fences of attempts that were cancelled, or that the queue has given up. */
   readonly kill: readonly number[];
+  /** For the health of the runner's node. */
+  readonly inboxError?: string | undefined;
+}
+
+/** Asks a renamed queue for jobs. `taken`: those of its last answer that the new queue has. */
+export interface GiveQuestion {
+  readonly runner: string;
+  readonly taken: readonly string[];
+}
+
+export interface GiveAnswer {
+  /** `problem`: the job has failed with this message. */
+  readonly jobs: readonly (NewJob & { readonly problem?: string | undefined })[];
+  /** Some of those that clients have set. */
+  readonly schedules?: readonly (readonly [name: string, spec: ScheduleSpec])[];
+  readonly isEmpty: boolean;
 }
 
 /** The handlers of the actor: what each takes, and what it answers. All can be repeated. */

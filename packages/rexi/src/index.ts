@@ -183,7 +183,8 @@ export {
   storedPart,
 } from './parts/stored-shards.ts';
 export type { Holdings, ShardOrder, ShardPart, StoredMap } from './parts/stored-shards.ts';
-export { workHandler } from './runner-pipe.ts';
+export { aboutFormerQueue, isOfQueue, temporaryMark, workHandler } from './runner-pipe.ts';
+export type { QueueQuestion } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';
 export { isFoundBy } from './failure-search.ts';
 export { failureCodes, verdictOf } from './verdict.ts';

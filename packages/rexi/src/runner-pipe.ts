@@ -5,6 +5,26 @@ import type { TlsOptions } from './transport/tls-source.ts';
 /** The handler for runners. A kind of actors that has it is a queue. */
 export const workHandler = 'work-off';
 
+/** A file in the data directory of a node whose logs end with it. It has the warning that a queue gives, if any. */
+export const temporaryMark = 'temporary-logs';
+
+/** Whether a name like `mails.add` is that of a message to a queue among these jobs. */
+export function isOfQueue(name: string, jobs: { has(name: string): boolean }): boolean {
+  return name.includes('.') && jobs.has(`${name.slice(0, name.indexOf('.'))}.${workHandler}`);
+}
+
+/** What logs, commands and the dashboard say of a queue that only has a log. */
+export function aboutFormerQueue(name: string): string {
+  return `The queue "${name}" is no longer exported, so any jobs in it do not run. Let another take them over: queue({ renamedFrom: ['${name}'] }).`;
+}
+
+/** What an observer wants to see of a queue. */
+export interface QueueQuestion {
+  readonly queue: string;
+  readonly id?: string | undefined;
+  readonly state?: string | undefined;
+}
+
 export interface RunnerSetup {
   /** Whether the agent sends `hold`. It may be of an earlier build, if the package was replaced. */
   readonly hasGate?: boolean;
@@ -26,7 +46,14 @@ export type ToRunner =
   /** Addresses, or a text as for `--nodes`. It comes once. */
   | { readonly do: 'peers'; readonly peers: string | readonly string[] }
   /** What the jobs module has now. */
-  | { readonly do: 'serve'; readonly queues: readonly string[]; readonly jobs: readonly string[] }
+  | {
+      readonly do: 'serve';
+      readonly queues: readonly string[];
+      readonly jobs: readonly string[];
+      readonly messages?: readonly string[];
+    }
+  /** Answered with `seen`. */
+  | { readonly do: 'look'; readonly serial: number; readonly question: QueueQuestion }
   /** Takes no more jobs, and kills those that still run after `ms`. Answered with `finished`. */
   | { readonly do: 'finish'; readonly ms: number }
   /** The attempt will not begin before the runner says `permitted`. `isReady`: it has its executor. */
@@ -41,11 +68,20 @@ export interface QueueTrouble {
   readonly why: string;
   /** Several nodes each keep a queue of this name. */
   readonly isDouble?: boolean;
+  /** The queue answers, but cannot read its inbox. */
+  readonly isInbox?: boolean;
 }
 
 export type FromRunner =
   /** At each heartbeat. */
-  | { readonly is: 'alive'; readonly troubles: readonly QueueTrouble[] }
+  | {
+      readonly is: 'alive';
+      readonly troubles: readonly QueueTrouble[];
+      /** The queues of all peers, once they are known. */
+      readonly known?: readonly string[] | undefined;
+      readonly renamed?: readonly (readonly [queue: string, isEmpty: boolean])[];
+    }
+  | { readonly is: 'seen'; readonly serial: number; readonly value?: unknown; readonly error?: string }
   /** Its jobs have ended, and the queues know it. */
   | { readonly is: 'finished' }
   | { readonly is: 'permitted'; readonly queue: string; readonly fence: number };

@@ -40,7 +40,10 @@ export function failureOf(cause: unknown, place: string): BackendError {
   const mistake = /does not support SSL/.test(reason)
     ? 'it has no TLS: leave out tls and sslmode'
     : tlsMistakeIn(cause);
+  const advice = /self.signed|unable to (verify|get)/.test(reason)
+    ? ". For a hosted database, add its provider's certificate to the address as sslrootcert=FILE; sslmode=no-verify encrypts without a check"
+    : '';
   return mistake
-    ? failure('refused', `cannot be used: ${mistake}`)
+    ? failure('refused', `cannot be used: ${mistake}${advice}`)
     : failure('unreachable', `does not answer: ${reason}`);
 }

@@ -2,7 +2,7 @@ import { anInteger, isObject, type Rules } from '@muster/base';
 
 /** How to reach PostgreSQL, directly or through a pooler. Connectors and logs take these options. */
 export interface PostgresOptions {
-  /** `postgres://user:password@host:port/database`. What it leaves out comes from `PGPASSWORD` and the like. */
+  /** `postgres://user:password@host:port/database`, or another form that `pg` takes. What it leaves out comes from `PGPASSWORD` and the like. */
   readonly url: string;
   /** The schema of Muster's tables. It and they are created if they are missing. Default `muster`. */
   readonly schema?: string | undefined;
@@ -26,12 +26,17 @@ export const postgresRules: Rules<PostgresOptions> = {
 };
 
 function isAddress(value: unknown): boolean {
+  // The directory of a unix socket, and perhaps a database.
+  if (typeof value === 'string' && /^\/[^@]+$/.test(value)) return true;
   try {
     // The address of a unix socket has a user but no host.
     const { protocol, username, password, pathname, hash } = new URL((value as string).replace('@/', '@socket/'));
-    decodeURIComponent(username + password);
+    // `pg` takes a % that begins no escape for itself.
+    if (!/ |%[\da-f]?[^\da-f]/i.test(value as string)) decodeURIComponent(username + password);
     // After an unescaped / or #, a part of the password would be taken for the port or the database, and show in errors.
-    return /^postgres(ql)?:$/.test(protocol) && !pathname.includes('@') && hash === '';
+    return (
+      /^(postgres(ql)?(\+\w+)?|pg|pgsql|postgis|tcp|socket):$/.test(protocol) && !pathname.includes('@') && hash === ''
+    );
   } catch {
     return false;
   }

@@ -3,6 +3,7 @@ import { checkServerIdentity } from 'node:tls';
 import { onAbort, systemEntropy } from '@muster/base';
 import type { Client, ClientConfig, QueryArrayResult } from 'pg';
 import { BackendError } from '../backend-error.ts';
+import { connectionStringOf } from './address.ts';
 import { failureOf } from './errors.ts';
 import type { PostgresOptions } from './options.ts';
 import type { Request, Row } from './sql.ts';
@@ -35,8 +36,8 @@ export class PostgresSocket {
     const { library, url, tls } = options;
     this.#options = options;
     this.#client = new library.Client({
-      // `pg` would let the address replace all settings of TLS.
-      connectionString: tls ? url.replaceAll(/(?<=[?&])ssl(mode|rootcert|cert|key)?=[^&]*&?/g, '') : url,
+      connectionString: connectionStringOf(url, tls !== undefined),
+      ...(/[?&]channel_binding=(require|prefer)/.test(url) && { enableChannelBinding: true }),
       ...(tls && {
         ssl: {
           ...tls,

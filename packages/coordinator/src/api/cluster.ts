@@ -449,6 +449,16 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
+   * Keeps the process alive until the handle is closed, for a program that only works off queues or delivers reminders.
+   * @example
+   * cluster.keepAlive();
+   */
+  keepAlive(): void {
+    const { closed } = this.#coordinator;
+    if (!closed.aborted) closed.addEventListener('abort', this.#coordinator.hold(), { once: true });
+  }
+
+  /**
    * Stops taking work, lets it finish for up to `timeout` (20 s), and then closes. First `server` stops listening and answers its requests, then
    * the requests of this handle finish, and then the background jobs of `Cluster.local`. Until then the handle accepts calls, since unfinished
    * work may need them. Resolves with whether everything has finished in time. A second call joins the first; `close()` cuts it short.
@@ -462,8 +472,8 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end.
-   * May be called twice.
+   * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end,
+   * and running background jobs of `Cluster.local` get 5 s. May be called twice.
    */
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;

@@ -1,7 +1,7 @@
 import type { Clock, ClusterError, Trace } from '@muster/base';
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
-import { shownJobs } from '@muster/rexi';
+import { isOfQueue, shownJobs } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
 
@@ -55,17 +55,20 @@ export class RequestMetrics {
     this.#jobs = jobs;
     // Prometheus sees no increase in the first value of a series, so these begin at 0.
     this.registry.observed('muster_requests_ended_total', () =>
-      shownJobs(jobs()?.names ?? []).map((job) => [job, 'job_failed', 0] as const),
+      shownJobs(jobs()?.names ?? [])
+        .filter((job) => !this.#isOfQueue(job))
+        .map((job) => [job, 'job_failed', 0] as const),
     );
   }
 
   /** A node was asked. */
   asked(job: string, reason: CopyReason): void {
-    this.#of(job).attempts[reason].add();
+    this.#of(job)?.attempts[reason].add();
   }
 
   over({ job, began, rows, missing, trace, error }: RequestEnd): void {
     const series = this.#of(job);
+    if (series === undefined) return;
     series.duration.observe(this.#clock.now() - began, trace?.traceparent);
     if (rows > 0) series.rows.add(rows);
     if (error === undefined) series.succeeded.add();
@@ -73,9 +76,15 @@ export class RequestMetrics {
     for (const part of missing) this.#missing.of(series.job, part.error.code).add();
   }
 
-  #of(asked: string): RequestSeries {
+  #isOfQueue(job: string): boolean {
+    return isOfQueue(job, this.#jobs() ?? new Set());
+  }
+
+  /** Undefined: it is a message to a queue, which has metrics of its own. */
+  #of(asked: string): RequestSeries | undefined {
     const known = this.#latest?.job === asked ? this.#latest : this.#series.get(asked);
     if (known !== undefined) return (this.#latest = known);
+    if (this.#isOfQueue(asked)) return undefined;
     if (asked === otherValue || this.#jobs()?.has(asked) === true) return this.#begin(asked);
     return this.#of(otherValue);
   }

@@ -160,6 +160,11 @@ export class Operator implements AsyncDisposable {
     return this.#ask('node-actors', given({ limit, kind }), selection);
   }
 
+  /** What the dashboard shows of a queue. @internal */
+  queue(question: OperationTakes['node-queue'], selection: Selection): Promise<Answers<unknown>> {
+    return this.#ask('node-queue', question, selection);
+  }
+
   /** Who owns objects at the nodes, the largest owners first. */
   objects({ limit, ...selection }: Selection & { readonly limit?: number } = {}): Promise<
     Answers<OperationAnswers['node-objects']>

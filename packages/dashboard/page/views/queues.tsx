@@ -1,14 +1,13 @@
 import type { JSX } from 'preact';
-import type { FailedJob, Listed, QueueLook } from '../../src/wire/answers.ts';
+import type { Listed, QueueLook } from '../../src/wire/answers.ts';
 import { brief, count, many, time } from '../format.ts';
-import { Alone } from '../parts/alone.tsx';
-import { give, mayAct } from '../parts/dialog.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { More, Rest } from '../parts/listing.tsx';
 import { Chart } from '../parts/numbers.tsx';
-import { Table, type Column } from '../parts/table.tsx';
-import { hello } from '../state/server.ts';
+import { Table } from '../parts/table.tsx';
+import { linkTo, place } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
+import { Ask, jobColumns, mayChange, QueuedJobs } from './queued-jobs.tsx';
 
 const cards = [
   ['Waiting', 'waiting'],
@@ -19,19 +18,16 @@ const cards = [
 
 /** The queues of background jobs. */
 export function Queues(): JSX.Element {
+  const { name, query } = place.value;
+  return name === '' ? <AllQueues /> : <QueuedJobs key={String(query)} queue={name} query={query} />;
+}
+
+function AllQueues(): JSX.Element {
   const asked = useAnswer<Listed<QueueLook>>('queues', {}, 2_000);
   const { value } = asked;
   return (
-    <Frame
-      title="Queues"
-      hint="Background jobs. “muster queue” shows their arguments, attempts and stacks."
-      panel="queues"
-      asked={asked}
-    >
-      <Alone what="queues" />
-      {hello.value?.isInService === true && value?.list.length === 0 && value.missing.length === 0 && (
-        <p class="empty">No node has a queue.</p>
-      )}
+    <Frame title="Queues" hint="Background jobs. Open one for its attempts and stacks." panel="queues" asked={asked}>
+      {value?.list.length === 0 && value.missing.length === 0 && <p class="empty">No node has a queue.</p>}
       {value?.list.map((queue) => (
         <Queue key={queue.name} {...queue} />
       ))}
@@ -53,20 +49,29 @@ function Queue(queue: QueueLook): JSX.Element {
       <header>
         <h2>{name}</h2>
         {isPaused && <span class="state warn">paused</span>}
+        {queue.isTemporary && <span class="state warn">temporary</span>}
+        {queue.renamedTo && <span class="state">renamed to {queue.renamedTo}</span>}
         <p class="hint">{facts.filter(Boolean).join(', ')}</p>
-        {mayAct() && <Buttons {...queue} />}
+        {mayChange() && <Buttons {...queue} />}
       </header>
-      {!isPaused && unserved.length > 0 && <p class="warning">No node takes these jobs: {unserved.join(', ')}</p>}
+      {queue.inboxError && <p class="warning">Its inbox cannot be read: {queue.inboxError}</p>}
+      {!isPaused && !queue.renamedTo && unserved.length > 0 && (
+        <p class="warning">No node takes these jobs: {unserved.join(', ')}</p>
+      )}
       <div class="numbers">
         {cards.map(([title, state]) => (
           <figure key={state} class="card">
-            <figcaption>{title}</figcaption>
+            <figcaption>
+              <a href={linkTo('queues', name, { state })}>{title}</a>
+            </figcaption>
             <p class={state === 'failed' && queue.failed > 0 ? 'bad' : ''}>{brief(queue[state])}</p>
             <Chart name={title} at={history.at} values={history[state]} isBad={state === 'failed'} />
           </figure>
         ))}
       </div>
-      {failures.length > 0 && <Table rows={failures} keyOf={({ id }) => id} columns={failureColumns(name)} />}
+      {failures.length > 0 && (
+        <Table rows={failures} keyOf={({ id }) => id} columns={jobColumns(name, 'Failed lately')} />
+      )}
       {failures.length > 0 && <More left={queue.failed - failures.length} />}
       {schedules.length > 0 && (
         <Table
@@ -86,19 +91,6 @@ function Queue(queue: QueueLook): JSX.Element {
   );
 }
 
-function failureColumns(queue: string): Column<FailedJob>[] {
-  const retry = ({ id, job }: FailedJob): JSX.Element => (
-    <Ask queue={queue} op="retry" id={id} button="Retry" what={job} effect="The job gets all its attempts again." />
-  );
-  return [
-    { name: 'Failed lately', cell: ({ job }) => <strong>{job}</strong> },
-    { name: 'Error', cell: ({ error }) => <span class="bad reason">{error}</span> },
-    { name: 'When', isExtra: true, cell: ({ endedAt }) => new Date(endedAt).toLocaleString() },
-    { name: 'ID', isExtra: true, cell: ({ id }) => <code>{id}</code> },
-    ...(mayAct() ? [{ name: 'Action', cell: retry }] : []),
-  ];
-}
-
 function Buttons({ name, isPaused, failed }: QueueLook): JSX.Element {
   const all = `Each of ${many(failed, 'failed job')} gets all its attempts again.`;
   return (
@@ -113,14 +105,4 @@ function Buttons({ name, isPaused, failed }: QueueLook): JSX.Element {
       )}
     </div>
   );
-}
-
-type AskProps = Readonly<Record<'queue' | 'op' | 'button' | 'what' | 'effect', string>> & {
-  readonly id?: string;
-  readonly hits?: number;
-};
-
-function Ask({ button, what, effect, hits = 1, ...fields }: AskProps): JSX.Element {
-  const ask = (): void => give({ action: 'queue', fields, title: `${button} ${what}?`, effect, button, hits });
-  return <button onClick={ask}>{button} …</button>;
 }

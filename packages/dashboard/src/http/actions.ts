@@ -46,8 +46,10 @@ const actions: Readonly<Record<string, Action>> = {
     if (op === 'pause') return queue.pause().then(() => `No job of ${name} starts until you resume it.`);
     if (op === 'resume') return queue.resume().then(() => `Jobs of ${name} start again.`);
     if (op === 'retry-all') return `${jobs(await queue.retryAll())} retried.`;
+    if (op === 'run-now' && typeof id === 'string')
+      return (await queue.runNow(id)) ? 'The job is due now.' : 'The job is no longer delayed.';
     if (op !== 'retry' || typeof id !== 'string')
-      throw new WrongAction('op must be pause, resume, retry-all, or retry with an id.');
+      throw new WrongAction('op must be pause, resume, retry-all, or retry or run-now with an id.');
     return (await queue.retry(id)) ? '1 job retried.' : 'The job was retried or removed before.';
   },
 };

@@ -45,6 +45,11 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   executors: async (asked, query) => ofNode(await asked.source.executors(only(asked, query))),
   sessions: async (asked, query) => ofNode(await asked.source.sessions({ limit: maxListed, ...only(asked, query) })),
   config: async (asked, query) => ofNode(await asked.source.config(only(asked, query))),
+  queues: async ({ queues, now }) => ({ ...complete(now, []), ...(await queues.read()) }),
+  'queued-jobs': async ({ queues, now }, query) => {
+    const { queue = '', id, state } = Object.fromEntries(query);
+    return complete(now, await queues.jobs({ queue, id, state }));
+  },
   // Of the service that shows the page.
   load: ({ cluster }) => cluster?.load ?? {},
   requests: ({ requests, now }) => complete(now, requests.list),
@@ -53,10 +58,6 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   pipelines: async ({ source, cluster, now, format }) => ({
     ...complete(now, []),
     ...(cluster !== undefined && (await pipelinesOf(source, cluster, format))),
-  }),
-  queues: async ({ queues, cluster, now, format }) => ({
-    ...complete(now, []),
-    ...(cluster !== undefined && (await queues.read(cluster, now, format))),
   }),
   runs: async ({ cluster, now, format }) => ({
     ...complete(now, []),

@@ -21,7 +21,7 @@ export interface ServiceMetrics {
   }[];
 }
 
-export type ServiceQueue = Pick<Queue, 'stats' | 'list' | 'pause' | 'resume' | 'retry' | 'retryAll'>;
+export type ServiceQueue = Pick<Queue, 'stats' | 'list' | 'get' | 'pause' | 'resume' | 'runNow' | 'retry' | 'retryAll'>;
 
 /** What the dashboard uses of the cluster of a service. A `Cluster` is one. */
 export interface ServiceCluster extends RequestEvents {

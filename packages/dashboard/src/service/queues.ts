@@ -1,40 +1,105 @@
+import type { Operator } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
-import { queuesAt } from '@muster/queue/client';
-import type { FailedJob, Listed, Missing, QueueLook } from '../wire/answers.ts';
-import type { ServiceCluster, ServiceQueue } from './cluster.ts';
+import { glanceAt, queuesAt, type Glance, type SeenJob } from '@muster/queue/client';
+import { aboutFormerQueue, type NodeFacts, type QueueQuestion } from '@muster/rexi';
+import type { Source } from '../source.ts';
+import type { Listed, Missing, QueueLook } from '../wire/answers.ts';
+import type { Problem } from '../wire/events.ts';
+import type { ServiceCluster } from './cluster.ts';
 import { LastHour } from '../last-hour.ts';
 
-/** Queues that are asked, and failed jobs that are shown of each, so that a page costs them little. */
+/** Queues that are asked, so that a page costs them little. */
 const maxQueues = 20;
-const maxFailed = 10;
 const timeout = 3_000;
+/** How long counts serve the overview, in ms. */
+const freshMs = 2_000;
 const drawn = ['waiting', 'delayed', 'running', 'failed'] as const;
 
-/** The queues of a cluster, each with its counts of the last hour as far as somebody has looked. */
-export class QueueLooks {
-  readonly #hours: Map<string, LastHour<(typeof drawn)[number]>> = new Map();
+interface QueueLooksOptions {
+  readonly source: Source;
+  readonly cluster: ServiceCluster | undefined;
+  /** The nodes that answer, by address. Empty: nobody watches them. */
+  readonly nodes: () => ReadonlyMap<string, NodeFacts>;
+  readonly now: () => number;
+  /** What may be shown of an error. */
+  readonly format: (message: string) => string;
+}
 
-  /** `format`: what may be shown of an error. */
-  async read(
-    cluster: ServiceCluster,
-    now: () => number,
-    format: (message: string) => string,
-  ): Promise<Omit<Listed<QueueLook>, 'now'>> {
-    const names = queuesAt(cluster.nodes());
-    const missing: Missing[] = [];
+/** The queues of a cluster, each with its counts of the last hour as far as somebody has looked. Outside a service, nodes ask them. */
+export class QueueLooks {
+  readonly #options: QueueLooksOptions;
+  readonly #hours: Map<string, LastHour<(typeof drawn)[number]>> = new Map();
+  #latest: readonly QueueLook[] = [];
+  #readAt = -Infinity;
+
+  constructor(options: QueueLooksOptions) {
+    this.#options = options;
+  }
+
+  async read(): Promise<Omit<Listed<QueueLook>, 'now'>> {
+    const { cluster, now, format } = this.#options;
+    const nodes = await this.#nodes();
+    const names = cluster ? queuesAt(cluster.nodes()) : namesIn(nodes, 'queues');
+    const missing: Missing[] = formerIn(nodes).map((node) => ({ node, why: aboutFormerQueue(node) }));
     const found = await Promise.all(
       names.slice(0, maxQueues).map(async (name) => {
         try {
-          const queue = cluster.queue(name, { timeout });
-          const [stats, failures] = await Promise.all([queue.stats(), failuresOf(queue, format)]);
-          return { ...stats, name, failures, history: this.#remember(name, stats, now()) };
+          const { stats, jobs } = (await this.#glance({ queue: name }, nodes)) as Required<Glance>;
+          const inbox = stats.inboxError !== undefined && { inboxError: format(stats.inboxError) };
+          return { ...stats, ...inbox, name, failures: jobs, history: this.#remember(name, stats, now()) };
         } catch (error) {
           missing.push({ node: name, why: format((error as Error).message) });
           return [];
         }
       }),
     );
-    return { list: found.flat(), more: Math.max(0, names.length - maxQueues), missing };
+    this.#latest = found.flat();
+    return { list: this.#latest, more: Math.max(0, names.length - maxQueues), missing };
+  }
+
+  async jobs(question: QueueQuestion): Promise<readonly SeenJob[]> {
+    return (await this.#glance(question, await this.#nodes())).jobs;
+  }
+
+  /** For the overview, which waits for no queue: what is known now. */
+  summary(): { readonly waiting: number; readonly problems: readonly Problem[] } {
+    const [{ now }, nodes] = [this.#options, this.#options.nodes()];
+    if (namesIn(nodes, 'queues').length === 0) this.#latest = [];
+    else if (now() - this.#readAt >= freshMs) {
+      this.#readAt = Infinity;
+      const done = (): number => (this.#readAt = now());
+      this.read().then(done, done);
+    }
+    const former = formerIn(nodes).map((name) =>
+      problem('warn', `The queue ${name} was renamed or removed`, aboutFormerQueue(name)),
+    );
+    return {
+      waiting: this.#latest.reduce((sum, { waiting }) => sum + waiting, 0),
+      problems: [...this.#latest.flatMap(problemOf), ...former],
+    };
+  }
+
+  async #nodes(): Promise<ReadonlyMap<string, NodeFacts>> {
+    const { source, nodes } = this.#options;
+    if (nodes().size > 0) return nodes();
+    return new Map((await source.nodes()).answers.map(({ address, value }) => [address, value]));
+  }
+
+  async #glance(question: QueueQuestion, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
+    const { cluster, format } = this.#options;
+    const glance = await (cluster && queuesAt(cluster.nodes()).includes(question.queue)
+      ? glanceAt(cluster.queue(question.queue, { timeout }), question)
+      : this.#askNode(question, nodes));
+    return { ...glance, jobs: glance.jobs.map((job) => formatted(job, format)) };
+  }
+
+  async #askNode(question: QueueQuestion, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
+    const [address] =
+      [...nodes].find(([, { queues, draining }]) => !draining && queues?.includes(question.queue)) ?? [];
+    if (address === undefined) throw new Error('No node works this queue off.');
+    const { answers, failures } = await (this.#options.source as Operator).queue(question, { only: [address] });
+    if (answers[0] === undefined) throw new Error(failures[0]?.error.text);
+    return answers[0].value as Glance;
   }
 
   #remember(name: string, stats: QueueStats, now: number): QueueLook['history'] {
@@ -45,10 +110,32 @@ export class QueueLooks {
   }
 }
 
-/** Without keys and stacks: keys are often customers, and a stack repeats what `format` hides. */
-async function failuresOf(queue: ServiceQueue, format: (message: string) => string): Promise<FailedJob[]> {
-  const jobs: FailedJob[] = [];
-  for await (const { id, job, endedAt = 0, error } of queue.list({ state: 'failed', newest: true, limit: maxFailed }))
-    jobs.push({ id, job, endedAt, error: format(error?.message ?? '') });
-  return jobs;
+function namesIn(nodes: ReadonlyMap<string, NodeFacts>, field: 'queues' | 'formerQueues'): string[] {
+  return [...new Set([...nodes.values()].flatMap((facts) => facts[field] ?? []))].sort();
+}
+
+function formerIn(nodes: ReadonlyMap<string, NodeFacts>): string[] {
+  return namesIn(nodes, 'formerQueues').filter((name) => !namesIn(nodes, 'queues').includes(name));
+}
+
+function problem(level: Problem['level'], text: string, hint: string): Problem {
+  return { level, text, hint, view: 'queues' };
+}
+
+function problemOf({ name, inboxError, unserved, isPaused, renamedTo }: QueueLook): Problem | [] {
+  if (inboxError !== undefined) return problem('bad', `The queue ${name} cannot read its inbox`, inboxError);
+  if (unserved.length === 0 || isPaused || renamedTo !== undefined) return [];
+  return problem(
+    'warn',
+    `No node takes ${unserved.join(', ')} from the queue ${name}`,
+    'If a job was renamed, say so in renamedJobs of the queue.',
+  );
+}
+
+function formatted({ error, attempts, ...job }: SeenJob, format: (message: string) => string): SeenJob {
+  const shown = attempts?.map(({ error: thrown, ...attempt }) => ({
+    ...attempt,
+    error: thrown && { ...thrown, message: format(thrown.message), stack: thrown.stack && format(thrown.stack) },
+  }));
+  return { ...job, error: error && format(error), ...(shown && { attempts: shown }) };
 }

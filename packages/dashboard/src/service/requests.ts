@@ -1,4 +1,5 @@
 import type { RequestPlan } from '@muster/coordinator';
+import { isOfQueue } from '@muster/rexi';
 import type { RequestLook } from '../wire/answers.ts';
 import type { ServiceCluster } from './cluster.ts';
 
@@ -10,6 +11,8 @@ export class Requests {
   readonly #cluster: ServiceCluster | undefined;
   readonly #now: () => number;
   readonly #ended: RequestLook[] = [];
+  /** Those of all nodes, at the last look. */
+  #jobs: ReadonlySet<string> = new Set();
   #isOn = false;
 
   constructor(cluster: ServiceCluster | undefined, now: () => number) {
@@ -20,7 +23,9 @@ export class Requests {
   /** Those under way, the oldest first, then those that have ended, the newest first. */
   get list(): readonly RequestLook[] {
     const running = this.#cluster?.requests({ limit: capacity }) ?? [];
-    return [...running.map((plan) => this.#lookAt(plan)), ...this.#ended.toReversed()];
+    this.#jobs = new Set(this.#cluster?.nodes().flatMap(({ jobs }) => jobs));
+    const all = [...running.map((plan) => this.#lookAt(plan)), ...this.#ended.toReversed()];
+    return all.filter(({ job }) => !isOfQueue(job, this.#jobs));
   }
 
   start(): void {
@@ -34,6 +39,7 @@ export class Requests {
   }
 
   readonly #heard = (plan: RequestPlan): void => {
+    if (isOfQueue(plan.job, this.#jobs)) return;
     this.#ended.push(this.#lookAt(plan));
     if (this.#ended.length > capacity) this.#ended.shift();
   };

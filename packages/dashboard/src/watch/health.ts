@@ -17,6 +17,7 @@ export interface Signs {
   readonly avoided: readonly { readonly node: string; readonly services: number }[];
   /** Nodes whose objects fill most of their room, with the part in use. */
   readonly full: readonly { readonly node: string; readonly used: number }[];
+  readonly ofQueues?: readonly Problem[] | undefined;
   /** Why there is no list of nodes. Undefined: there is one. */
   readonly unlisted?: string | undefined;
 }
@@ -33,6 +34,7 @@ export function problemsOf(signs: Signs): Problem[] {
     ...unlisted(signs),
     ...lost(signs),
     ...troubled(signs),
+    ...(signs.ofQueues ?? []),
     ...late(signs),
     ...failing(signs),
     ...waiting(signs),

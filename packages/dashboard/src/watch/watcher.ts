@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/base';
-import type { NodeEvent } from '@muster/rexi';
+import type { NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
-import type { Look, NodeLook, Totals } from '../wire/events.ts';
+import type { Look, NodeLook, Problem, Totals, View } from '../wire/events.ts';
 import { problemsOf, worst } from './health.ts';
 import { LastHour } from '../last-hour.ts';
 import { lookAt } from './look-at.ts';
@@ -36,6 +36,8 @@ export interface WatcherOptions {
   readonly format: (message: string) => string;
   /** The first page was opened, or the last one closed. */
   readonly seen: (isSeen: boolean) => void;
+  /** What queues add to the overview. */
+  readonly queues?: () => { readonly waiting: number; readonly problems: readonly Problem[] };
 }
 
 const capacity = 2_000;
@@ -98,6 +100,13 @@ export class Watcher {
 
   get viewers(): number {
     return this.#viewers;
+  }
+
+  /** Of the nodes that answer, by address. */
+  get facts(): Map<string, NodeFacts> {
+    return new Map(
+      [...this.#nodes].flatMap(([address, { facts, silence }]) => (facts && !silence ? [[address, facts]] : [])),
+    );
   }
 
   /** A page was opened. Call the function when it is closed. */
@@ -220,9 +229,8 @@ export class Watcher {
   #lookAll(now: number): Look {
     const watched = [...this.#nodes.values()];
     const nodes = watched.map((node) => lookAt(node, now)).sort((a, b) => byName(a.id, b.id));
-    const facts = watched.flatMap((node) =>
-      node.facts !== undefined && node.silence === undefined ? [node.facts] : [],
-    );
+    const facts = [...this.facts.values()];
+    const queues = this.#options.queues?.();
     const problems = problemsOf({
       nodes,
       failures: this.#failures.ofLastMinute(now),
@@ -232,18 +240,31 @@ export class Watcher {
         const used = (objects['bytes'] ?? 0) / Math.max(1, objects['budget'] ?? Infinity);
         return used > 0.9 ? [{ node, used }] : [];
       }),
+      ofQueues: queues?.problems,
       unlisted: this.#unlisted,
     });
-    return { now: Math.round(now), level: worst(problems), problems, totals: totalsOf(nodes), nodes };
+    const totals = totalsOf(nodes, queues?.waiting ?? 0);
+    return { now: Math.round(now), level: worst(problems), problems, totals, nodes, unused: unusedAt(facts) };
   }
 }
 
-function totalsOf(nodes: readonly NodeLook[]): Totals {
+/** A node of an older build may have any feature. */
+function unusedAt(nodes: readonly NodeFacts[]): View[] {
+  const features = ['streams', 'actors', 'pipelines', 'runs', 'queues', 'objects'] as const;
+  const used = nodes.flatMap(({ uses = features, queues, formerQueues, objects }) => [
+    ...uses,
+    (queues ?? formerQueues) && 'queues',
+    objects['objects'] && 'objects',
+  ]);
+  return features.filter((view) => !used.includes(view));
+}
+
+function totalsOf(nodes: readonly NodeLook[], queued: number): Totals {
   const sum = (of: 'running' | 'waiting' | 'done' | 'failed' | 'busy' | 'most'): number =>
     nodes.reduce((all, node) => all + (node.state === 'lost' ? 0 : (node[of] ?? 0)), 0);
   return {
     running: sum('running'),
-    waiting: sum('waiting'),
+    waiting: sum('waiting') + queued,
     done: sum('done'),
     failed: sum('failed'),
     busy: sum('busy'),

@@ -1,6 +1,7 @@
 /** What the server answers to the page's questions. Moments are milliseconds on the server's clock, as in the events. */
 import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
+import type { SeenJob } from '@muster/queue/client';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
 import type { KeeperStats } from '@muster/store';
 
@@ -114,16 +115,11 @@ export interface PartitionLook {
 export interface QueueLook extends QueueStats {
   readonly name: string;
   /** The latest first. */
-  readonly failures: readonly FailedJob[];
+  readonly failures: readonly SeenJob[];
   readonly history: Readonly<Record<'at' | 'waiting' | 'delayed' | 'running' | 'failed', readonly number[]>>;
 }
 
-export interface FailedJob {
-  readonly id: string;
-  readonly job: string;
-  readonly endedAt: number;
-  readonly error: string;
-}
+export type { SeenJob };
 
 /** A step of a run. */
 export interface StepLook {

@@ -86,6 +86,8 @@ export interface Look {
   readonly problems: readonly Problem[];
   readonly totals: Totals;
   readonly nodes: readonly NodeLook[];
+  /** Views of features that no node has. */
+  readonly unused: readonly View[];
 }
 
 /** The event `hello`, the first one. */

@@ -144,6 +144,8 @@ const stores = ['logs', 'snapshots'] as const;
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
 const startTime = 35_000;
 const queueLookMs = 100;
+/** How long `close()` lets running background jobs finish: half of what Docker gives a container that stops. */
+const graceMs = 5_000;
 
 /**
  * Starts worker nodes on this machine and connects to them: for tests, scripts and small services. `close()`, or the end of an `await using` scope,
@@ -183,8 +185,8 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
         restartsNodes: true,
+        willFinish: () => nodes.willFinish(keeps),
         ...(keeps && {
-          willFinish: () => nodes.announceEnd(),
           willClose: () => nodes.willClose(),
           closing: () => nodes.leaveQueues(),
         }),
@@ -198,6 +200,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
     // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
     new LogKeepers(cluster).expectNoOthers();
     await nodes.supervise(cluster);
+    await nodes.watchQueues(cluster);
     return cluster;
   } catch (error) {
     await nodes.stop();
@@ -230,6 +233,8 @@ class LocalNodes {
   #module = '';
   /** Background jobs that would be lost with the directory, as a shutdown has counted them last. */
   #unfinished = 0;
+  /** It is given once, and not after a shutdown, which has its own time. */
+  #graceMs = 0;
   #leftQueues: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
@@ -254,7 +259,7 @@ class LocalNodes {
     if (options.dataDir !== undefined) {
       kept = await keptDirectory(options.dataDir, count, 'nodes', drainMs);
       if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
-    }
+    } else args.push('--temporary');
     const service = { logger: options.logger, cwd: orUndefined(() => process.cwd()), env: { ...process.env } };
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
@@ -341,6 +346,27 @@ class LocalNodes {
     report({ level, msg, ...facts }, this.#options.logger);
   }
 
+  /** A program that ends for want of other work takes its queues with it, which nobody expects of a worker. */
+  async watchQueues(cluster: Cluster): Promise<void> {
+    const names = (await import('@muster/queue/client')).queuesAt(cluster.nodes());
+    if (names.length === 0) return;
+    this.#graceMs = graceMs;
+    const tell = async (queue: string): Promise<void> => {
+      const { schedules, waiting, delayed, running } = await cluster.queue(queue, { timeout: 10_000 }).stats();
+      const facts = { queue, schedules: schedules.length, jobs: waiting + delayed + running };
+      if (facts.schedules + facts.jobs > 0)
+        this.#report('warn', 'the program ends although a queue has work; call cluster.keepAlive() to go on', facts);
+    };
+    const ends = (): void => void Promise.allSettled(names.map(tell));
+    process.once('beforeExit', ends);
+    this.#ending.signal.addEventListener('abort', () => process.off('beforeExit', ends));
+  }
+
+  willFinish(keeps: boolean): void {
+    this.#graceMs = 0;
+    if (keeps) this.announceEnd();
+  }
+
   /** Lets running background jobs finish. If the queues go with the nodes, those that wait run too. */
   async finishQueues(cluster: Cluster, ms: number): Promise<void> {
     const { dataDir, logs } = this.#options;
@@ -371,7 +397,8 @@ class LocalNodes {
     for (const node of this.#nodes) node.announceEnd();
   }
 
-  async leaveQueues(ms?: number): Promise<void> {
+  async leaveQueues(ms: number = this.#graceMs): Promise<void> {
+    this.#graceMs = 0;
     await Promise.all(this.#nodes.map((node) => node.leaveQueues(ms)));
   }
 

@@ -20,12 +20,17 @@ function begin(setup: RunnerSetup): void {
   const beat = (): void => {
     runner.tidy();
     runner.watch();
-    say({ is: 'alive', troubles: runner.troubles });
+    say({ is: 'alive', troubles: runner.troubles, ...runner.names });
     clock.after(heartbeat, beat);
   };
   obey = (order) => {
     if (order.do === 'peers') runner.meet(order.peers).catch(fail);
-    else if (order.do === 'serve') runner.serve(order.queues, order.jobs);
+    else if (order.do === 'serve') runner.serve(order.queues, order.jobs, order.messages);
+    else if (order.do === 'look')
+      runner.glance(order.question).then(
+        (value) => say({ is: 'seen', serial: order.serial, value }),
+        (error: unknown) => say({ is: 'seen', serial: order.serial, error: messageOf(error) }),
+      );
     else if (order.do === 'finish') void runner.finish(order.ms).then(() => say({ is: 'finished' }));
     else if (order.do === 'hold') runner.hold(order);
     else if (order.do === 'exit') exit();

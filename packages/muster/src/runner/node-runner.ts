@@ -1,10 +1,19 @@
 import { systemClock as clock, systemEntropy, within } from '@muster/base';
 import type { Cluster, ErrandEnd } from '@muster/coordinator';
 import { connect, Errands, LogKeepers } from '@muster/coordinator';
+import { glanceAt, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
-import { actorKey, maxValueBytes, outcomeOfError, outcomeOfValue, refusedMs, Runner } from '@muster/queue/runner';
-import type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
-import { queuedPart, surelyDeadAfter } from '@muster/rexi';
+import {
+  actorKey,
+  maxValueBytes,
+  outcomeOfError,
+  outcomeOfValue,
+  refusedMs,
+  Renames,
+  Runner,
+} from '@muster/queue/runner';
+import type { FromRunner, QueueQuestion, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
+import { queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
 import { Doubles } from './doubles.ts';
 import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
@@ -19,6 +28,9 @@ export class NodeRunner {
   readonly #predecessors: Predecessors;
   readonly #runners: Map<string, Runner> = new Map();
   readonly #doubles: Doubles = new Doubles(clock);
+  readonly #renames: Renames;
+  /** By queue: why it cannot read its inbox. */
+  readonly #inboxes: Map<string, { readonly since: number; readonly why: string }> = new Map();
   #connecting: Promise<Cluster> | undefined;
   #link: { readonly cluster: Cluster; readonly errands: Errands } | undefined;
   #queues: readonly string[] = [];
@@ -42,6 +54,7 @@ export class NodeRunner {
     this.#say = say;
     this.#setup = setup;
     this.#name = `${setup.node}/${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
+    this.#renames = new Renames(this.#name);
     this.#predecessors = new Predecessors(setup.dataDir, setup.node);
     this.#allowFor(surelyDeadAfter(setup.constants));
     const { all } = this.#predecessors;
@@ -79,9 +92,25 @@ export class NodeRunner {
     return this.#queues.flatMap((queue) => {
       const double = this.#doubles.troubleOf(queue);
       if (double !== undefined) return double;
-      const trouble = own ?? this.#runners.get(queue)?.trouble;
-      return trouble === undefined ? [] : { queue, ms: now - trouble.since, why: trouble.why };
+      const away = own ?? this.#runners.get(queue)?.trouble;
+      const trouble = away ?? this.#inboxes.get(queue);
+      return trouble === undefined ? [] : { queue, ms: now - trouble.since, why: trouble.why, isInbox: !away };
     });
+  }
+
+  get names(): Pick<Extract<FromRunner, { is: 'alive' }>, 'known' | 'renamed'> {
+    const nodes = this.#isUp ? this.#link?.cluster.nodes() : undefined;
+    return { known: nodes && queuesAt(nodes), renamed: [...this.#renames.isEmpty] };
+  }
+
+  /** Without all peers, a message could begin a second queue. */
+  get #cluster(): Cluster | undefined {
+    return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
+  }
+
+  async glance(question: QueueQuestion): Promise<unknown> {
+    if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
+    return glanceAt(this.#cluster.queue(question.queue, { timeout: 3_000 }), question);
   }
 
   /** @throws ClusterError */
@@ -108,7 +137,8 @@ export class NodeRunner {
     this.#look();
   }
 
-  serve(queues: readonly string[], jobs: readonly string[]): void {
+  serve(queues: readonly string[], jobs: readonly string[], messages: readonly string[] = []): void {
+    this.#renames.learn(messages);
     [this.#queues, this.#jobs] = [queues, jobs];
     this.#apply();
   }
@@ -138,11 +168,16 @@ export class NodeRunner {
       if (await within(finished, { ms: lookMs, clock })) return;
   }
 
-  /** Looks whether a queue exists twice. */
+  /** Looks whether a queue exists twice, and whether a renamed one has jobs. */
   watch(): void {
     if (this.#link === undefined || !this.#isUp) return;
     const keepers = new LogKeepers(this.#link.cluster);
     for (const kind of this.#queues) void this.#doubles.look(kind, () => keepers.rivalsFor({ kind, key: actorKey }));
+    const cluster = this.#cluster;
+    if (cluster === undefined || this.#finished !== undefined) return;
+    this.#renames.carry((queue, handler, message) =>
+      cluster.actor(queue, actorKey).call(handler, message, { timeout: 10_000 }),
+    );
   }
 
   /** Forgets queues that the module no longer has. Their ends may have nobody to go to. */
@@ -189,20 +224,28 @@ export class NodeRunner {
     for (const [queue, runner] of this.#runners) if (!this.#queues.includes(queue)) runner.leave(Infinity);
     for (const queue of this.#queues) {
       const runner = this.#runners.get(queue) ?? this.#add(queue, this.#link.cluster, this.#link.errands);
-      runner.serve(this.#isUp ? this.#jobs : []);
+      runner.serve(this.#isUp && !this.#renames.has(queue) ? this.#jobs : []);
     }
   }
 
   #add(queue: string, cluster: Cluster, errands: Errands): Runner {
     const { node, hasGate } = this.#setup;
     const actor = cluster.actor(queue, actorKey);
+    const noteInbox = (answer: unknown): unknown => {
+      const why = (answer as { inboxError?: string }).inboxError;
+      if (why === undefined) this.#inboxes.delete(queue);
+      else this.#inboxes.set(queue, { since: this.#inboxes.get(queue)?.since ?? clock.now(), why });
+      return answer;
+    };
     const port: RunnerPort = {
       clock,
       dying: () => this.dying,
       call: (handler, message, timeout) =>
         this.#isRedialling
           ? Promise.reject(new Error('The peers have not answered yet.'))
-          : (actor.call(handler, message, { timeout }) as Promise<never>),
+          : (actor
+              .call(handler, message, { timeout })
+              .then(handler === workHandler ? noteInbox : undefined) as Promise<never>),
       run: (start, args, events) =>
         errands.run(
           {

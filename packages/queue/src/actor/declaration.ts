@@ -48,6 +48,13 @@ export interface QueueOptions extends Retrying {
    */
   readonly inbox?: PostgresOptions | undefined;
   /**
+   * Names of queues that the module no longer exports. Their unfinished and failed jobs move here with their ids, and get all attempts anew.
+   * Schedules that clients have set move too. That begins when no node works off the old queue any more, unless it is paused. Default: none.
+   * @example
+   * renamedFrom: ['letters']
+   */
+  readonly renamedFrom?: readonly string[] | undefined;
+  /**
    * Jobs that the queue adds by itself, by the name of their schedule.
    * @example
    * schedules: { nightly: { job: 'report', cron: '0 3 * * *', zone: 'Europe/Berlin' } }
@@ -80,6 +87,10 @@ const rules: Rules<QueueOptions> = {
     holds: (value) => isObject(value) && 'kind' in value,
     is: "the kind of a connector with its options, like { kind: 'redis', url }",
     isSecret: true,
+  },
+  renamedFrom: {
+    holds: (names) => Array.isArray(names) && names.every((name) => typeof name === 'string' && /^[^./]+$/.test(name)),
+    is: "a list of names, like ['letters']",
   },
   inbox: { ...anObject, is: 'an object like { url }', isSecret: true },
   schedules: anObject,

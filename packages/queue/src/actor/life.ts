@@ -1,7 +1,19 @@
 import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
+import { temporaryMark } from '@muster/rexi';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { openRows } from '../inbox/prepare.ts';
 import { InboxReader } from '../inbox/reader.ts';
-import type { AddAnswer, AddMessage, Ended, Handlers, Refusal } from '../protocol.ts';
+import type {
+  AddAnswer,
+  AddMessage,
+  Ended,
+  Handlers,
+  QueueStats,
+  Refusal,
+  WorkAnswer,
+  WorkMessage,
+} from '../protocol.ts';
 import { QueueOwner, type InboxJob } from '../state/queue-owner.ts';
 import type { Fact } from '../state/facts.ts';
 import { valueOf } from '../state/job.ts';
@@ -9,11 +21,13 @@ import type { Settings } from '../state/settings.ts';
 import type { Table } from '../state/table.ts';
 import type { QueueOptions } from './declaration.ts';
 import { Figures } from './figures.ts';
+import { Handover } from './handover.ts';
 import { LargeValues } from './large-values.ts';
 
 /** What a queue needs of the context of its actor. */
 export interface ActorContext {
   readonly key: string;
+  readonly dataDir?: string;
   readonly signal: AbortSignal;
   after(ms: number, run: () => unknown): Timer;
   record(event: readonly Fact[]): void;
@@ -26,6 +40,8 @@ export interface ActorContext {
 export interface Declared {
   readonly options: QueueOptions;
   readonly settings: Settings;
+  /** The queue that takes over its jobs. */
+  readonly renamedTo?: string | undefined;
   name: string;
   /** The jobs of that module. */
   jobs: readonly string[];
@@ -42,6 +58,10 @@ const fencesPerMs = 256;
 /** A queue at work: its owner on the clocks of this process, and its store. It begins when the log has been replayed. */
 export class Life {
   readonly owner: QueueOwner;
+  readonly handover: Handover;
+  readonly #notes: Pick<QueueStats, 'isTemporary' | 'renamedTo'>;
+  /** What the first job makes it say about a temporary log. */
+  #warning: string | undefined;
   readonly #table: Table;
   readonly #ctx: ActorContext;
   readonly #values: LargeValues;
@@ -50,10 +70,13 @@ export class Life {
   readonly #figures: Figures;
   #warnedAt = -Infinity;
 
-  constructor(table: Table, { name, options, settings, jobs }: Declared, ctx: ActorContext) {
+  constructor(table: Table, { name, options, settings, jobs, renamedTo }: Declared, ctx: ActorContext) {
     this.#table = table;
     this.#ctx = ctx;
     this.#name = name;
+    const mark = ctx.dataDir && join(ctx.dataDir, temporaryMark);
+    this.#warning = mark && existsSync(mark) ? readFileSync(mark, 'utf8') : undefined;
+    this.#notes = { ...(this.#warning !== undefined && { isTemporary: true }), ...(renamedTo && { renamedTo }) };
     const figures = (this.#figures = new Figures(name, table));
     const owner = (this.owner = new QueueOwner(table, settings, {
       entropy: systemEntropy,
@@ -64,16 +87,17 @@ export class Life {
       record: (facts) => {
         ctx.record(facts);
         figures.count(facts);
-        for (const fact of facts) this.#reportFailure(fact);
+        for (const fact of facts) this.#notice(fact);
       },
     }));
     figures.show(owner);
-    this.#reportOrphans([]);
+    if (renamedTo === undefined) this.#reportOrphans([]);
     // A life that crashes is not closed.
     ctx.signal.addEventListener('abort', () => figures.hide());
     const warn = (text: string): void => this.#warn(text);
     this.#values = new LargeValues({ store: options.store, table, owner, saved: () => ctx.saved(), warn });
     if (options.store !== undefined) this.#sweep();
+    this.handover = new Handover(table, owner, this.#values, systemClock);
     const { inbox } = options;
     this.#inbox =
       inbox &&
@@ -81,6 +105,7 @@ export class Life {
         open: () => openRows(name, inbox),
         owner,
         take: (rows) => this.#take(rows, settings.maxBytes),
+        isUnfinished: this.#notes.isTemporary && ((id) => table.open.has(id)),
         saved: () => ctx.saved(),
         crash: (error) => ctx.after(0, () => Promise.reject(error)),
         warn,
@@ -106,6 +131,26 @@ export class Life {
       jobs.map(({ args }) => args),
       (values) => this.owner.fromInbox(jobs.map((job, at) => fitted({ ...job, args: values[at] ?? job.args }))),
     );
+  }
+
+  takeOver(jobs: readonly InboxJob[]): Promise<readonly string[]> {
+    return this.#values.storing(
+      jobs.map(({ args }) => args),
+      (values) => this.owner.takeOver(jobs.map((job, at) => ({ ...job, args: values[at] ?? job.args }))),
+    );
+  }
+
+  stats(): QueueStats {
+    return this.#withHealth({ ...this.owner.stats(), ...this.#notes });
+  }
+
+  async work(message: WorkMessage, signal: AbortSignal): Promise<WorkAnswer> {
+    return this.#withHealth(await this.owner.work(this.handover.admit(message), signal));
+  }
+
+  #withHealth<Answer>(answer: Answer): Answer {
+    const inboxError = this.#inbox?.trouble;
+    return inboxError === undefined ? answer : { ...answer, inboxError };
   }
 
   add(message: AddMessage): AddAnswer | Promise<AddAnswer> {
@@ -168,6 +213,14 @@ export class Life {
       why,
       stack: error?.stack?.slice(0, maxReasonLength),
     });
+  }
+
+  #notice(fact: Fact): void {
+    this.#reportFailure(fact);
+    if (fact[0] === 'end' || fact[0] === 'finish') this.#inbox?.ended(fact[1]);
+    if (fact[0] !== 'add' || !this.#warning) return;
+    this.#ctx.warn?.('trouble', { queue: this.#name, why: this.#warning });
+    this.#warning = undefined;
   }
 
   #warn(text: string): void {

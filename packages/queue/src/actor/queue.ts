@@ -1,6 +1,14 @@
 import { badOptions, shown } from '@muster/base';
 import { ownActor } from '@muster/own-actor';
-import { actorKey, workHandler, type Handlers } from '../protocol.ts';
+import {
+  actorKey,
+  giveHandler,
+  takeHandler,
+  workHandler,
+  type GiveAnswer,
+  type GiveQuestion,
+  type Handlers,
+} from '../protocol.ts';
 import type { Fact } from '../state/facts.ts';
 import { restoreInto, snapshotOf, type Snapshot } from '../state/snapshot.ts';
 import { Table } from '../state/table.ts';
@@ -59,11 +67,13 @@ const handlers: {
 } = {
   add: async ({ life }, message) => life.add(message),
   ask: async ({ life }, question, { signal }) =>
-    life.about('id' in question ? question.id : undefined, () => life.owner.ask(question, signal)),
+    question.op === 'stats'
+      ? life.stats()
+      : life.about('id' in question ? question.id : undefined, () => life.owner.ask(question, signal)),
   watch: async ({ life }, message, { signal }) => life.about(message.id, () => life.owner.watch(message, signal)),
   value: async ({ life }, message) => life.value(message),
   end: async ({ life }, ended) => life.end(ended),
-  [workHandler]: async ({ life }, message, { signal }) => life.owner.work(message, signal),
+  [workHandler]: async ({ life }, message, { signal }) => life.work(message, signal),
 };
 
 /**
@@ -75,9 +85,21 @@ const handlers: {
  * @throws ClusterError `bad_options`
  */
 export function queue(options: QueueOptions = {}): QueueDeclaration {
-  const declared: Declared = { options, settings: settingsOf(options), name: '', jobs: [] };
+  return declare(options, undefined);
+}
+
+function declare(options: QueueOptions, renamedTo: string | undefined): QueueDeclaration {
+  const declared: Declared = { options, settings: settingsOf(options), renamedTo, name: '', jobs: [] };
+  const { renamedFrom, schedules: _, ...inherited } = options;
+  const all = {
+    ...handlers,
+    ...(renamedFrom && { [takeHandler]: ({ life }: State, jobs: GiveAnswer['jobs']) => life.takeOver(jobs) }),
+    ...(renamedTo && {
+      [giveHandler + renamedTo]: ({ life }: State, question: GiveQuestion) => life.handover.give(question),
+    }),
+  } as typeof handlers;
   const actor = ownActor({
-    concurrent: Object.keys(handlers),
+    concurrent: Object.keys(all),
     idleMs: 'never',
     // A new owner must answer before the jobs of the other copies lose their lease.
     [Symbol.for('muster.actor.claim')]: Math.min(Math.ceil(declared.settings.lease / 3), 5_000),
@@ -94,11 +116,12 @@ export function queue(options: QueueOptions = {}): QueueDeclaration {
       return state;
     },
     terminate: (state: State) => state.close(),
-    handlers,
+    handlers: all,
   });
   return Object.freeze({
     ...actor,
     [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => place(declared, name, jobs),
+    [Symbol.for('muster.queue.former')]: (name: string) => renamedFrom?.map((old) => [old, declare(inherited, name)]),
   });
 }
 

@@ -12,7 +12,8 @@ import {
 import { isReservedName } from '@muster/rexi';
 import { types } from 'node:util';
 import { QueueError } from '../errors.ts';
-import { aTransaction, insertJob, type Transaction } from '../inbox/insert.ts';
+import { insertJob } from '../inbox/insert.ts';
+import { aTransaction, type Transaction } from '../inbox/transaction.ts';
 import {
   aKey,
   aName,
@@ -57,7 +58,8 @@ export interface AddOptions extends JobOptions {
   /** The same as a time. */
   readonly at?: Date | undefined;
   /**
-   * A client of PostgreSQL in a transaction. The job exists if and only if that commits, also while no node runs. The queue needs the option
+   * A transaction of `pg`, Drizzle, Kysely, Knex, postgres.js, Prisma or TypeORM.
+   * The job exists if and only if that commits, also while no node runs. The queue needs the option
    * `inbox`. `isNew` is always true: a job that `unique` drops is found cancelled.
    */
   readonly transaction?: Transaction | undefined;

@@ -278,6 +278,24 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     await expect(rig.queue.add('a', 1, { transaction })).resolves.toMatchObject({ isNew: true });
   });
 
+  it('stays in tables of a later version, which the queue reports, and is taken from those without one', async () => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const rig = await newRig();
+    expect(JSON.stringify(await sql(server, `select obj_description('${schema}.inbox'::regclass)`))).toContain(
+      'version 1',
+    );
+    const ids = await committed(rig, [1]);
+    await sql(server, `comment on table ${schema}.inbox is 'Muster inbox, version 2'`);
+    rig.start();
+    const trouble = async (): Promise<unknown> => (await rig.queue.stats()).inboxError;
+    await expect.poll(trouble, { timeout: 30_000 }).toContain('version 2');
+    expect(rig.added).toEqual([]);
+    await sql(server, `comment on table ${schema}.inbox is null`);
+    await expect.poll(() => rig.added, { timeout: 30_000 }).toEqual(ids);
+    expect(await trouble()).toBeUndefined();
+  });
+
   it('needs only the documented permissions in its service', async () => {
     const rig = await newRig();
     await sql(

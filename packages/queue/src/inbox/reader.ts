@@ -12,6 +12,8 @@ export interface InboxReaderOptions {
   readonly take: (jobs: readonly InboxJob[]) => Promise<readonly string[]>;
   /** Resolves when the log has all facts, and this life of the queue is still the newest. */
   readonly saved: () => Promise<void>;
+  /** Given if the log is temporary. A row then stays in the inbox while this holds for its job. */
+  readonly isUnfinished: ((id: string) => boolean) | undefined;
   /** Ends this life, whose table may be ahead of its log. */
   readonly crash: (error: unknown) => void;
   readonly warn: (text: string) => void;
@@ -33,6 +35,10 @@ const catchUpMs = 2_000;
  * later life deletes it instead of taking it again.
  */
 export class InboxReader {
+  /** Why the inbox cannot be read at present. */
+  trouble: string | undefined;
+  /** Rows that stay although the queue has their jobs. */
+  readonly #kept: Set<string> = new Set();
   readonly #options: InboxReaderOptions;
   #rows: Promise<Rows> | undefined;
   #isClosed = false;
@@ -66,6 +72,11 @@ export class InboxReader {
     return undefined;
   }
 
+  /** If the job still has a row, that goes at once: the next run of the program would repeat it. */
+  ended(id: string): void {
+    if (this.#kept.has(id)) this.#hurry.abort();
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#hurry.abort();
@@ -87,9 +98,12 @@ export class InboxReader {
       let ms = restMs;
       try {
         quiet = (await this.#pass()) ? 0 : quiet + 1;
+        this.trouble = undefined;
         ms = quiet === 0 ? 0 : this.#isFull ? restMs : backoffDelay(looks, quiet - 1);
       } catch (error) {
-        if (!this.#isOver) warn(`Jobs wait in its inbox, which cannot be read: ${(error as Error).message}`);
+        if (this.#isOver) break;
+        this.trouble = (error as Error).message;
+        warn(`Jobs wait in its inbox, which cannot be read: ${this.trouble}`);
       }
       await pause(ms, { clock, signal });
     }
@@ -100,7 +114,8 @@ export class InboxReader {
   async #pass(): Promise<boolean> {
     const rows = await this.#open();
     await this.#clear(rows);
-    const jobs = await rows.oldest(this.#most);
+    await this.#clearFinished(rows);
+    const jobs = await rows.oldest(this.#most, [...this.#kept]);
     if (this.#isOver) return false;
     const taken = jobs.length === 0 ? [] : await this.#recording(() => this.#options.take(jobs));
     this.#isFull = taken.length < jobs.length;
@@ -110,13 +125,20 @@ export class InboxReader {
   }
 
   async #clear(rows: Rows): Promise<void> {
-    const { owner, saved } = this.#options;
+    const { owner, saved, isUnfinished } = this.#options;
     const ids = owner.inboxTaken;
     if (ids.length === 0) return;
     await saved();
     if (this.#isOver) return;
-    await rows.remove(ids);
+    if (isUnfinished === undefined) await rows.remove(ids);
+    else for (const id of ids) this.#kept.add(id);
     if (!this.#isOver) await this.#recording(() => owner.inboxCleared());
+  }
+
+  async #clearFinished(rows: Rows): Promise<void> {
+    const ids = [...this.#kept].filter((id) => this.#options.isUnfinished?.(id) === false);
+    if (ids.length > 0) await rows.remove(ids);
+    for (const id of ids) this.#kept.delete(id);
   }
 
   /** After a failure, `saved` would say nothing about the ids in the table. */

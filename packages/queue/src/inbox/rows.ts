@@ -1,3 +1,4 @@
+import { BackendError } from '@muster/backends';
 import { bytesOf, PostgresConnection, reading, sqlOf, writing } from '@muster/backends/postgres';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
 import { checkOptions } from '@muster/base';
@@ -7,6 +8,9 @@ import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
 import type { InboxJob } from '../state/queue-owner.ts';
 import { isStored, kept } from '../state/job.ts';
 import { packValue } from '../values.ts';
+
+/** Of both tables. It is in a comment, which needs no permission to read. Tables without one have version 1. */
+const version = 1;
 
 const table: Table = {
   name: 'inbox',
@@ -19,6 +23,7 @@ const table: Table = {
   beside: (schema) => [
     `create index on ${schema}.inbox (queue, serial)`,
     `create table ${schema}.queues (name text primary key)`,
+    `comment on table ${schema}.inbox is 'Muster inbox, version ${version}'`,
   ],
 };
 
@@ -35,7 +40,16 @@ export class InboxRows {
   /** Creates the tables if they are missing. @throws also ClusterError `bad_options` if `pg` is not installed */
   static async open(queue: string, options: PostgresOptions): Promise<InboxRows> {
     const user = { kind: `inbox of the queue "${queue}"`, table, reportsOutages: true };
-    return new InboxRows(await PostgresConnection.open(options, user), queue);
+    const connection = await PostgresConnection.open(options, user);
+    try {
+      const text = `${reading} select obj_description('${connection.table}'::regclass, 'pg_class')`;
+      const found = /^Muster inbox, version (\d+)/.exec((await connection.query({ text }))[0]?.[0] ?? '')?.[1];
+      if (Number(found ?? 1) <= version) return new InboxRows(connection, queue);
+      throw new BackendError('refused', `${connection.table} has version ${found}, which needs a later Muster`);
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
   }
 
   /** From now on, services can insert jobs. */
@@ -45,13 +59,17 @@ export class InboxRows {
   }
 
   /** The oldest rows that are there now. It keeps no position, because transactions commit in another order than they insert. */
-  async oldest(most: number): Promise<InboxJob[]> {
+  async oldest(most: number, except: readonly string[]): Promise<InboxJob[]> {
+    const others =
+      except.length === 0
+        ? ''
+        : `and id not in (select json_array_elements_text(${textOf(JSON.stringify(except))}::json))`;
     const { schema } = this.#connection;
     const text = `${reading}
       select id, job, encode(options, 'base64'), encode(args, 'base64'), 1000 * extract(epoch from clock_timestamp() - inserted)
       from ${schema}.queues left join (
         select *, sum(length(args)) over (order by serial) - length(args) as bytes
-        from (select * from ${schema}.inbox where queue = ${this.#name} order by serial limit ${most}) as near
+        from (select * from ${schema}.inbox where queue = ${this.#name} ${others} order by serial limit ${most}) as near
       ) as counted on bytes < ${messageBytes} where name = ${this.#name} order by serial`;
     const rows = await this.#connection.query({ text });
     // Without jobs, a queue that is registered has one empty row.

@@ -3,3 +3,4 @@ export { Runner } from './runner.ts';
 export type { AttemptEvents, RunnerPort, RunningAttempt } from './runner.ts';
 export { actorKey, maxValueBytes } from '../protocol.ts';
 export type { Outcome } from '../protocol.ts';
+export { Renames } from './renames.ts';

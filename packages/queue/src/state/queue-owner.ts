@@ -120,6 +120,12 @@ export class QueueOwner {
     });
   }
 
+  /** Takes jobs of a renamed queue as far as there is room. Returns their ids. */
+  takeOver(jobs: readonly InboxJob[]): readonly string[] {
+    const refused = this.#change(({ wall }) => jobs.findIndex((job) => !this.#fromInbox(job, wall)));
+    return (refused < 0 ? jobs : jobs.slice(0, refused)).map(({ id }) => id);
+  }
+
   /** Whoever has inserted the row knows only its id, so that always leads to a job. */
   #fromInbox(job: InboxJob, now: number): boolean {
     const core = this.#core;

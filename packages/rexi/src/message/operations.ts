@@ -35,7 +35,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     changes: false,
     says: 'Counts of what the node has, for all clients together.',
     takes: 'nothing',
-    answers: '`{node, jobs, rows, tombstones, links, lanes, objects, holds}`',
+    answers: '`{node, jobs, rows, tombstones, links, lanes, objects, holds, formerQueues?}`',
   },
   jobs: {
     from: coordinators,
@@ -94,7 +94,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     says: 'The node, and counts of what it has.',
     takes: 'nothing',
     answers:
-      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots}`',
+      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots, uses?, queues?, formerQueues?}`',
   },
   'node-sessions': {
     from: people,
@@ -167,6 +167,14 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes: '`{limit?}`: 1 to 4096, default 1000',
     answers:
       '`{owners, more, objects, bytes, budget, refused}`: a list of `{coordinator, name?, objects, bytes}`, and the sums',
+  },
+  'node-queue': {
+    from: people,
+    changes: false,
+    says: 'A queue that the node works off, without the keys and values of its jobs.',
+    takes:
+      '`{queue, id?, state?}`: one job with its attempts, or the newest 100 of a state; with neither, the counts and ten failed jobs',
+    answers: '`{stats?, jobs}`',
   },
   'node-tree': {
     from: people,
@@ -265,6 +273,12 @@ export interface NodeFacts {
   readonly lanes: Readonly<Record<string, { readonly running: number; readonly waiting: number }>>;
   readonly objects: Readonly<Record<string, number>>;
   readonly holds: HoldFacts;
+  /** Which of `streams`, `actors`, `pipelines` and `runs` its jobs module has. Undefined: the node does not say. */
+  readonly uses?: readonly string[];
+  /** The queues of its jobs module, if there are any. */
+  readonly queues?: readonly string[];
+  /** Queues that its log store has and its jobs module lacks, if there are any. */
+  readonly formerQueues?: readonly string[];
 }
 
 /** How often jobs that run in the node's own process have kept it from everything else for 100 ms or longer. */
@@ -378,6 +392,7 @@ export interface OperationTakes {
   'node-failures': { readonly limit?: number } | undefined;
   'node-actors': { readonly limit?: number; readonly kind?: string } | undefined;
   'node-objects': { readonly limit?: number } | undefined;
+  'node-queue': { readonly queue: string; readonly id?: string | undefined; readonly state?: string | undefined };
   'node-tree': undefined;
   kill: KillOrder;
   drain: { readonly ms?: number } | undefined;
@@ -408,6 +423,7 @@ export interface OperationAnswers {
   'node-failures': { readonly failures: readonly FailureGroup[]; readonly more: number };
   'node-actors': { readonly actors: readonly ActorFacts[]; readonly more: number };
   'node-objects': ObjectFacts;
+  'node-queue': unknown;
   'node-tree': readonly PartFacts[];
   kill: { readonly killed: number; readonly unknown: readonly string[]; readonly left: readonly string[] };
   drain: { readonly jobs: number; readonly ms: number };

@@ -125,6 +125,7 @@ const askable: Readonly<Record<OperationName, string>> = {
   'node-failures': '....ob',
   'node-actors': '....ob',
   'node-objects': '....ob',
+  'node-queue': '....ob',
   'node-tree': '....ob',
   kill: '....o.',
   drain: '....o.',

@@ -126,6 +126,7 @@ const flags = {
       portAddress,
     ),
     'show-job-data': toggle('observers see the arguments and last log lines of failed jobs (default: only errors)'),
+    temporary: toggle(''), // For Cluster.local.
     json: toggle("prints JSON lines: the node's history on standard output, and the log on standard error"),
     'json-fd': option('N', 'writes both to this open file descriptor instead, apart from what jobs print', descriptor),
     'log-level': option('LEVEL', 'silent, error, warn, info or debug', choice(logLevels), 'info'),
@@ -177,6 +178,7 @@ function nodeOptions(values: Values): NodeOptions {
     inline: values.inline,
     polling: !values['no-polling'],
     showJobData: values['show-job-data'],
+    ...(values.temporary && { isTemporary: true }),
     plaintext: values.plaintext,
     constants: Object.fromEntries(values.set),
     ...defined({ advertise, peers, snapshots, tls, runnerTls: runnerCertificate(values) }),

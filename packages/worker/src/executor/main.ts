@@ -20,6 +20,8 @@ try {
   if (existsSync(scratch)) throw error;
   process.exit(1);
 }
+// For the files that the address of a database names. A jobs module may have another copy of Muster.
+Object.defineProperty(globalThis, Symbol.for('muster.project'), { value: project });
 const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
 const { serve } = await import('./serve.ts');

@@ -51,6 +51,13 @@ const maxNameBytes = 128;
 export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap<string, LoadedJob> {
   const table = new Map<string, LoadedJob>();
   const exports = exportsOf(namespace);
+  for (const former of exports.flatMap(([name, one]) => (isQueue(one) && one[formerMark]?.(name)) || [])) {
+    if (exports.some(([name]) => name === former[0]))
+      throw badOptions(
+        `"${former[0]}" is in renamedFrom of a queue, so nothing else in the module can have that name.`,
+      );
+    exports.push(former);
+  }
   for (const [name, exported] of exports) {
     if (!isQueue(exported)) continue;
     const [first] = exports.find(([, other]) => other === exported) ?? [];
@@ -73,9 +80,14 @@ export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap
 
 /** A registered symbol, since queues are of a package that nodes do not load. */
 const queueMark: unique symbol = Symbol.for('muster.queue');
+/** Gives the queues from which one takes over, with their names. */
+const formerMark: unique symbol = Symbol.for('muster.queue.former');
 
 /** A queue learns its name and the jobs that it may run. */
-function isQueue(value: unknown): value is { [queueMark](name: string, jobs: readonly string[]): void } {
+function isQueue(value: unknown): value is {
+  [queueMark](name: string, jobs: readonly string[]): void;
+  [formerMark]?(name: string): [string, unknown][] | undefined;
+} {
   return isActor(value) && queueMark in value;
 }
 

@@ -97,6 +97,7 @@ const names = [
     'log',
     'savesAtClose',
     'hasService',
+    'isTemporary',
     'seams',
   ] as const),
 ];

@@ -105,6 +105,8 @@ export interface NodeOptions {
   readonly savesAtClose?: boolean;
   /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
   readonly hasService?: boolean;
+  /** Its data directory is removed when it ends. @internal */
+  readonly isTemporary?: boolean;
   /** For tests and simulation. */
   readonly seams?: {
     readonly clock?: Clock;

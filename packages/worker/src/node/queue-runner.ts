@@ -2,24 +2,36 @@
 import { messageOf, within } from '@muster/base';
 import { ownFile } from '@muster/base/files';
 import { expectPassed, withPipeTexts } from '@muster/base/os';
-import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
-import { checkTls, ClusterError, shownJobs, workHandler } from '@muster/rexi';
+import type {
+  Clock,
+  Constants,
+  FromRunner,
+  NodeFacts,
+  QueueQuestion,
+  QueueTrouble,
+  RunnerSetup,
+  ToRunner,
+} from '@muster/rexi';
+import { checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { wakes } from '../contract/actor-rules.ts';
+import type { ActorLogs } from '../actor/journal/actor-logs.ts';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import type { Spawned } from '../supervisor/respawner.ts';
 import { Respawner } from '../supervisor/respawner.ts';
 import { secretBytes } from './check-options.ts';
+import { FormerQueues } from './former-queues.ts';
 import { QueueGate } from './jobs/queue-gate.ts';
 import type { NodeOptions } from './options.ts';
 
 type Table = ReadonlyMap<string, JobEntry>;
+type Seen = Extract<FromRunner, { is: 'seen' }>;
 
 interface Around {
   readonly clock: Clock;
@@ -42,6 +54,9 @@ const drainShare = 2 / 3;
 const reportMs = 1_500;
 /** Shorter trouble is usual while nodes start. */
 const quietMs = 5_000;
+/** Other things are more urgent than former queues when a node starts. */
+const searchMs = 2_000;
+const lookMs = 4_000;
 const maxErrorOutput = 2_000;
 /** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
 const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
@@ -58,6 +73,14 @@ const doubleWords = {
   over: 'only one of two queues of a name is in sight',
   warning: 'A queue exists twice. Delete no data directory: the log says how to keep the jobs of both.',
 } as const;
+const inboxWords = {
+  level: 'error',
+  begun: 'a queue cannot read its inbox',
+  over: 'a queue reads its inbox again',
+  warning: 'A queue cannot read its inbox; see the log.',
+} as const;
+const temporaryWarning =
+  "The queue is temporary, so its jobs are lost when this program ends. Set dataDir or logs to keep them (muster dev: --data). In tests, say logs: { kind: 'memory' }.";
 
 /** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
 export class QueueRunner {
@@ -69,6 +92,12 @@ export class QueueRunner {
   #tls: RunnerSetup['tls'];
   #queues: readonly string[] = [];
   #jobs: readonly string[] = [];
+  #messages: readonly string[] = [];
+  #table: Table = new Map();
+  #former: FormerQueues | undefined;
+  /** The questions of observers that the runner has, by serial. */
+  readonly #looks: Map<number, (answer: Seen) => void> = new Map();
+  #serial = 0;
   /** Why no runner works, and since when. */
   #down: { readonly why: string; readonly since: number } | undefined;
   #troubles: readonly QueueTrouble[] = [];
@@ -107,6 +136,29 @@ export class QueueRunner {
     return [...new Set(lasting.map((trouble) => wordsFor(trouble).warning))];
   }
 
+  get facts(): Pick<NodeFacts, 'queues' | 'formerQueues'> {
+    const [queues, formerQueues] = [this.#queues, this.#former?.names ?? []];
+    return { ...(queues.length > 0 && { queues }), ...(formerQueues.length > 0 && { formerQueues }) };
+  }
+
+  /** Observers cannot send messages to a queue, so the runner asks for them. @throws ClusterError `unavailable` */
+  async look(question: QueueQuestion): Promise<unknown> {
+    const [child, serial] = [this.#respawner.current?.child, (this.#serial += 1)];
+    if (child === undefined || !this.#queues.includes(question.queue))
+      throw new ClusterError('unavailable', `This node does not work off a queue "${question.queue}".`);
+    const answer = new Promise<Seen>((seen) => this.#looks.set(serial, seen));
+    send(child, { do: 'look', serial, question });
+    const { value, error } = (await within(answer, { ms: lookMs, clock: this.#around.clock })) ?? {};
+    this.#looks.delete(serial);
+    if (value === undefined) throw new ClusterError('unavailable', error ?? 'The queue does not answer.');
+    return value;
+  }
+
+  /** Only a node with peers can have had queues. */
+  useLogs(logs: ActorLogs): void {
+    if (this.#options.peers !== undefined) this.#former = new FormerQueues(logs, this.#around.log);
+  }
+
   /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
   async check(table: Table): Promise<void> {
     const [queue] = queuesIn(table);
@@ -118,6 +170,12 @@ export class QueueRunner {
       throw new ClusterError('bad_options', text, { detail: 'peers' });
     }
     this.#tls = await certificateOf(this.#options, queue);
+    const { dataDir, logs, isTemporary = false } = this.#options;
+    const mark = join(dataDir, temporaryMark);
+    // Whoever has chosen memory needs no warning.
+    if (logs === undefined ? isTemporary : logs.kind === 'memory')
+      await writeFile(mark, logs ? '' : temporaryWarning, { mode: 0o600 });
+    else await rm(mark, { force: true });
   }
 
   /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
@@ -180,10 +238,30 @@ export class QueueRunner {
   #serve(table: Table): void {
     if (this.#options.seams?.executors !== undefined) return;
     this.#queues = queuesIn(table);
+    this.#table = table;
+    this.#messages = [...table.keys()].filter((name) => isOfQueue(name, table));
+    if (this.#former !== undefined) this.#searchAfter(searchMs, this.#former);
     if (this.#queues.length === 0 && !this.#wakes && this.#respawner.current === undefined) return;
     this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
     if (this.#respawner.current === undefined) this.#respawner.start();
-    else send(this.#respawner.current.child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
+    else
+      send(this.#respawner.current.child, {
+        do: 'serve',
+        queues: this.#queues,
+        jobs: this.#jobs,
+        messages: this.#messages,
+      });
+  }
+
+  #searchAfter(ms: number, former: FormerQueues): void {
+    this.#around.clock.after(ms, () => {
+      if (this.#isLeaving) return;
+      former.search(new Set(Array.from(this.#table.values(), ({ actor }) => actor?.kind)), this.#queues).then(
+        // A runner knows whether other nodes have them.
+        () => this.#respawner.current === undefined && former.tell([]),
+        () => this.#searchAfter(soundMs, former),
+      );
+    });
   }
 
   #spawn(): RunnerProcess {
@@ -201,7 +279,7 @@ export class QueueRunner {
         constants: this.#around.constants,
       },
     });
-    send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
+    send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs, messages: this.#messages });
     Promise.resolve(peers).then(
       (known) => send(child, { do: 'peers', peers: known === 'none' ? [] : known }),
       (error: unknown) => this.#around.log.write('error', 'the peers are not known', { why: String(error) }),
@@ -224,9 +302,10 @@ export class QueueRunner {
       child.on('message', (message: FromRunner) => {
         this.#respawner.heard();
         if (message.is === 'finished') done();
+        else if (message.is === 'seen') this.#looks.get(message.serial)?.(message);
         else if (message.is === 'permitted') this.gate.permit(message);
         // Under `node --watch`, Node sends messages of its own.
-        else if (message.is === 'alive') this.#heard(message.troubles);
+        else if (message.is === 'alive') this.#heard(message);
       });
     });
     return { child, ended: exited, finished: Promise.race([finished, exited]) };
@@ -244,7 +323,9 @@ export class QueueRunner {
     log.write('warn', 'the runner of the queues has ended, and starts again', { why });
   }
 
-  #heard(troubles: readonly QueueTrouble[]): void {
+  #heard({ troubles, known, renamed }: Extract<FromRunner, { is: 'alive' }>): void {
+    if (known !== undefined) this.#former?.tell(known);
+    if (!this.#isLeaving) this.#former?.note(new Map(renamed));
     const { log } = this.#around;
     this.#down = undefined;
     this.#troubles = troubles;
@@ -269,7 +350,8 @@ export class QueueRunner {
   }
 }
 
-function wordsFor({ isDouble }: QueueTrouble): typeof doubleWords | typeof awayWords {
+function wordsFor({ isDouble, isInbox }: QueueTrouble): typeof doubleWords | typeof awayWords | typeof inboxWords {
+  if (isInbox === true) return inboxWords;
   return isDouble === true ? doubleWords : awayWords;
 }
 

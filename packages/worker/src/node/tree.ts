@@ -369,6 +369,7 @@ export class NodeTree {
     const holdings = await holdingsFile(this.#options.dataDir);
     const logs = this.#actorLogs();
     const snapshots = await this.#openSnapshots(logs);
+    this.#runner.useLogs(logs);
     const descriptors = new Descriptors(this.#clock);
     const { executors, objects, constants } = this;
     const agent = new code.Agent({
@@ -470,6 +471,7 @@ export class NodeTree {
     const log = this.#log;
     return {
       log,
+      queues: this.#runner,
       tree: () => this.which(),
       drain: (ms) => void this.drain(ms),
       reload: () => this.#reloadAll(),

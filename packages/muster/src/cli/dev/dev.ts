@@ -7,6 +7,7 @@ import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
+import { isOfQueue } from '@muster/rexi';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
@@ -111,7 +112,11 @@ async function develop(
       try {
         await within(nodes.load(), { signal: terminal.end });
         if (terminal.end.aborted) return;
-        terminal.out(isFirst ? await started() : `Loaded again: ${nodes.jobs.join(', ')}\n`);
+        terminal.out(
+          isFirst
+            ? await started()
+            : `Loaded again: ${nodes.jobs.filter((job) => !isOfQueue(job, new Set(nodes.jobs))).join(', ')}\n`,
+        );
       } catch (error) {
         if (error instanceof ClusterError && error.code === 'bad_options') throw error;
         const what = isFirst ? 'The nodes start when it is mended.' : 'The nodes keep the previous jobs.';

@@ -147,7 +147,12 @@ export class LocalNodes {
     };
     try {
       const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note, showJobData: true };
-      const stores = { snapshots, savesAtClose: data !== undefined, ...(logs && { logs }) };
+      const stores = {
+        snapshots,
+        savesAtClose: data !== undefined,
+        isTemporary: data === undefined,
+        ...(logs && { logs }),
+      };
       return await startNode({ ...own, ...settingsOf(this.#options), ...stores, jobs, secret });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.detail !== 'listen') throw error;

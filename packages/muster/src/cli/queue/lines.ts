@@ -20,9 +20,15 @@ export function queueLines(queues: readonly NamedStats[]): string[] {
   );
 }
 
-function noteOf({ isPaused, unserved }: QueueStats): string {
-  if (isPaused) return 'paused';
-  return unserved.length === 0 ? '' : `no node takes ${unserved.join(', ')}`;
+function noteOf({ isPaused, unserved, inboxError, isTemporary, renamedTo }: QueueStats): string {
+  const notes = [
+    isPaused && 'paused',
+    renamedTo && `renamed to ${renamedTo}`,
+    !isPaused && !renamedTo && unserved.length > 0 && `no node takes ${unserved.join(', ')}`,
+    isTemporary && 'temporary',
+    inboxError && `its inbox cannot be read: ${inboxError}`,
+  ];
+  return notes.filter(Boolean).join('; ');
 }
 
 /** One queue with its nodes and schedules. */

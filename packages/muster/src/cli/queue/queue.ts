@@ -4,6 +4,7 @@ import { many, printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import type { JobSummary } from '@muster/queue';
 import { queuesAt, type Queue } from '@muster/queue/client';
+import { aboutFormerQueue } from '@muster/rexi';
 import { command, jsonArguments, jsonFlag, milliseconds, printSaid, type Said, type Terminal } from '../command.ts';
 import { clusterOf, serviceFlags } from '../looking.ts';
 import { jobLines, listLines, plain, queueLines, states, statsLines, type NamedStats } from './lines.ts';
@@ -11,10 +12,10 @@ import { Verbs, type Verb } from '../verbs.ts';
 
 const flags = {
   ...group('Jobs', {
-    state: option('STATE', `for list: ${states.join(', ')}`, choice(states)),
+    state: option('STATE', `for list and remove-all: ${states.join(', ')}`, choice(states)),
     limit: option('N', 'for list: the most jobs', whole(1, 10_000_000), 50),
-    job: option('JOB', 'for list and retry-all: only jobs of this name'),
-    key: option('KEY', 'for list and retry-all: only jobs with this key; for add: the key of the job'),
+    job: option('JOB', 'for list, retry-all and remove-all: only jobs of this name'),
+    key: option('KEY', 'for the same: only jobs with this key; for add: the key of the job'),
     delay: option('MS', 'for add: milliseconds before the job may start', whole(0)),
   }),
   timeout: option('MS', 'milliseconds for which it tries to reach a queue', milliseconds(1), 15_000),
@@ -96,6 +97,35 @@ const verbs = new Verbs<Action>('muster queue NAME', {
       return [{ removed: id }, ['The job is removed.']];
     },
   },
+  'remove-all': {
+    says: 'removes all jobs of the state that --state names',
+    flags: ['state', 'job', 'key'],
+    async run(queue, _, { state, job, key }) {
+      if (state === undefined || state === 'running')
+        throw badUsage('remove-all needs --state, with any state but running.');
+      const removed = await queue.removeAll({ state, job, key });
+      return [{ removed }, [`Removed ${many(removed, 'job')}.`]];
+    },
+  },
+  'run-now': {
+    words: 'ID',
+    says: 'ends the delay of a job',
+    async run(queue, [id = '']) {
+      if (!(await queue.runNow(id))) await refuse(queue, id, 'it has no delay to end');
+      return [{ due: id }, ['The job is due now.']];
+    },
+  },
+  unschedule: {
+    words: 'SCHEDULE',
+    says: 'removes a schedule that a service has created',
+    async run(queue, [name = '']) {
+      const { schedules } = await queue.stats();
+      if (!schedules.some((one) => one.name === name))
+        throw badUsage(`The queue has no schedule ${JSON.stringify(name)}.`);
+      await queue.unschedule(name);
+      return [{ removed: name }, ['The schedule is removed.']];
+    },
+  },
   pause: {
     says: 'starts no job until resume',
     async run(queue) {
@@ -132,7 +162,9 @@ export const queue = command({
     const names = queuesAt(cluster.nodes());
     const open = (one: string): Handle => cluster.queue(one, { timeout: args.timeout });
     try {
-      if (name === undefined) return print(terminal, args, await ofAll(names.map(open), problems), problems);
+      const former = (await formerQueues(cluster)).filter((one) => !names.includes(one));
+      if (name === undefined) return print(terminal, args, await ofAll(names.map(open), former, problems), problems);
+      if (former.includes(name)) throw badUsage(aboutFormerQueue(name));
       if (!names.includes(name) && problems.length === 0)
         throw badUsage(`These nodes have no queue ${JSON.stringify(name)}; they have ${names.join(', ') || 'none'}.`);
       return print(terminal, args, await action.run(open(name), words, args), []);
@@ -150,6 +182,12 @@ async function untilHeard(cluster: Cluster, terminal: Terminal): Promise<void> {
   for (let left = 150; left > 0 && isEarly(); left -= 1) await terminal.pause(20);
 }
 
+async function formerQueues(cluster: Cluster): Promise<string[]> {
+  const up = cluster.nodes().filter(({ state }) => state === 'up');
+  const all = await Promise.all(up.map(({ name }) => cluster.request(name, 'stats').catch(() => ({}))));
+  return [...new Set((all as { formerQueues?: string[] }[]).flatMap((one) => one.formerQueues ?? []))];
+}
+
 function print(terminal: Terminal, args: Arguments, said: Said, problems: readonly string[]): number {
   printSaid(terminal, args, said);
   for (const problem of problems) terminal.err(`muster queue: ${printable(problem)}\n`);
@@ -157,13 +195,16 @@ function print(terminal: Terminal, args: Arguments, said: Said, problems: readon
 }
 
 /** A queue that does not answer joins the problems, and the others are shown. */
-async function ofAll(handles: readonly Handle[], problems: string[]): Promise<Said> {
+async function ofAll(handles: readonly Handle[], former: readonly string[], problems: string[]): Promise<Said> {
   const failed = (error: unknown): undefined => void problems.push((error as Error).message);
   const queues = (await Promise.all(handles.map(async (one) => statsOf(one).catch(failed)))).flatMap(
     (one) => one ?? [],
   );
   const none = 'These nodes have no queue. A jobs module declares one with: export const NAME = queue().';
-  return [{ queues, failures: problems }, handles.length === 0 ? [none] : queueLines(queues)];
+  return [
+    { queues, former, failures: problems },
+    [...(handles.length === 0 ? [none] : queueLines(queues)), ...former.map(aboutFormerQueue).map(printable)],
+  ];
 }
 
 async function ofOne(handle: Handle): Promise<Said> {

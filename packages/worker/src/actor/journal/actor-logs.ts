@@ -99,10 +99,14 @@ export class ActorLogs {
     return store.open(actor);
   }
 
+  /** Whether the store is shared, and no actor of this node has used it. */
+  async isNew(): Promise<boolean> {
+    return this.isShared && this.#memory !== undefined && (await this.#memory.read()) === undefined;
+  }
+
   /** The log for reading, unless no durable actor has used this node. Then its store is left alone. @throws like `of` */
   async ifUsed(actor: string): Promise<Log | undefined> {
-    const isNew = this.isShared && this.#memory !== undefined && (await this.#memory.read()) === undefined;
-    return isNew || this.isUnused ? undefined : (await this.#open()).open(actor);
+    return (await this.isNew()) || this.isUnused ? undefined : (await this.#open()).open(actor);
   }
 
   /** @throws like `of` */

@@ -1,6 +1,6 @@
 import type { Clock, NodeEvent, NodeEvents } from '@muster/rexi';
 import { verdictOf } from '@muster/rexi';
-import type { Job } from '../jobs/job.ts';
+import { isShown, type Job } from '../jobs/job.ts';
 import type { Session } from '../sessions.ts';
 import { ShortJobs } from './short-jobs.ts';
 
@@ -58,7 +58,7 @@ export class History {
 
   /** The job was given to its executor. */
   started(job: Job): void {
-    if (!this.isOn || this.#shortJobs.has(this.#clock.now())) return;
+    if (!this.isOn || !isShown(job) || this.#shortJobs.has(this.#clock.now())) return;
     this.#add({ is: 'start', ...aboutOf(job) });
   }
 
@@ -68,13 +68,13 @@ export class History {
     const ms = this.#clock.now() - job.parkedSince;
     job.parkedSince = undefined;
     job.parkedMs += ms;
-    if (!this.isOn || ms < minParkedMs || this.#shortJobs.isDense) return;
+    if (!this.isOn || !isShown(job) || ms < minParkedMs || this.#shortJobs.isDense) return;
     this.#add({ is: 'parked', ...aboutOf(job), ms: Math.round(ms) });
   }
 
   /** Nothing of the job is left. */
   ended(job: Job): void {
-    if (!this.isOn || (job.isOwn && job.began === undefined)) return;
+    if (!this.isOn || !isShown(job) || (job.isOwn && job.began === undefined)) return;
     const now = this.#clock.now();
     const { began, dyingSince, failures: failed, story } = job;
     const [outcome, endedBy] = [job.outcome ?? story?.item?.code, job.endedBy ?? story?.item?.cause];

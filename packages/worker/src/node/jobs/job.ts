@@ -258,3 +258,8 @@ export function taskAt(job: Job, now: number): Task {
 export function traced({ trace }: Task): Partial<Pick<Task, 'trace'>> {
   return trace === undefined ? {} : { trace };
 }
+
+/** Messages to Muster's own actors, such as a runner's wait for work, are no jobs to an operator. */
+export function isShown({ entry }: Job): boolean {
+  return entry.actor?.rules.isOwn !== true;
+}

@@ -1,7 +1,8 @@
 /** The reports for operators and observers. They change nothing, and every list has a maximum length. */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
-import { firstVersion, formatsWritten, mostListed, ownBuild, workHandler } from '@muster/rexi';
-import type { Job } from '../jobs/job.ts';
+import { firstVersion, formatsWritten, mostListed, ownBuild, shownName } from '@muster/rexi';
+import type { JobEntry } from '../../contract/executor.ts';
+import { isShown, type Job } from '../jobs/job.ts';
 import { traceIdOf } from '../history/history.ts';
 import { aText, fieldsOf, oneOf, whole } from './question.ts';
 import type { FieldType } from './question.ts';
@@ -62,12 +63,15 @@ export function nodeFacts({
     lanes: lanes.load,
     objects: { ...objects.table.stats() },
     holds: executors.holds ?? noHolds,
+    uses: [...new Set([...executors.jobs.values()].flatMap(featureOf))],
+    ...shell.queues?.facts,
   };
 }
 
-/** A queue's runner always waits for work, which is no job to an operator. */
-function isShown({ isOwn, entry }: Job): boolean {
-  return !(isOwn && entry.name.endsWith(`.${workHandler}`));
+function featureOf({ name, actor, stream }: JobEntry): string | [] {
+  if (actor === undefined) return stream && shownName(name) === name ? 'streams' : [];
+  if (actor.rules.isOwn !== true) return 'actors';
+  return actor.kind === 'catalog' ? 'pipelines' : actor.kind === 'runs' ? 'runs' : [];
 }
 
 function versionsOf(peers: readonly Peer[]): Record<string, number> {

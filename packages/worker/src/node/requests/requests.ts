@@ -57,6 +57,8 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   'node-failures': (node, _peer, read) => failureGroups(node, read()),
   'node-actors': (node, _peer, read) => actorFacts(node, read()),
   'node-objects': (node, _peer, read) => objectFacts(node, read()),
+  'node-queue': ({ shell }, _peer, read) =>
+    shell.queues?.look({ queue: '', ...fieldsOf(read(), { queue: aText, id: aText, state: aText }) }),
   'node-tree': partFacts,
   kill: (node, peer, read) => kill(node, peer, read()),
   drain: (node, peer, read) => drain(node, peer, read()),
@@ -69,7 +71,8 @@ function circuit({ sessions }: RequestedNode, { incarnation }: Peer, read: () =>
   for (const session of sessions.all) if (session.incarnation === incarnation) session.avoids = open;
 }
 
-function stats({ agent, lanes, executors, objects, sessions }: RequestedNode, { incarnation }: Peer): unknown {
+function stats({ agent, lanes, executors, objects, sessions, shell }: RequestedNode, { incarnation }: Peer): unknown {
+  const { formerQueues } = shell.queues?.facts ?? {};
   const session = sessions.open(incarnation);
   const { all, streams, table } = agent.jobs;
   return {
@@ -81,6 +84,7 @@ function stats({ agent, lanes, executors, objects, sessions }: RequestedNode, { 
     lanes: lanes.load,
     objects: { ...objects.table.stats(), own: session === undefined ? 0 : objects.countOf(session) },
     holds: executors.holds ?? noHolds,
+    ...(formerQueues && { formerQueues }),
   };
 }
 

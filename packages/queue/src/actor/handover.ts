@@ -1,0 +1,77 @@
+import type { Clock } from '@muster/base';
+import { messageBytes, type GiveAnswer, type GiveQuestion, type WorkMessage } from '../protocol.ts';
+import { isTimed, valueOf, type Job } from '../state/job.ts';
+import type { InboxJob, QueueOwner } from '../state/queue-owner.ts';
+import type { Table } from '../state/table.ts';
+import { packValue } from '../values.ts';
+import type { LargeValues } from './large-values.ts';
+
+const maxJobs = 500;
+/** A node that still works off the old name asks for jobs more often than this. */
+const quietMs = 3_000;
+/** Longer than a runner takes to deliver jobs. */
+const turnMs = 30_000;
+
+/** Gives the jobs of a renamed queue to one runner at a time, and removes them when the new queue has them. */
+export class Handover {
+  readonly #table: Table;
+  readonly #owner: QueueOwner;
+  readonly #values: LargeValues;
+  readonly #clock: Clock;
+  #workedAt: number;
+  #turn: { readonly runner: string; readonly until: number } | undefined;
+
+  constructor(table: Table, owner: QueueOwner, values: LargeValues, clock: Clock) {
+    this.#table = table;
+    this.#owner = owner;
+    this.#values = values;
+    this.#clock = clock;
+    this.#workedAt = clock.now();
+  }
+
+  /** No job starts here while the new queue may have it too. */
+  admit(message: WorkMessage): WorkMessage {
+    if (message.jobs.length > 0) this.#workedAt = this.#clock.now();
+    return this.#turn === undefined ? message : { ...message, jobs: [] };
+  }
+
+  async give({ runner, taken }: GiveQuestion): Promise<GiveAnswer> {
+    for (const id of taken) for (const op of ['cancel', 'remove'] as const) this.#owner.ask({ op, id });
+    const [{ open, failed, specs, running, isPaused }, now] = [this.#table, this.#clock.now()];
+    const isEmpty = open.size + failed.size + specs.size === 0;
+    if (this.#turn?.runner === runner || now >= (this.#turn?.until ?? 0)) this.#turn = undefined;
+    if (isEmpty || isPaused || running > 0 || this.#turn !== undefined || now - this.#workedAt < quietMs)
+      return { jobs: [], isEmpty };
+    this.#turn = { runner, until: now + turnMs };
+    const jobs: InboxJob[] = [];
+    let bytes = 0;
+    for (const job of (open.size > 0 ? open : failed).values()) {
+      const moved = await this.#moved(job);
+      if (moved === undefined || jobs.push(moved) >= maxJobs || (bytes += moved.args.length) >= messageBytes) break;
+    }
+    return { jobs, schedules: [...specs].slice(0, maxJobs), isEmpty };
+  }
+
+  /** Undefined: the store of its arguments is away. */
+  async #moved(job: Job): Promise<InboxJob | undefined> {
+    const { id, name, key, priority, retrying, unique, runAt, life } = job;
+    const args = await this.#values.read(valueOf(job.args));
+    if ('refused' in args)
+      return args.refused === 'lost'
+        ? { id, job: name, key, args: packValue(undefined, 'args'), problem: 'The store has lost its arguments.' }
+        : undefined;
+    const problem = life?.finished && ((life.error ?? life.attempts.at(-1)?.error)?.message ?? '');
+    const at = isTimed(job) ? runAt : undefined;
+    return {
+      id,
+      job: name,
+      args,
+      key,
+      priority,
+      retrying,
+      at,
+      problem,
+      ...(unique !== undefined && { unique: { name: unique, second: 'after' } }),
+    };
+  }
+}
