@@ -87,7 +87,7 @@ async function withCopies(rounds) {
     await startCopies('Graphile Worker', graphile, { url: plain }, server.pid),
     await startCopies('Graphile Worker, batching', graphile, { url: batching, isBatching: true }, server.pid),
   ];
-  const order = { load: 'add-and-work', count: 2_000 };
+  const order = { load: 'add-and-work', count: 1_000 };
   const wanted = [
     { name, ...rate },
     { name: `${name}/cpu`, ...cpu },
