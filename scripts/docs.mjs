@@ -1,7 +1,11 @@
 // Writes docs/reference from the code: `node scripts/docs.mjs`. With `--check` it only checks that the pages are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { codes, defaults } from '../packages/rexi/dist/index.js';
+import { runInNewContext } from 'node:vm';
+import { batchCodes } from '../packages/batch/dist/index.js';
+import { engineCodes } from '../packages/engine/dist/index.js';
+import { logCodes } from '../packages/log/dist/index.js';
+import { codes, defaults, largeLimits, valueLimits } from '../packages/rexi/dist/index.js';
 import { catalogue, durationBounds, sources } from '../packages/metrics/dist/index.js';
 import { queueCodes } from '../packages/queue/dist/errors.js';
 import { storeCodes } from '../packages/store/dist/index.js';
@@ -37,7 +41,7 @@ const advice = {
   job_failed: 'See `cause`.',
   invalid_args: 'The message has the path of the wrong argument.',
   unknown_job: 'Check the name, or reload the node.',
-  not_serializable: 'The message has the path of the value. See [What can travel](values.md).',
+  not_serializable: 'The message has the path of the value. See [Values](values.md).',
   killed: '`detail` says who it was, the message why.',
   cancelled: 'Nothing.',
   deadline: 'Raise `timeout`, or use `partial`.',
@@ -87,7 +91,7 @@ Generated from the code by \`node scripts/docs.mjs\`.
 | \`cause\` | the original error |
 
 A \`JobError\` (\`job_failed\`) has the error that the job threw as its \`cause\`. A \`ScatterError\` (\`incomplete\`) has the failed \`parts\`, and is retryable if all
-their errors are.
+their errors are. A \`QuorumError\` also has the \`replies\` of the replicas. All three extend \`ClusterError\`, which event streams throw too.
 
 ${table(['code', 'meaning', 'what to do', 'retryable'], cluster)}
 
@@ -100,49 +104,121 @@ ${explained(storeCodes)}
 \`id\` is the job that it is about. Wrong options and values are a \`ClusterError\`, as in a call.
 
 ${explained(queueCodes)}
+
+## EngineError
+
+[Workflows](../guides/run-in-steps.md) and their documents throw these.
+
+${explained(engineCodes)}
+
+## BatchError
+
+[Pipelines](../guides/build-a-pipeline.md) throw these.
+
+${explained(batchCodes)}
+
+## LogError
+
+${explained(logCodes)}
+
+## Errors in tests
+
+A \`ChaosError\` says that a chaos test could not run, or found a violation. \`expectSameResult\` throws a \`DifferentResultError\`. Neither has a code.
 `;
 }
 
-function options() {
-  const said = comments('packages/rexi/src/constants.ts');
-  const rows = Object.entries(defaults).map(([name, value]) => [
-    `\`${name}\``,
-    value.toLocaleString('en'),
-    said.get(name) ?? '',
-  ]);
-  return `# Constants and options
+const number = (value) => value.toLocaleString('en');
 
-Generated from the code by \`node scripts/docs.mjs\`.
+/** Limits that no package exports: what each bounds, its file, and the name of its constant. */
+const fixedLimits = [
+  ['Bytes in the name of a job', 'worker/src/job/load.ts', 'maxNameBytes'],
+  ['Bytes in the id or key of a background job', 'queue/src/job-options.ts', 'maxNameBytes'],
+  ['Bytes in the arguments or result of a background job', 'queue/src/protocol.ts', 'maxValueBytes'],
+  ['Bytes of values that a queue keeps for completed jobs, and again for failed jobs', 'queue/src/state/core.ts', 'maxKeptBytes'],
+  ["Jobs in one page of a queue's list", 'queue/src/state/views.ts', 'maxPage'],
+  ['Log lines that a workflow keeps', 'engine/src/run/lines.ts', 'mostLines'],
+  ['Levels of a document that are read or written at once', 'engine/src/document/new-node.ts', 'mostLevels'],
+  ['Bytes in the name of a log', 'log/src/backend/check.ts', 'maxNameBytes'],
+];
+
+function constantIn(file, name) {
+  const source = readFileSync(`${root}packages/${file}`, 'utf8');
+  const product = new RegExp(`const ${name}(?:: number)? = ([\\d_ *]+);`).exec(source)?.[1];
+  return runInNewContext(product ?? fail(`packages/${file} has no constant ${name}; correct scripts/docs.mjs.`));
+}
+
+function limits() {
+  const units = { bytes: 'Bytes', items: 'Items (fields and elements)', depth: 'Levels', keyBytes: 'Bytes in a key' };
+  const ofValues = Object.entries(units).map(([key, unit]) => [unit, number(largeLimits[key]), number(valueLimits[key])]);
+  const fixed = fixedLimits.map(([what, file, name]) => [what, number(constantIn(file, name))]);
+  const said = comments('packages/rexi/src/constants.ts');
+  const constants = Object.entries(defaults).map(([name, value]) => [`\`${name}\``, number(value), said.get(name) ?? '']);
+  return `# Limits
+
+Generated from the code by \`node scripts/docs.mjs\`. You set the memory and CPU limits of jobs [yourself](../guides/isolation.md#limits).
+
+## Values
+
+${table(['maximum', 'arguments, results, objects on nodes', 'rows, parts, other messages'], ofValues)}
+
+A part may have one level less. After 64 different sets of keys in a value, an object with another set counts as 9 items, plus 2 for each field.
+If a long list of such objects is rejected, yield them as rows, or give them all the same keys.
+
+## Names, queues and workflows
+
+${table(['what', 'maximum'], fixed)}
 
 ## Constants
 
-Times are milliseconds, sizes bytes. Set them with \`connect({ constants: { lease: 2000 } })\` in a service and \`--set lease=2000\` on a node. For the lease, the
+Times are in milliseconds, and sizes in bytes. Change them with \`connect({ constants: { lease: 2000 } })\` in a service and \`--set lease=2000\` on a node. For the lease, the
 node's value counts.
 
-${table(['name', 'default', 'meaning'], rows)}
-
-## muster-worker
-
-\`\`\`
-${usage()}
-\`\`\`
-
-## muster
-
-\`\`\`
-${[musterUsage(), ...commandParagraphs()].join('\n\n')}
-\`\`\`
+${table(['name', 'default', 'meaning'], constants)}
 `;
 }
 
-/** A group of flags that commands share stands only with the first of them. */
-function* commandParagraphs() {
-  const firsts = new Map();
-  for (const [name, command] of Object.entries(commands))
-    for (const text of command.help(name).split('\n\n')) {
-      yield firsts.has(text) ? `${text.split('\n')[0]} as for muster ${firsts.get(text)}` : text;
-      if (!firsts.has(text)) firsts.set(text, name);
-    }
+const fenced = (text) => `\`\`\`\n${text.trimEnd()}\n\`\`\``;
+/** A flag in a help text, with all lines of its description. */
+const flagEntry = /^ {2}--.*\n(?: {3,}\S.*\n)*/gm;
+const emptyGroup = /^\S.*:\n(?:\n|(?![^]))/gm;
+
+function cli() {
+  const helps = Object.entries(commands).map(([name, command]) => ({ name, text: `${command.help(name)}\n` }));
+  const takersOf = (flag) => helps.filter(({ text }) => text.includes(flag)).map(({ name }) => `\`${name}\``);
+  const flags = new Set(helps.flatMap(({ text }) => text.match(flagEntry) ?? []));
+  const shared = [...flags].filter((flag) => takersOf(flag).length > 2);
+  const groups = new Map();
+  for (const flag of shared) {
+    const takers = takersOf(flag);
+    const title = takers.length === helps.length ? 'all commands' : takers.join(', ');
+    groups.set(title, (groups.get(title) ?? '') + flag);
+  }
+  const sections = helps.map(({ name, text }) => {
+    const own = text.replaceAll(flagEntry, (flag) => (shared.includes(flag) ? '' : flag)).replaceAll(emptyGroup, '');
+    return `### ${name}\n\n${fenced(own)}`;
+  });
+  // The sections replace the list of commands.
+  const notes = musterUsage().split('\n\n').filter((paragraph) => !paragraph.includes('\n'));
+  return `# Command line
+
+Generated from the code by \`node scripts/docs.mjs\`.
+
+## muster-worker
+
+${fenced(usage())}
+
+## muster
+
+${notes.join('\n\n')}
+
+The commands also take the [shared flags](#shared-flags).
+
+${sections.join('\n\n')}
+
+## Shared flags
+
+${Array.from(groups, ([title, text]) => `For ${title}:\n\n${fenced(text)}`).join('\n\n')}
+`;
 }
 
 function metrics() {
@@ -169,7 +245,8 @@ ${sections.join('\n\n')}
 
 const pages = {
   'docs/reference/errors.md': errors(),
-  'docs/reference/options.md': options(),
+  'docs/reference/limits.md': limits(),
+  'docs/reference/cli.md': cli(),
   'docs/reference/metrics.md': metrics(),
 };
 const check = process.argv.includes('--check');

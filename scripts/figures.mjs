@@ -1,4 +1,4 @@
-// Runs benchmarks and writes their results into docs/reference/all-figures.md, and the most important ones into README.md and figures.md:
+// Runs benchmarks and writes their results into test/bench/FIGURES.md, and the most important ones into README.md and figures.md:
 // `npm run figures -- store call`, or all without a name. `npm run figures -- store/file` measures only what has this in its name. The pages keep the results of all else.
 // `npm run figures -- --pages` measures nothing, and only writes the pages again.
 import { spawnSync } from 'node:child_process';
@@ -7,7 +7,7 @@ import { cpus, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const path = `${root}docs/reference/all-figures.md`;
+const path = `${root}test/bench/FIGURES.md`;
 const headlines = `${root}docs/reference/figures.md`;
 const readme = `${root}README.md`;
 const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
@@ -16,10 +16,10 @@ const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
 
 const head = `# All figures
 
-\`npm run figures\` measures and writes this page. [Figures](figures.md#how-to-read-them) says how to read it. A ratio of 2 means that Muster is twice as
+\`npm run figures\` measures and writes this page. [Figures](../../docs/reference/figures.md#how-to-read-them) says how to read it. A ratio of 2 means that Muster is twice as
 good, whether more is better or less.
 
-Many results are not for default jobs, but for another [isolation](../guides/isolation.md):
+Many results are not for default jobs, but for another [isolation](../../docs/guides/isolation.md):
 
 - \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, and by \`scatter\` and
   \`gather/fan-out\` without \`processes\` or \`exclusive\`, and in parts of \`metrics\`.
@@ -30,21 +30,21 @@ A rival "from a process behind" or "and processes" hands its work to another pro
 
 `;
 
-/** What most people ask first: the result for jobs with default options, one rival in it, and what readers call that. */
+/** What most people ask first: the result for jobs with default options, a rival that also runs jobs in processes, and what readers call that. */
 const first = [
-  ['One call', 'call/exclusive/p50', 'moleculer TCP', 'Moleculer, no job process'],
+  ['One call', 'call/exclusive/p50', 'moleculer and processes', 'Moleculer with job processes'],
   ['A scatter of 64 jobs over 4 nodes', 'scatter/64/exclusive', 'grpc-js and processes', 'grpc-js with job processes'],
-  ['Rows of 100 bytes from one node', 'rows/100B/1node/by-row', 'grpc-js', 'grpc-js'],
+  ['Rows of 100 bytes from one node', 'rows/100B/1node/by-row', 'an async generator from a process behind and for await', 'a bare WebSocket loop with a job process'],
   [
     'Background jobs from a backlog',
     'queue/exclusive',
     'BullMQ, Redis flushes every write',
     'BullMQ, sandboxed, Redis flushes every write',
   ],
-  ['Killing a busy job', 'executors/kill', 'piscina', 'piscina, a thread'],
 ];
 
 const further = [
+  ['Killing a busy job', 'executors/kill', 'tinypool processes', 'tinypool with processes'],
   [
     'The first 100 scatters after the start, each',
     'scatter/64/exclusive/cold',
@@ -55,8 +55,8 @@ const further = [
   [
     'Rows of 10 KB from one node, read in batches',
     'rows/10KB/1node/by-batch',
-    'ws+msgpackr loop',
-    'a bare WebSocket loop',
+    'the loop from a process behind',
+    'a bare WebSocket loop with a job process',
   ],
   [
     'Objects with ten fields from one node',
@@ -109,12 +109,12 @@ function verdict(ratio) {
 function summary() {
   return `# Figures
 
-The README has [the headline figures](../../README.md#how-fast-it-is): calls, scatters, rows, background jobs and kills. Here are further ones, also for jobs with
-default options:
+The README has [the headline figures](../../README.md#how-fast-it-is): calls, scatters, rows and background jobs. These further figures are also for jobs with
+default options, but some of their rivals have no job processes:
 
 ${tableOf(further)}
 
-[All figures](all-figures.md) have more rivals and other options, with the command, date and machine of each benchmark.
+[All figures](../../test/bench/FIGURES.md) have more rivals and other options, with the command, date and machine of each benchmark.
 
 ## How to read them
 
@@ -122,9 +122,9 @@ ${tableOf(further)}
 - **A ratio is not the quotient of the two medians beside it.** It is the median of the ratios of the single rounds, so that a slow moment of the machine
   hits both sides alike.
 - A job runs in a process of its own, so that it can be killed. Each call pays for that hop, and its cost depends on how fast the machine wakes a process.
-- Short jobs that come together share that cost, since they [wait inside a few processes](../../ARCHITECTURE.md#executors).
+- Short jobs that come together share that cost, since they [wait inside a few processes](../guides/isolation.md#short-jobs).
 - Ending a process is mostly the kernel freeing its memory, as the bare processes show.
-- Jobs have their default priority. Some benchmarks set how many jobs may run at a time.
+- Jobs have their default priority. Some benchmarks set how many jobs may run at a time, and that of kills keeps three spare executors.
 - Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
 `;
 }

@@ -1,4 +1,4 @@
-// One test for each bound in the first table of docs/reference/clean-up.md, with the default constants.
+// One test for each bound in the first table of docs/guarantees/clean-up.md, with the default constants.
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { now } from '@muster/testkit/chaos';
 import type { Proxy } from '@muster/testkit/chaos';
