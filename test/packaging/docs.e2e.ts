@@ -6,7 +6,7 @@ import { commands, usage } from '../../packages/muster/dist/cli/main.js';
 import { holdPort } from '@muster/rigs/held-port';
 import { freePort, lacks, startBroker } from '@muster/rigs/servers';
 import { usage as workerUsage } from '../../packages/worker/dist/bin/options.js';
-import { Lab } from '../harness/lab.ts';
+import { Lab, withoutSpares } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
 import {
   blocksOf,
@@ -34,7 +34,7 @@ const { start, outputOf } = readerIn(lab, printed);
 
 /** Programs that need something from outside, which tests below or in test/long/guides.long.ts give them; and modules that nothing in their page loads. */
 const runApart = [
-  'README.md: service.mjs',
+  'README.md: server.mjs',
   'docs/guides/beyond-one-machine.md: main.ts',
   'docs/guides/dashboard.md: service.ts',
   'docs/guides/http.md: service.ts',
@@ -123,8 +123,17 @@ describe('The program in', () => {
     addresses = nodes.map(({ address }) => address);
   });
 
-  it('README.md prints the sum of two nodes that somebody has started', async () => {
-    expect(await outputOf('README.md', 'service.mjs', ...addresses)).toEqual(['3']);
+  it('README.md serves the primes below 1,000, and exits at SIGTERM', async () => {
+    const port = await freePort();
+    const server = start([printed.path('README.md', 'server.mjs')], { PORT: String(port), NODE_OPTIONS: withoutSpares });
+    await until('the server listens', () => server.output.includes('listening'), 60_000);
+    const rows = await (await fetch(`http://127.0.0.1:${port}`)).text();
+    expect(rows.match(/"n":/g)).toHaveLength(168);
+    server.signal('SIGTERM');
+    expect((await within('the server has exited', 60_000, server.ended)).code, server.errors).toBe(0);
+  });
+
+  it('the README of packages/muster prints the sum of two nodes that somebody has started', async () => {
     expect(await outputOf('packages/muster/README.md', 'main.mjs', ...addresses)).toEqual(['3']);
   });
 
