@@ -134,7 +134,11 @@ const fixedLimits = [
   ['Bytes in the name of a job', 'worker/src/job/load.ts', 'maxNameBytes'],
   ['Bytes in the id or key of a background job', 'queue/src/job-options.ts', 'maxNameBytes'],
   ['Bytes in the arguments or result of a background job', 'queue/src/protocol.ts', 'maxValueBytes'],
-  ['Bytes of values that a queue keeps for completed jobs, and again for failed jobs', 'queue/src/state/core.ts', 'maxKeptBytes'],
+  [
+    'Bytes of values that a queue keeps for completed jobs, and again for failed jobs',
+    'queue/src/state/core.ts',
+    'maxKeptBytes',
+  ],
   ["Jobs in one page of a queue's list", 'queue/src/state/views.ts', 'maxPage'],
   ['Log lines that a workflow keeps', 'engine/src/run/lines.ts', 'mostLines'],
   ['Levels of a document that are read or written at once', 'engine/src/document/new-node.ts', 'mostLevels'],
@@ -149,10 +153,18 @@ function constantIn(file, name) {
 
 function limits() {
   const units = { bytes: 'Bytes', items: 'Items (fields and elements)', depth: 'Levels', keyBytes: 'Bytes in a key' };
-  const ofValues = Object.entries(units).map(([key, unit]) => [unit, number(largeLimits[key]), number(valueLimits[key])]);
+  const ofValues = Object.entries(units).map(([key, unit]) => [
+    unit,
+    number(largeLimits[key]),
+    number(valueLimits[key]),
+  ]);
   const fixed = fixedLimits.map(([what, file, name]) => [what, number(constantIn(file, name))]);
   const said = comments('packages/rexi/src/constants.ts');
-  const constants = Object.entries(defaults).map(([name, value]) => [`\`${name}\``, number(value), said.get(name) ?? '']);
+  const constants = Object.entries(defaults).map(([name, value]) => [
+    `\`${name}\``,
+    number(value),
+    said.get(name) ?? '',
+  ]);
   return `# Limits
 
 Generated from the code by \`node scripts/docs.mjs\`. You set the memory and CPU limits of jobs [yourself](../guides/isolation.md#limits).
@@ -178,8 +190,8 @@ ${table(['name', 'default', 'meaning'], constants)}
 }
 
 const fenced = (text) => `\`\`\`\n${text.trimEnd()}\n\`\`\``;
-/** A flag in a help text, with all lines of its description. */
-const flagEntry = /^ {2}--.*\n(?: {3,}\S.*\n)*/gm;
+/** A flag in a help text, with all lines of its description. The flags of TLS refer to each other, so they count as one. */
+const flagEntry = /^TLS:\n(?: .*\n)+|^ {2}--.*\n(?: {3,}\S.*\n)*/gm;
 const emptyGroup = /^\S.*:\n(?:\n|(?![^]))/gm;
 
 function cli() {
@@ -194,11 +206,16 @@ function cli() {
     groups.set(title, (groups.get(title) ?? '') + flag);
   }
   const sections = helps.map(({ name, text }) => {
-    const own = text.replaceAll(flagEntry, (flag) => (shared.includes(flag) ? '' : flag)).replaceAll(emptyGroup, '');
+    const own = text
+      .replaceAll(flagEntry, (flag) => (shared.includes(flag) ? '' : flag))
+      .replaceAll(emptyGroup, '')
+      .replaceAll(/\n{3,}/g, '\n\n');
     return `### ${name}\n\n${fenced(own)}`;
   });
   // The sections replace the list of commands.
-  const notes = musterUsage().split('\n\n').filter((paragraph) => !paragraph.includes('\n'));
+  const notes = musterUsage()
+    .split('\n\n')
+    .filter((paragraph) => !paragraph.includes('\n'));
   return `# Command line
 
 Generated from the code by \`node scripts/docs.mjs\`.
@@ -209,7 +226,7 @@ ${fenced(usage())}
 
 ## muster
 
-${notes.join('\n\n')}
+${fenced(notes.join('\n'))}
 
 The commands also take the [shared flags](#shared-flags).
 

@@ -34,7 +34,12 @@ A rival "from a process behind" or "and processes" hands its work to another pro
 const first = [
   ['One call', 'call/exclusive/p50', 'moleculer and processes', 'Moleculer with job processes'],
   ['A scatter of 64 jobs over 4 nodes', 'scatter/64/exclusive', 'grpc-js and processes', 'grpc-js with job processes'],
-  ['Rows of 100 bytes from one node', 'rows/100B/1node/by-row', 'an async generator from a process behind and for await', 'a bare WebSocket loop with a job process'],
+  [
+    'Rows of 100 bytes from one node',
+    'rows/100B/1node/by-row',
+    'an async generator from a process behind and for await',
+    'a bare WebSocket loop with a job process',
+  ],
   [
     'Background jobs from a backlog',
     'queue/exclusive',

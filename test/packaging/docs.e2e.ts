@@ -125,7 +125,10 @@ describe('The program in', () => {
 
   it('README.md serves the primes below 1,000, and exits at SIGTERM', async () => {
     const port = await freePort();
-    const server = start([printed.path('README.md', 'server.mjs')], { PORT: String(port), NODE_OPTIONS: withoutSpares });
+    const server = start([printed.path('README.md', 'server.mjs')], {
+      PORT: String(port),
+      NODE_OPTIONS: withoutSpares,
+    });
     await until('the server listens', () => server.output.includes('listening'), 60_000);
     const rows = await (await fetch(`http://127.0.0.1:${port}`)).text();
     expect(rows.match(/"n":/g)).toHaveLength(168);
@@ -154,10 +157,7 @@ describe('The program in', () => {
   });
 
   it('a guide that shows only a module shows one that loads', async () => {
-    const modules = [
-      'run-from-a-terminal/backup',
-      'run-in-steps/resource-jobs',
-    ].map((path) => {
+    const modules = ['run-from-a-terminal/backup', 'run-in-steps/resource-jobs'].map((path) => {
       const [page = '', file = ''] = path.split('/');
       return printed.path(`docs/guides/${page}.md`, `${file}.mjs`);
     });
