@@ -65,7 +65,7 @@ together('On Kafka,', () => {
   void it('an event goes to the dead letters after its attempts', async (test) => {
     const { events, topic, open } = await filled(test, ['bad']);
     const consumer = await open({ attempts: 2, deadLetters: events });
-    for await (const event of consumer) await event.retry({ error: 'no' });
+    for await (const event of consumer) await event.retry({ error: 'no', after: 0 });
     await consumer.close();
     const letter = await (await open({ topic: deadLetterTopic(topic), group: undefined, from: 'oldest' })).receive();
     assert.deepEqual([await letter.get(), letter.metadata.attempts], ['bad', 2]);

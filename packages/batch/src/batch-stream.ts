@@ -1,4 +1,4 @@
-import { onAbort, type Clock } from '@muster/base';
+import { delayAfter, onAbort, pause, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
 import {
   beginRetry,
@@ -28,6 +28,7 @@ export interface StreamSource {
   readonly size: number;
   /** Claims that are read ahead. */
   readonly prefetch: number;
+  readonly backoff: number | undefined;
   readonly signal: AbortSignal | undefined;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
   get(meta: BatchMeta, bounds?: CallBounds): Promise<Record<string, Column>>;
@@ -168,7 +169,10 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     try {
       if (isRetry(claim)) {
         // Reading them may be what kills the process, so they are not read ahead.
-        await before?.then((earlier) => earlier && endOf(earlier).promise);
+        const earlier = await before;
+        if (earlier) await endOf(earlier).promise;
+        // Once rows that had failed have succeeded, the outage is over.
+        if (!earlier || !isRetry(earlier)) await this.#backOff(claim, signal);
         await beginRetry(claim, this.#source.lease);
       }
       return { claim, ...(await this.#cells(claim, claim.meta, signal)), changes, end };
@@ -176,6 +180,14 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       await release({ claim, end });
       throw error;
     }
+  }
+
+  async #backOff(claim: Claim, signal: AbortSignal): Promise<void> {
+    const { clock, backoff, closed } = this.#source;
+    const attempt = [...claim].reduce((most, row) => Math.max(most, claim.attempt(row)), 0);
+    const ms = delayAfter(attempt - 1, backoff);
+    if (ms > 0) await pause(ms, { clock, signal: AbortSignal.any([signal, closed]), holdsProcess: true });
+    if (closed.aborted) throw new BatchError('closed');
   }
 
   /** Reads a part anew that may have changed since it was read ahead. Rows that are gone go back. */

@@ -150,7 +150,7 @@ describe('A stream', () => {
   it('does not give the finished parts of a claim again', async () => {
     const { batches } = await lab({ n: [0, 1, 2, 3, 4, 5, 6, 7] });
     await batches.finish();
-    const stream = () => batches.stream(['n'], { task: 'work', size: 2, claimed: 8 });
+    const stream = () => batches.stream(['n'], { task: 'work', backoff: 0, size: 2, claimed: 8 });
     for await (const { columns } of stream()) if (columns['n']?.[0] === 6) break;
     expect(await numbersOf(stream())).toEqual([6, 7]);
   });

@@ -1,9 +1,10 @@
-import { shown, type Clock, type Timer } from '@muster/base';
+import { shown, whenAborted, type Clock, type Timer } from '@muster/base';
 import { shortened } from '@muster/base/text';
 import type { Change, Claimed } from './catalog/ops.ts';
+import { defaultAttempts } from './catalog/partition.ts';
 import { countOf, eachOf, type Runs } from './catalog/runs.ts';
 import type { Column, Columns } from './columns/column.ts';
-import { BatchError, reasonOf } from './errors.ts';
+import { asideWarning, BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { boundsIn } from './options.ts';
@@ -163,7 +164,9 @@ export class Claim {
     };
     count(1);
     try {
-      await this.#parts.link.ask({ op: 'nack', claim: this.id, ...call });
+      const { link } = this.#parts;
+      const aside = await link.ask({ op: 'nack', claim: this.id, ...call });
+      if (aside) link.warn(...asideWarning(aside));
     } catch (error) {
       if (error instanceof BatchError && error.code === 'bad_request') count(-1);
       throw error;
@@ -183,6 +186,9 @@ export class Claim {
 
 /** Whether some of its rows have failed before. */
 export const isRetry = (claim: Claim): boolean => partsOf.get(claim)?.claimed.attempts.length !== 0;
+
+export const isLastAttempt = (claim: Claim, row: number): boolean =>
+  claim.attempt(row) >= (partsOf.get(claim)?.claimed.maxAttempts ?? defaultAttempts);
 
 /** Says that the work on rows that have failed before begins. While they only wait for their turn, they lose no attempt. */
 export async function beginRetry(claim: Claim, lease: number): Promise<void> {
@@ -232,7 +238,7 @@ export function turns(clock: Clock): () => Promise<void> | undefined {
   };
 }
 
-/** Extends the lease of a claim again and again, until `end`, or until its client is closed. */
+/** Extends the lease of a claim again and again, until `end`, or until its client is closed. A drain gives the rows back. */
 export function renew(
   claim: Claim,
   { clock, lease, closed }: { readonly clock: Clock; readonly lease: number; readonly closed: AbortSignal },
@@ -247,6 +253,11 @@ export function renew(
     });
   };
   plan();
-  const renewed = partsOf.get(claim)?.link.renewed.set(claim.id, closed);
-  return { end: () => (renewed?.delete(claim.id), timer.cancel()) };
+  const { link } = partsOf.get(claim) as ClaimParts;
+  link.renewed.set(claim.id, closed);
+  const forget = whenAborted(link.drained, () => {
+    link.halt();
+    claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
+  });
+  return { end: () => (link.renewed.delete(claim.id), forget(), timer.cancel()) };
 }

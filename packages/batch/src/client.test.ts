@@ -182,7 +182,7 @@ describe('BatchClient', () => {
   it('streams rows in small parts, acknowledges them behind the loop, and gives back what a loop has left', async () => {
     const { batches } = await lab();
     await batches.put({ n: Float64Array.from({ length: 10 }, (_, n) => n) });
-    const open = () => batches.stream(['n'], { task: 'read', size: 2, claimed: 4, prefetch: 2 });
+    const open = () => batches.stream(['n'], { task: 'read', backoff: 0, size: 2, claimed: 4, prefetch: 2 });
     for await (const { columns } of open()) if ((columns['n'] as Float64Array)[0] === 4) break;
     const { ready, claimed, done } = (await batches.status()).partitions['main']?.tasks['read'] ?? {};
     expect([ready, claimed, done]).toEqual([6, 0, 4]);

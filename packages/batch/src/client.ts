@@ -191,6 +191,7 @@ export class BatchClient {
       lease,
       closed: this.#closing.signal,
       concurrency,
+      backoff: options.backoff,
       signal,
       work,
       onError,
@@ -249,13 +250,14 @@ export class BatchClient {
     if (options.step !== undefined)
       throw new BatchError('bad_request', `a stream would get step ${options.step} for ever; use claim for each step`);
     const names = namesFrom(columns);
-    const { size = 32, claimed = size, prefetch = 1, lease = 60_000, signal, ...rest } = options;
+    const { size = 32, claimed = size, prefetch = 1, lease = 60_000, backoff, signal, ...rest } = options;
     return new BatchStream({
       clock: this.#link.clock,
       lease,
       closed: this.#closing.signal,
       size,
       prefetch,
+      backoff,
       signal,
       claim: (own) => this.#claim(names, claimed, { ...rest, lease, signal: own }, prefetch > 0),
       get: (meta, bounds) => this.#storage.getData(meta, bounds),

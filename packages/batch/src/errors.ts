@@ -27,6 +27,19 @@ export function reasonOf(error: unknown): string {
   return typeof detail === 'string' && error instanceof StoreError ? detail : String(message ?? error);
 }
 
+/** A row that a call has set aside. */
+export interface AsideRow {
+  readonly partition: string;
+  readonly task: string;
+  readonly row: number;
+  readonly reason: string | undefined;
+}
+
+export const asideWarning = ({ partition, task, row, reason }: AsideRow): [subject: string, details: string] => [
+  `The task "${task}" has set aside rows of "${partition}"`,
+  `setAside() lists them, and retry() gives them back. Row ${row} has failed: ${reason ?? 'no reason'}`,
+];
+
 export const hadRows = (): BatchError =>
   new BatchError(
     'bad_request',

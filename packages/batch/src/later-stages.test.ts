@@ -145,7 +145,7 @@ it('A put with the rows of a claim is refused after its lease, also with a part 
   const late = (await batches.claim(['x'], 1, { task: 't', lease: 100 })) as Claim;
   clock.advance(200);
   const parts: BatchMeta[] = [];
-  for await (const { meta } of batches.stream(['x'], { task: 't' })) parts.push(meta);
+  for await (const { meta } of batches.stream(['x'], { task: 't', backoff: 0 })) parts.push(meta);
   await batches.reset('t');
   await batches.put({ y: ['good'] }, { rows: BatchMeta.concat(parts) });
   const { meta } = late;

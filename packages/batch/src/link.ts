@@ -3,11 +3,13 @@ import {
   holdProcess,
   messageOf,
   onAbort,
+  spacedWarnings,
   systemClock,
   systemEntropy,
   wallClock,
   warnOfUnknown,
   type Clock,
+  type SpacedWarnings,
   type Timer,
 } from '@muster/base';
 import { callWithRetry, isPassing } from '@muster/own-actor';
@@ -44,7 +46,7 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
   const start = wallClock() - clock.now();
   const now = (): number => Math.floor(start + clock.now());
   const server = new CatalogServer({ catalog, now });
-  const record = catalog.apply.bind(catalog);
+  const record = server.telling(catalog.apply.bind(catalog));
   let isPlanned = false;
   let release: (() => void) | undefined;
   /** Whether a lease will end. Those that a stage or a stream extends do not. */
@@ -123,6 +125,10 @@ export class CatalogLink {
   readonly clock: Clock;
   /** The claims whose leases are extended until this signal says that their client is closed. */
   readonly renewed: Map<number, AbortSignal> = new Map();
+  /** Aborted shortly before a drain kills the job whose `ctx.cluster` has made the handle. */
+  readonly drained: AbortSignal | undefined;
+  readonly warn: SpacedWarnings = spacedWarnings(() => this.clock.now());
+  #isHalted = false;
   #queue: Queued[] = [];
   /** Calls of other processes have other numbers. */
   #lastKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
@@ -145,6 +151,15 @@ export class CatalogLink {
   private constructor(catalog: CatalogHandle, clock: Clock) {
     this.#catalog = catalog;
     this.clock = clock;
+    this.drained = Reflect.get(catalog, Symbol.for('muster.drained')) as AbortSignal | undefined;
+  }
+
+  /**
+   * From now on it only gives rows back. Other calls wait for the kill instead of failing, so that the job's caller gets `maintenance`,
+   * and knows that it may call again.
+   */
+  halt(): void {
+    this.#isHalted = true;
   }
 
   /** A number for a call that must be known again. */
@@ -249,6 +264,7 @@ export class CatalogLink {
 
   #enqueue(op: Op, limit: number, signal: AbortSignal | undefined): Promise<OpOutcome> {
     return new Promise((resolve, reject) => {
+      if (this.#isHalted && op.op !== 'nack') return;
       this.#queue.push({ op, limit, signal, resolve, reject });
       if (this.#isPlanned) return;
       this.#isPlanned = true;

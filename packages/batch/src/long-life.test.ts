@@ -142,7 +142,7 @@ it('A loop over a stream that throws at one row sets that row aside, and no othe
   await batches.put({ json: ['1', '2', '{broken', '4', '5', '6', '7'] });
   await batches.finish();
   const parse = async () => {
-    for await (const { columns } of batches.stream(['json'], { task: 'parse', size: 2, claimed: 4 }))
+    for await (const { columns } of batches.stream(['json'], { task: 'parse', backoff: 0, size: 2, claimed: 4 }))
       for (const text of columns['json'] as string[]) JSON.parse(text);
   };
   for (let n = 0; n < 5; n += 1) await expect(parse()).rejects.toThrow(SyntaxError);

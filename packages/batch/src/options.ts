@@ -48,6 +48,11 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
   readonly size?: number | undefined;
   /** Calls at the same time. Default: 1. */
   readonly concurrency?: number | undefined;
+  /**
+   * Milliseconds before a row's second attempt; twice as many before each further one, up to a minute. Other rows go on meanwhile,
+   * unless a whole claim has failed. Default: 1,000.
+   */
+  readonly backoff?: number | undefined;
   /** Hears of each failure. If it throws, the stage ends with that error. Default: the first failure is a warning of the process. */
   readonly onError?: ((error: unknown, rows: readonly number[]) => unknown) | undefined;
 }
@@ -94,6 +99,8 @@ export interface BatchStreamOptions extends Omit<ClaimOptions, 'timeout'> {
   readonly claimed?: number | undefined;
   /** Claims that are read ahead. Default: 1. */
   readonly prefetch?: number | undefined;
+  /** Milliseconds for which a loop waits before a second attempt; twice as many before each further one, up to a minute. Default: 1,000. */
+  readonly backoff?: number | undefined;
 }
 
 export interface BatchListOptions extends CallBounds {
@@ -208,6 +215,7 @@ export const stageRules: Rules<StageOptions> = {
   },
   size: positive,
   concurrency: positive,
+  backoff: count,
   onError: { holds: (value) => typeof value === 'function', is: 'a function' },
   partition: aText,
   lease: positive,
@@ -219,4 +227,5 @@ export const streamRules: Rules<BatchStreamOptions> = {
   size: positive,
   claimed: positive,
   prefetch: count,
+  backoff: count,
 };

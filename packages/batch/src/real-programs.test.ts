@@ -210,7 +210,7 @@ it.each([
   await batches.put({ n: range(32), group: range(32).map((n) => n >> 1) });
   await batches.finish();
   const isLeft = async (): Promise<boolean> => {
-    for await (const { columns } of batches.stream(['n'], { task: 't', sampler }))
+    for await (const { columns } of batches.stream(['n'], { task: 't', backoff: 0, sampler }))
       if ((columns['n'] as number[]).includes(7)) return true;
     return false;
   };

@@ -12,7 +12,7 @@ async function filled(count: number, catalog: CatalogHandle = memoryCatalog()) {
 }
 
 const numbers = ({ n }: Columns) => [...(n as number[])];
-const quiet = { reads: ['n'], onError: () => undefined };
+const quiet = { reads: ['n'], backoff: 0, onError: () => undefined };
 
 describe('A stage', () => {
   it('stores what its function returns for every row, with as many calls at a time as it may', async () => {
@@ -38,7 +38,7 @@ describe('A stage', () => {
       const { batches, all } = await filled(50);
       await batches.open({ attempts });
       const heard: number[] = [];
-      const options = { reads: ['n'], onError: (_: unknown, rows: readonly number[]) => void heard.push(...rows) };
+      const options = { ...quiet, onError: (_: unknown, rows: readonly number[]) => void heard.push(...rows) };
       const counts = await batches.stage('check', options, (columns) => {
         if (numbers(columns).includes(13)) throw new Error('unlucky');
         return { ok: numbers(columns) };

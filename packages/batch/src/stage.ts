@@ -1,5 +1,5 @@
-import { onAbort, shown, Slots, type Clock } from '@muster/base';
-import { beginRetry, holderOf, isRetry, renew, turns, withoutGone, type Claim } from './claim.ts';
+import { ClusterError, delayAfter, isInterruption, onAbort, pause, shown, Slots, type Clock } from '@muster/base';
+import { beginRetry, holderOf, isLastAttempt, isRetry, renew, turns, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import { BatchMeta } from './meta.ts';
@@ -33,6 +33,7 @@ export interface StageParts {
   readonly lease: number;
   readonly closed: AbortSignal;
   readonly concurrency: number;
+  readonly backoff: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly work: StageWork;
   readonly onError: (error: unknown, rows: readonly number[]) => unknown;
@@ -44,6 +45,15 @@ interface Made {
   readonly kept: readonly number[];
   readonly dropped: readonly number[];
   readonly columns: Columns;
+}
+
+/** How far the work on a claim is. */
+interface Progress {
+  /** The rows whose attempt is over. */
+  readonly ended: Set<number>;
+  /** Rows that have failed stay in the claim during their backoff, so that no other process tries them sooner. */
+  readonly backoffs: Promise<void>[];
+  failed: number;
 }
 
 /** The function has failed on some rows, or its cells were refused. */
@@ -59,6 +69,10 @@ export class Stage {
   /** Its reason is the first error that is no failure of rows. */
   readonly #over: AbortController = new AbortController();
   readonly #turn: () => Promise<void> | undefined;
+  /** The claims that have only backoffs left. */
+  readonly #resting: Set<Promise<unknown>> = new Set();
+  /** A claim with new rows has failed as a whole, and nothing has succeeded since. */
+  #isOutage = false;
 
   constructor(parts: StageParts) {
     this.#turn = turns(parts.clock);
@@ -76,10 +90,10 @@ export class Stage {
     try {
       for (;;) {
         await slots.take(over.signal);
-        const isLast = running.size === 0;
+        const isLast = running.size + this.#resting.size === 0;
         const claim = await this.#parts.claim(over.signal);
         if (claim === undefined) {
-          await Promise.all(running);
+          await Promise.all([...running, ...this.#resting]);
           // Otherwise `onError` may have given rows back meanwhile.
           if (isLast || this.#counts.failed === 0) break;
           slots.give();
@@ -95,6 +109,7 @@ export class Stage {
       over.abort(error);
     }
     await Promise.all(running);
+    await Promise.all(this.#resting);
     for (const forget of forgets) forget?.();
     over.signal.throwIfAborted();
     return this.#counts;
@@ -103,50 +118,69 @@ export class Stage {
   /** Never rejects. */
   async #finish(claim: Claim, before: Promise<unknown> | undefined): Promise<void> {
     const renewal = renew(claim, this.#parts);
+    const progress: Progress = { ended: new Set(), backoffs: [], failed: 0 };
     try {
       await before;
-      const ended = new Set<number>();
       const begun = beginRetry(claim, this.#parts.lease);
       await begun
-        .then(() => this.#settle(claim, claim.meta, ended))
+        .then(() => this.#settle(claim, claim.meta, progress))
         .catch((error: unknown) => {
           if (!hasCode(error, 'expired')) throw error;
-          const open = [...claim].filter((row) => !ended.has(row));
+          const open = [...claim].filter((row) => !progress.ended.has(row));
           return open.length === 0 ? undefined : this.#failed(error, claim, open);
         });
     } catch (error) {
       this.#over.abort(error);
+      await Promise.all(progress.backoffs);
       await claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
-    } finally {
-      renewal.end();
     }
+    this.#isOutage =
+      progress.failed === claim.count && (this.#isOutage || [...claim].some((row) => claim.attempt(row) === 1));
+    if (progress.backoffs.length === 0) return renewal.end();
+    const resting = Promise.all(progress.backoffs).finally(() => (this.#resting.delete(resting), renewal.end()));
+    this.#resting.add(resting);
+    // A bad row must not hold up the others. In an outage they would only lose attempts, and their order.
+    if (this.#isOutage) await resting;
   }
 
-  /**
-   * If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed.
-   * `ended` gets the rows that are over.
-   */
-  async #settle(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {
+  #pause(failures: number): Promise<void> {
+    const { clock, backoff } = this.#parts;
+    return pause(delayAfter(failures, backoff), { clock, signal: this.#over.signal, holdsProcess: true });
+  }
+
+  /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
+  async #settle(claim: Claim, meta: BatchMeta, progress: Progress, tries = 1): Promise<void> {
     await this.#turn();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
     try {
-      if (count > 0) await this.#work(claim, meta, ended);
+      if (count > 0) await this.#work(claim, meta, progress.ended);
     } catch (error) {
       this.#over.signal.throwIfAborted();
       const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
-      if (hasCode(error, 'gone')) return this.#settle(claim, await withoutGone(claim, meta, remaining, error), ended);
+      if (hasCode(error, 'gone'))
+        return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
       if (!(error instanceof RowsFailed)) throw error;
-      if (count > 1)
-        for (const half of BatchMeta.chunk(meta, 2)) {
-          await this.#settle(claim, half, ended);
-          for (const row of BatchMeta.rows(half)) ended.add(row);
-        }
-      else {
-        await claim.nack(error.message, meta);
-        await this.#failed(error.cause, claim, BatchMeta.rows(meta));
+      if (isInterruption(error.cause)) {
+        await this.#parts.onError(error.cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));
+        await this.#pause(tries);
+        return this.#settle(claim, BatchMeta.slice(meta), progress, tries + 1);
+      }
+      if (count === 1) return this.#blame(claim, BatchMeta.rows(meta)[0] as number, error, progress);
+      for (const half of BatchMeta.chunk(meta, 2)) {
+        await this.#settle(claim, half, progress);
+        for (const row of BatchMeta.rows(half)) progress.ended.add(row);
       }
     }
+  }
+
+  async #blame(claim: Claim, row: number, { message, cause }: RowsFailed, progress: Progress): Promise<void> {
+    const nack = (): Promise<void> => claim.nack(message, [row]);
+    const stop = (error: unknown): void => void (hasCode(error, 'expired') || this.#over.abort(error));
+    progress.failed += 1;
+    if (this.#parts.backoff === 0 || isLastAttempt(claim, row)) await nack();
+    else progress.backoffs.push(this.#pause(claim.attempt(row)).then(nack).catch(stop));
+    await this.#failed(cause, claim, [row]);
   }
 
   async #work(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {
@@ -176,6 +210,7 @@ export class Stage {
           : (result as Columns | void);
     } catch (cause) {
       // No row is to blame if a client that the function uses is closed, or its storage or catalog is away.
+      if (cause instanceof ClusterError && cause.code === 'closed') throw cause;
       throw hasCode(cause, 'closed', 'storage', 'unavailable', 'timeout') ? cause : failedFor(cause);
     }
     // It may have skipped or dropped rows only because of the signal.

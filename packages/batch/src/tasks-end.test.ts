@@ -26,8 +26,10 @@ it('The rows that onError gets say their partition', async () => {
   const { batches } = await lab(['stays']);
   await batches.put({ x: ['bad'] }, { partition: 'other' });
   await batches.finish('other');
-  await batches.stage('t', { reads: ['x'], partition: 'other', onError: (_, rows) => batches.clear(rows) }, () =>
-    Promise.reject(new Error('bad')),
+  await batches.stage(
+    't',
+    { reads: ['x'], backoff: 0, partition: 'other', onError: (_, rows) => batches.clear(rows) },
+    () => Promise.reject(new Error('bad')),
   );
   expect((await batches.status()).partitions).toMatchObject({ main: { rows: 1 }, other: { rows: 0 } });
 });

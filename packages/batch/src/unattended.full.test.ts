@@ -91,10 +91,10 @@ it('A storage that throws when it deletes fails no call, and is swept later', as
   await denied.close();
 });
 
-it('Without the option, the newest 1,000 tokens of removed rows stay known', async () => {
+it('Just as many tokens of removed rows stay known as the option says', async () => {
   await using batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
   const main = async () => (await batches.status()).partitions['main'];
-  await batches.open({ removeAfter: ['eat'] });
+  await batches.open({ removeAfter: ['eat'], tokens: 1_000 });
   const put = (n: number) => batches.put({ n: [n] }, { token: `${n}` });
   await Promise.all(range(1_001).map(put));
   await (await batches.claim(['n'], 1_001, { task: 'eat' }))?.ack();
@@ -132,11 +132,11 @@ type Work = (numbers: number[]) => Promise<void>;
 const consumers: Record<string, (batches: BatchClient, work: Work) => Promise<unknown>> = {
   stage: (batches, work) => batches.stage('t', { reads: ['n'], size: 8, lease: 300 }, ({ n }) => work(n as number[])),
   async stream(batches, work) {
-    for await (const { columns } of batches.stream(['n'], { task: 't', size: 8, lease: 300 }))
+    for await (const { columns } of batches.stream(['n'], { task: 't', backoff: 0, size: 8, lease: 300 }))
       await work(columns['n'] as number[]);
   },
   async 'stream with a sampler'(batches, work) {
-    const options = { task: 't', size: 8, lease: 300, sampler: groupsOf('n', 1) };
+    const options = { task: 't', backoff: 0, size: 8, lease: 300, sampler: groupsOf('n', 1) };
     for await (const { columns } of batches.stream(['n'], options)) await work(columns['n'] as number[]);
   },
 };

@@ -138,7 +138,7 @@ it('A long chain of stages that return their inputs ends behind a bad row', asyn
   await batches.finish();
   const reads = ['x'];
   for (const task of range(15).map((at) => `stage ${at}`)) {
-    const { done } = await batches.stage(task, { reads, onError() {} }, (columns, { rows }) => {
+    const { done } = await batches.stage(task, { reads, backoff: 0, onError() {} }, (columns, { rows }) => {
       if (rows.includes(0)) throw new Error('bad');
       return { ...columns, [task]: rows };
     });

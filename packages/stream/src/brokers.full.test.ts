@@ -90,6 +90,20 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       expect(await acknowledge(reader, await take(reader, 20))).toEqual(upTo(20));
     });
 
+    it('a producer warns once of events that nobody will get, and not of those that are stored', async () => {
+      const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+      onTestFinished(() => warned.mockRestore());
+      const publisher = await open(kind);
+      await using plain = new StreamProducer({ publisher });
+      await using keeping = new StreamProducer({ publisher, keep: { ms: 60_000 } });
+      await plain.open('awaited');
+      await publisher.subscribe('awaited', { group: 'a' });
+      for (const topic of ['unwanted', 'unwanted', 'awaited']) await plain.send(topic, 1);
+      await keeping.send('retained', 1);
+      const said = warned.mock.calls.map(([text]) => String(text)).filter((text) => text.includes('are dropped'));
+      expect(said).toEqual([expect.stringContaining('"unwanted"')]);
+    });
+
     it('messages of another program become dead letters at any size, and the group goes on', async () => {
       const events = await open(kind);
       await events.open('foreign', { groups: ['a'] });

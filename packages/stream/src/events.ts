@@ -29,6 +29,8 @@ export interface PublishOptions {
   readonly onProgress?: (() => void) | undefined;
   /** Call it each time the event system answers that the topic is full. An outage after that gets the producer's whole `patience`. */
   readonly onFull?: (() => void) | undefined;
+  /** @internal Call it when a topic that stores messages drops some, because it has no group and no reader. */
+  readonly onUnread?: (() => void) | undefined;
   /** Call it when `signal` ends a wait for room, with the last messages, which were certainly not accepted. Their objects are removed. */
   readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }

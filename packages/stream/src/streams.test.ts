@@ -18,7 +18,7 @@ function lab() {
     producer: (options: Partial<StreamProducerOptions> = {}) =>
       new StreamProducer({ publisher: events, store, ...options }),
     consumer: <T>(options: Partial<StreamConsumerOptions> = {}) =>
-      StreamConsumer.open<T>({ subscriber: events, topic: 'frames', store, ...options }),
+      StreamConsumer.open<T>({ subscriber: events, topic: 'frames', store, backoff: 0, ...options }),
   };
 }
 

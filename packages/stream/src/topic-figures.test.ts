@@ -8,7 +8,13 @@ import { MemoryEvents, StreamConsumer, StreamProducer } from './index.ts';
 it('adds events to the metrics of the process, and how each delivery has ended', async () => {
   const events = new MemoryEvents();
   const topic = 'counted';
-  const consumer = await StreamConsumer.open<number>({ subscriber: events, topic, group: 'a', attempts: 2 });
+  const consumer = await StreamConsumer.open<number>({
+    subscriber: events,
+    backoff: 0,
+    topic,
+    group: 'a',
+    attempts: 2,
+  });
   const producer = new StreamProducer({ publisher: events });
   await Promise.all([1, 2, 3].map((n) => producer.send(topic, n)));
   await producer.closeTopic(topic);

@@ -47,6 +47,7 @@ export class Lab {
       deadLetters: events,
       topic: 't',
       group: 'g',
+      backoff: 0,
       store,
       clock,
       ...options,

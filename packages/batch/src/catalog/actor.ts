@@ -46,10 +46,10 @@ function begun(state: State): CatalogServer {
 }
 
 function recorder(state: State, ctx: { record(...events: readonly LoggedCall[]): void }): Record {
-  return (entry) => {
+  return state.server.telling((entry) => {
     ctx.record(entry);
     return state.answers;
-  };
+  });
 }
 
 /** A message of a client that waits for rows or for room. */

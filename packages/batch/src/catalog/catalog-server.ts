@@ -1,3 +1,5 @@
+import { spacedWarnings, type SpacedWarnings } from '@muster/base';
+import { asideWarning } from '../errors.ts';
 import { refusalOf } from './ops.ts';
 import type { Catalog, LoggedCall } from './catalog.ts';
 import { checkOp } from './check-op.ts';
@@ -85,8 +87,19 @@ export class CatalogServer {
   /** Until when each checkpoint needs all blocks. */
   readonly #holds: Map<string | undefined, number> = new Map();
 
+  readonly #warn: SpacedWarnings = spacedWarnings(() => this.#options.now());
+
   constructor(options: CatalogServerOptions) {
     this.#options = options;
+  }
+
+  /** Also warns of rows that the end of a lease sets aside, since their consumer cannot. A replay of the log stays silent. */
+  telling(record: Record): Record {
+    return (entry) => {
+      const answers = record(entry);
+      for (const aside of this.#options.catalog.expiredAside) this.#warn(...asideWarning(aside));
+      return answers;
+    };
   }
 
   get waiting(): number {

@@ -1,5 +1,5 @@
 import { values } from '../columns/column.ts';
-import { BatchError, hadRows } from '../errors.ts';
+import { BatchError, hadRows, type AsideRow } from '../errors.ts';
 import { Blocks } from './blocks.ts';
 import { Deadlines } from './deadlines.ts';
 import { answerOf } from './ops.ts';
@@ -38,6 +38,7 @@ import {
   takeDrawn,
 } from './steps.ts';
 import { isEnough, type Task } from './task.ts';
+import { isAtDefaultLimit } from './tokens.ts';
 import { join, marked, newerUnits, settled, spread } from './units.ts';
 
 /** A call with its time, as the log keeps it. */
@@ -89,6 +90,8 @@ export class Catalog implements CatalogState {
   saved: { readonly name: string; readonly at: number } | undefined;
   /** Until when no block is deleted, since a checkpoint copies them. */
   heldUntil = 0;
+  /** What leases that ended with the last entry have set aside. */
+  expiredAside: AsideRow[] = [];
   readonly #deadlines: Deadlines = new Deadlines();
   readonly #pieces: StatePieces = new StatePieces();
 
@@ -286,7 +289,8 @@ export class Catalog implements CatalogState {
     this.puts.set(put, op.isKey === true ? { ...begun, isKey: true } : begun);
     this.#deadlines.add(put, until);
     const ragged = partition.raggedOf(columns);
-    return { put, rows, block, ...(ragged.length > 0 && { ragged }) };
+    const forgetsTokens = isNew && token !== undefined && op.isKey !== true && isAtDefaultLimit(partition);
+    return { put, rows, block, ...(ragged.length > 0 && { ragged }), ...(forgetsTokens && { forgetsTokens }) };
   }
 
   /** Makes all cells of a put visible at once. Returns the rows of the put that had the same token before, if there was one. */
@@ -402,7 +406,8 @@ export class Catalog implements CatalogState {
     const task = partition.tasks.get(taskName) as Task;
     const numbers = columns?.map((each) => partition.column(each)) ?? task.columns;
     const located = partition.locate(rows, numbers, this.blocks.notes);
-    return { claim, lease: until - this.now, attempts: task.attemptsOf(rows), ...located };
+    const limit = partition.options.attempts !== undefined && { maxAttempts: partition.attempts };
+    return { claim, lease: until - this.now, attempts: task.attemptsOf(rows), ...limit, ...located };
   }
 
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
@@ -442,7 +447,7 @@ export class Catalog implements CatalogState {
   }
 
   /** `hasOthers`: the bad row may be in another claim. */
-  #nack(op: Omit<Extract<Change, { op: 'nack' }>, 'op'>, hasOthers = false): null {
+  #nack(op: Omit<Extract<Change, { op: 'nack' }>, 'op'>, hasOthers = false): AsideRow | null {
     const { claim: id, rows: some, reason, isUntried = false, spares } = op;
     const claim = this.#claimOf(id);
     if (claim === undefined) return null;
@@ -455,7 +460,8 @@ export class Catalog implements CatalogState {
         task.settle(row, 'back');
         if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
       }
-    return null;
+    const row = rows.find((each) => task.setAside.has(each));
+    return row === undefined ? null : { partition: partition.name, task: task.name, row, reason };
   }
 
   #extend(id: number, lease: number, begins = false): null {
@@ -554,6 +560,7 @@ export class Catalog implements CatalogState {
 
   /** Ends the puts, claims and rooms whose time is over. */
   #expire(): void {
+    this.expiredAside = [];
     for (let id = this.#deadlines.due(this.now); id !== undefined; id = this.#deadlines.due(this.now)) {
       const { until } = this.puts.get(id) ?? this.claims.get(id) ?? this.rooms.get(id) ?? {};
       if (until === undefined) continue; // It has ended before.
@@ -562,7 +569,7 @@ export class Catalog implements CatalogState {
       else if (this.rooms.has(id)) leave(this, id);
       else {
         const claim = this.claims.get(id) as Claim;
-        this.#nack(
+        const aside = this.#nack(
           {
             claim: id,
             reason: 'its lease ended',
@@ -571,6 +578,7 @@ export class Catalog implements CatalogState {
           },
           claim.hasOthers,
         );
+        if (aside) this.expiredAside.push(aside);
         this.#remember(id);
       }
     }

@@ -1,6 +1,6 @@
 import type { BatchErrorCode } from '../errors.ts';
 import type { Runs } from './runs.ts';
-import { BatchError } from '../errors.ts';
+import { BatchError, type AsideRow } from '../errors.ts';
 
 /** The form of a column's cells. Its first put decides on the type. */
 export interface ColumnForm {
@@ -23,7 +23,7 @@ export interface PartitionOptions {
   readonly removeAfter?: readonly string[] | undefined;
   /** Attempts after which a task sets a row aside. Default: 5. */
   readonly attempts?: number | undefined;
-  /** Tokens that stay known after tasks have removed their rows, the newest ones. Default: 1,000. */
+  /** Tokens that stay known after tasks have removed their rows, the newest ones. Default: 100,000, and beyond that a put warns. */
   readonly tokens?: number | undefined;
 }
 
@@ -351,6 +351,8 @@ export interface Begun {
   readonly block: number;
   /** Columns whose vectors have one length only in this put. */
   readonly ragged?: readonly string[];
+  /** Its token may have been used and forgotten, by a limit that the user has not chosen. */
+  readonly forgetsTokens?: boolean;
 }
 
 export interface Reserved {
@@ -363,6 +365,8 @@ export interface Claimed extends Located {
   readonly lease: number;
   /** Rows that have failed before, with the number of this attempt. */
   readonly attempts: readonly (readonly [row: number, attempt: number])[];
+  /** The `attempts` of the partition, if they are set. */
+  readonly maxAttempts?: number;
   /** The rank has to `fetch` it. */
   readonly isUnfetched?: boolean | undefined;
 }
@@ -484,7 +488,7 @@ export interface Results {
   readonly task: null;
   readonly draw: Drawn | Claimed | 'empty';
   readonly ack: BlockList;
-  readonly nack: null;
+  readonly nack: AsideRow | null;
   readonly extend: null;
   readonly pass: 'changed' | null;
   readonly stop: null;

@@ -14,6 +14,8 @@ import type {
 import { append, eachOf, runsOf, type Runs } from './runs.ts';
 import { Task } from './task.ts';
 
+export const defaultAttempts = 5;
+
 /** The rows of one page. */
 export interface Page {
   /** A bit for each row that is there. */
@@ -64,7 +66,7 @@ export class Partition {
 
   /** Failures after which a task sets a row aside. */
   get attempts(): number {
-    return this.options.attempts ?? 5;
+    return this.options.attempts ?? defaultAttempts;
   }
 
   /** Ends the claim on a row with a failed attempt. */

@@ -7,7 +7,11 @@ import type { CatalogState } from './state.ts';
 
 type Clear = Extract<Change, { op: 'clear' }>;
 
-const defaultKept = 1_000;
+export const defaultKept = 100_000;
+
+/** Whether tokens may have been forgotten although the user has set no limit. */
+export const isAtDefaultLimit = ({ options, tokens, next, rows }: Partition): boolean =>
+  options.tokens === undefined && tokens.size >= defaultKept && next - rows > defaultKept;
 
 /** Keys share the catalog's memory of puts with the tokens of callers. */
 export const keyPrefix = 'key:';

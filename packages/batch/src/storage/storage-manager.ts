@@ -5,6 +5,7 @@ import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../co
 import { lengthOf, pick, type Column, type Columns } from '../columns/column.ts';
 import { gathered } from '../columns/gather.ts';
 import { typeOf } from '../columns/source-type.ts';
+import { defaultKept } from '../catalog/tokens.ts';
 import { BatchError, reasonOf, wasRestored } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
 import { ownMeta, type BatchMeta } from '../meta.ts';
@@ -210,6 +211,11 @@ export class StorageManager {
       return link.wait(call, { ...bounds, closed: this.#options.closed });
     });
     onBegun?.();
+    if (begun.forgetsTokens === true)
+      this.#options.link.warn(
+        `The partition "${partition}" keeps only ${defaultKept} tokens of removed rows`,
+        'a put with an older one stores its rows again. Choose the limit with open({ tokens }).',
+      );
     if (begun.put === 0) {
       mustBeSame(token, existing, begun.rows);
       const meta = await this.#locate(partition, existing ?? begun.rows, forms);

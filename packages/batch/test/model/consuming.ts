@@ -1,9 +1,10 @@
 // Steps of tasks: claims, samplers, streams and stages.
 import { deepStrictEqual as same, ok } from 'node:assert';
-import { pause } from '@muster/base';
+import { ClusterError, pause, type Timer } from '@muster/base';
 import type { BatchPart } from '../../src/batch-stream.ts';
 import type { TaskStatus } from '../../src/catalog/ops.ts';
 import type { Claim } from '../../src/claim.ts';
+import { BatchClient } from '../../src/client.ts';
 import { BatchMeta } from '../../src/meta.ts';
 import type { Sampler } from '../../src/samplers/sampler.ts';
 import { balanced, groupsOf } from '../../src/samplers/samplers.ts';
@@ -253,7 +254,10 @@ export const retry: Step = ({ world, batches, partition, table }) => {
 /** Runs a stage or a stream, and stops it when it must have done all that it can. */
 async function untilIdle<T>(world: World, work: (stop: AbortController) => Promise<T>): Promise<T | string> {
   const stop = new AbortController();
-  const timer = world.clock.after(8_000, () => stop.abort());
+  // Longer than the longest backoff.
+  const look = (seen: number): Timer =>
+    world.clock.after(12_000, () => (world.worked === seen ? stop.abort() : (timer = look(world.worked))));
+  let timer = look(world.worked);
   return world.outcome(work(stop)).finally(() => timer.cancel());
 }
 
@@ -287,6 +291,7 @@ export const stream: Step = (scene) => {
       const loop = async (): Promise<'left' | undefined> => {
         let at = 0;
         for await (const part of parts) {
+          world.worked += 1;
           const rows = rowsOf(part);
           same(rows, model.ready(table, task).slice(0, rows.length));
           if (at === leavesAt && aborts) stop.abort();
@@ -311,6 +316,20 @@ export const stream: Step = (scene) => {
   };
 };
 
+/** A stage takes rows, and a drain kills its job. That must change nothing. */
+async function drainStage({ world, site, partition }: Scene, task: model.Task): Promise<void> {
+  const [{ clock, storage }, drained] = [world, new AbortController()];
+  world.isRough = false;
+  const catalog = { ...site.catalog.handle(), [Symbol.for('muster.drained')]: drained.signal };
+  const doomed = await BatchClient.open({ catalog, storage, clock });
+  await new Promise(
+    (begun) => void doomed.stage(task, { reads: model.reads[task], partition }, () => new Promise(() => begun(true))),
+  );
+  drained.abort();
+  await pause(2_000, { clock });
+  void doomed.close();
+}
+
 export const stage: Step = (scene) => {
   const { world, site, partition, table } = scene;
   const [task, writes, base] = [anyTask(world), world.pick('a', 'b', 'b', 'c'), 1_000 * (1 + world.below(999))];
@@ -321,11 +340,22 @@ export const stage: Step = (scene) => {
   });
   const clients = site.clients.slice(world.pick(-1, -2));
   return async () => {
-    world.say('stage', task, options, { writes, bad, drops, clients: clients.length });
+    const ready = model.ready(table, task);
+    const hasAllAttempts =
+      (table.options.attempts ?? 5) === 5 && ready.every((row) => model.attemptOf(table, task, row) === 1);
+    const fault = world.pick('none', 'drain', 'deployment', hasAllAttempts ? 'outage' : 'none');
+    let backAt: number | undefined;
+    world.say('stage', task, options, { fault, writes, bad, drops, clients: clients.length });
     table.tasks.add(task);
+    if (fault === 'drain' && ready.length > 0) await drainStage(scene, task);
     const work: StageWork = async (cells, { rows, drop }) => {
+      world.worked += 1;
       wrong.push(() => same(cells, model.read(before, rows, options.reads)));
       await pause(world.below(30), { clock: world.clock });
+      const isAway = world.clock.now() < (backAt ??= world.clock.now() + 3_000);
+      if (isAway && fault === 'outage') throw new Error('refused');
+      if (isAway && fault === 'deployment')
+        throw new ClusterError(world.pick('maintenance', 'unknown_job'), 'Not now.');
       if (rows.some((row) => bad.includes(row))) throw new Error('bad');
       for (const [at, row] of rows.entries()) if (drops.includes(row)) drop(at);
       return made(rows);
@@ -355,6 +385,7 @@ export const stage: Step = (scene) => {
     for (const got of all) compareEnd(scene, task, got);
     const ended = all.filter((got) => typeof got === 'object');
     for (const name of ended.length === all.length ? (['done', 'dropped', 'failed'] as const) : [])
-      same([name, ended.reduce((sum, got) => sum + got[name], 0)], [name, counts[name]]);
+      if (name !== 'failed' || fault !== 'outage')
+        same([name, ended.reduce((sum, got) => sum + got[name], 0)], [name, counts[name]]);
   };
 };

@@ -52,6 +52,8 @@ export class World {
   readonly random: () => number;
   /** Whether answers are lost and catalogs are killed. */
   isRough = false;
+  /** Counts what stages and streams have got. */
+  worked = 0;
   #lastCell = 0;
   /** Those that wait for the time of a lease. The clock cannot jump while it passes. */
   readonly #jumps: (() => void)[] = [];

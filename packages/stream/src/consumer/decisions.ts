@@ -1,10 +1,10 @@
-import { ClusterError, messageOf, retry, untilAborted, type Clock } from '@muster/base';
+import { ClusterError, messageOf, retry, untilAborted, type Clock, type SpacedWarnings } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { endsWithin, Pending } from '../stopping.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
 import { warn } from '../warning.ts';
 import { Acknowledgements } from './acknowledgements.ts';
-import type { DeadLetters } from './dead-letters.ts';
+import { deadLetterTopic, type DeadLetters } from './dead-letters.ts';
 import type { Arrival, StreamEvent } from './stream-event.ts';
 
 export interface DecisionsOptions {
@@ -13,6 +13,7 @@ export interface DecisionsOptions {
   readonly deadLetters: DeadLetters | undefined;
   readonly figures: ReceivedFigures;
   readonly clock: Clock;
+  readonly warn: SpacedWarnings;
   /** No reader needs these messages any more. */
   over(deliveries: readonly Delivery[]): void;
   /** A dead letter is made. */
@@ -76,12 +77,14 @@ export class Decisions {
 
   bury(event: StreamEvent<unknown>, error: unknown, attempts: number): Promise<void> {
     const reason = messageOf(error); // Now, since its owner may change it.
-    return this.#bury(event.arrival, (letters) => letters.add(event, reason, attempts, this.#stop.signal));
+    return this.#bury(event.arrival, reason, (letters) => letters.add(event, reason, attempts, this.#stop.signal));
   }
 
   /** For a message that is no event. */
   buryForeign(delivery: Delivery, error: unknown): Promise<void> {
-    return this.#bury({ delivery, left: 1 }, (letters) => letters.addForeign(delivery, error, this.#stop.signal));
+    return this.#bury({ delivery, left: 1 }, messageOf(error), (letters) =>
+      letters.addForeign(delivery, error, this.#stop.signal),
+    );
   }
 
   /** Waits up to 10 s for what is under way. */
@@ -105,11 +108,20 @@ export class Decisions {
    * The event is acknowledged only when its dead letter is complete. If that fails or takes long, the caller goes on with other events,
    * and the letter is tried again until the consumer closes.
    */
-  async #bury(arrival: Pick<Arrival, 'delivery' | 'left'>, add: (to: DeadLetters) => Promise<void>): Promise<void> {
-    const { deadLetters, figures, clock, fail, buried } = this.#options;
+  async #bury(
+    arrival: Pick<Arrival, 'delivery' | 'left'>,
+    reason: string,
+    add: (to: DeadLetters) => Promise<void>,
+  ): Promise<void> {
+    const { topic, deadLetters, figures, clock, fail, buried } = this.#options;
     const attempt = async (): Promise<{ readonly acknowledged: Promise<void> }> => {
-      if (deadLetters && (await this.#untilClosed(deadLetters.areWanted()))) await this.#untilClosed(add(deadLetters));
-      else this.#dropping();
+      if (deadLetters && (await this.#untilClosed(deadLetters.areWanted()))) {
+        await this.#untilClosed(add(deadLetters));
+        this.#options.warn(
+          `Events of "${topic}" have failed for good, and are in "${deadLetterTopic(topic)}"`,
+          reason.slice(0, 1_000),
+        );
+      } else this.#dropping();
       figures.dead.add();
       this.#burying -= 1;
       buried();

@@ -76,6 +76,8 @@ export class Intake<T> {
   /** Why the user gets no more events. */
   #stop: 'closed' | { readonly error: unknown } | undefined;
   #tick: Timer | undefined;
+  /** While it runs, the user gets no event. */
+  #rest: Timer | undefined;
   #taken = 0;
   /** When the rest of the process has last got a turn. Undefined while it gets one. */
   #turned: number | undefined = 0;
@@ -101,7 +103,7 @@ export class Intake<T> {
   /** The next event, if the user may have it now. */
   next(): StreamEvent<T> | undefined {
     const event = this.#ready[this.#at];
-    if (event === undefined || this.#stop || this.#turned === undefined) return undefined;
+    if (event === undefined || this.#stop || this.#rest || this.#turned === undefined) return undefined;
     if (!this.#suspects.admits(event, this.#handed)) return undefined;
     if ((this.#taken += 1) % turn.events === 0) this.#giveTurn(this.#turned);
     this.#at += 1;
@@ -193,9 +195,19 @@ export class Intake<T> {
     this.#wake();
   }
 
+  /** Hands out nothing for `ms`, so that a backoff changes no order. */
+  rest(ms: number): void {
+    if (ms <= 0 || this.#stop) return;
+    this.#rest?.cancel();
+    this.#rest = holding(this.#options.clock, ms, () => {
+      this.#rest = undefined;
+      this.#wake();
+    });
+  }
+
   /** Offers a settled event again after `ms`, since its event system has forgotten it. */
-  retry({ arrival, at, cameWith }: StreamEvent<T>, ms: number): void {
-    const offer = (): void => this.#offerFirst([new StreamEvent(this.#options.handler, arrival, at, cameWith + 1)]);
+  retry({ arrival, at }: StreamEvent<T>, ms: number, attempt: number): void {
+    const offer = (): void => this.#offerFirst([new StreamEvent(this.#options.handler, arrival, at, attempt)]);
     if (this.#stop) return;
     if (ms <= 0) return offer();
     const timer = holding(this.#options.clock, ms, () => {
@@ -241,6 +253,7 @@ export class Intake<T> {
     this.#suspects.stopWaiting();
     for (const timer of this.#retries) timer.cancel();
     this.#tick?.cancel();
+    this.#rest?.cancel();
     this.#wake();
   }
 

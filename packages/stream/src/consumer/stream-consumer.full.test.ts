@@ -43,7 +43,7 @@ describe('An event', () => {
       await lab.within(0, Promise.all([event[first]({}), event[second]({})]));
       expect(await lab.rest(consumer)).toEqual(first === 'retry' ? ['1/2'] : []);
       expect((await lab.letters()).map(({ value }) => value)).toEqual(first === 'reject' ? [1] : []);
-      expect(warnings).toHaveLength(first === 'acknowledge' && second !== first ? 1 : 0);
+      expect(warnings).toHaveLength(first === 'reject' || (first === 'acknowledge' && second !== first) ? 1 : 0);
       expect(lab.connector.count).toBe(0);
     },
   );
@@ -229,7 +229,7 @@ describe('A dead letter', () => {
     lab.storeIs = 'up';
     expect(await lab.within(30_000, lab.rest(consumer))).toEqual([]);
     expect(await lab.letters()).toMatchObject([{ value: 1, error: 'bad' }]);
-    expect([lab.connector.count, warnings.length]).toEqual([0, 1]);
+    expect([lab.connector.count, warnings.length]).toEqual([0, 2]);
   });
 
   it('says so if the store knows that the value is gone', async () => {

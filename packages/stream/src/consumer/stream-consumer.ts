@@ -5,15 +5,20 @@ import {
   aText,
   checkOptions,
   ClusterError,
+  delayAfter,
   isInteger,
+  isInterruption,
   isObject,
   messageOf,
+  pause,
+  spacedWarnings,
   systemClock,
   untilAborted,
   whenAborted,
   type Clock,
   type Rule,
   type Rules,
+  type SpacedWarnings,
 } from '@muster/base';
 import { types } from 'node:util';
 import { plainCopy } from '@muster/rexi';
@@ -80,6 +85,11 @@ export interface StreamConsumerOptions {
   /** How often an event is tried before it goes to the dead letters. Default 5. */
   readonly attempts?: number | undefined;
   /**
+   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. Later events wait too after a
+   * loop was left, with a `window` of 1, and where events are only broadcast. Default 1,000.
+   */
+  readonly backoff?: number | undefined;
+  /**
    * Where dead letters go. Default: the event system itself, if it stores messages. A consumer without a group then makes them only
    * for new events of a topic that has no group.
    */
@@ -109,6 +119,7 @@ const rules: Rules<StreamConsumerOptions> = {
   filter: aFunction,
   window: anInteger(1),
   attempts: anInteger(1),
+  backoff: anInteger(0),
   deadLetters: aPublisher,
   producers: anInteger(1),
   signal: aSignal,
@@ -137,6 +148,8 @@ const unfinished = 'its consumers have ended before they acknowledged it';
 export interface Controls<T> {
   /** Aborted when the consumer begins to close. */
   readonly closing: AbortSignal;
+  /** Whether this error counts no attempt. */
+  excuses(error: unknown): boolean;
   /** Says that a dispatch takes the events, until the returned function is called. Limits the window; a default one grows to `jobs`. */
   enter(jobs: number, maxWindow: number): () => void;
   /** Allows so many events beyond the window, unless the user has chosen its size. */
@@ -185,6 +198,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #looping: StreamEvent<T>[] = [];
   /** Without a group: retries of the user and of `dispatch` that have not come again. `close` buries them. */
   readonly #owed: OwedRetries<T>;
+  readonly #warn: SpacedWarnings = spacedWarnings(() => this.#clock.now(), warn);
+  #usesRetry = false;
   #hasWarned = false;
   #hasDropped = false;
   /** The last promise that `#watch` has seen. */
@@ -246,6 +261,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       figures,
       clock,
       over: (deliveries) => this.#remove(deliveries),
+      warn: this.#warn,
       buried: () => this.#intake.changed(),
       fail: (error) => this.#intake.fail(error),
     });
@@ -269,6 +285,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const isDefault = (): boolean => options.window === undefined && this.#ownWindow === defaultWindow;
     controls.set(this, {
       closing: this.#leaving.signal,
+      excuses: (error) => this.#excuses(error),
       enter: (jobs, maxWindow) => {
         if (this.#intake.dispatches === 0) this.#ownWindow = this.window;
         this.#intake.dispatches += 1;
@@ -310,7 +327,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<StreamEvent<T>, void, undefined> {
+    let before = 0;
     for (let event = await this.receive(); event; event = this.#next() ?? (await this.receive())) {
+      if (event.attempt > 1 && !(await this.#backOff(event, before))) continue;
+      before = event.attempt;
       let isDone = false;
       try {
         this.#looping.push(event);
@@ -338,7 +358,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       fetching.set(event, value);
       return value;
     };
+    let before = 0;
     for (let event = await this.receive(); event; event = this.#next() ?? (await this.receive())) {
+      if (event.attempt > 1 && !(await this.#backOff(event, before))) continue;
+      before = event.attempt;
       let value: T;
       try {
         if (event.isInline) value = event.inlineValue;
@@ -456,10 +479,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** With wrong options the event goes back at once. Otherwise a loop would acknowledge it. */
   #retryAsked(event: StreamEvent<T>, given: RetryOptions | null): Promise<void> {
+    this.#usesRetry = true;
     try {
       checkKnown(given, retryRules, 'retry()');
     } catch (error) {
-      return this.#retry(event, { error: given?.error ?? error }, true).then(() => Promise.reject(error));
+      return this.#retry(event, { error: given?.error ?? error, after: 0 }, true).then(() => Promise.reject(error));
     }
     return this.#retry(event, { after: amountOf(given?.after), error: given?.error }, true);
   }
@@ -509,6 +533,28 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return this.#options.store?.ref<V>(key) ?? new ObjectRef<V>(key, unbound);
   }
 
+  /**
+   * A loop that fails hands its event back at once, to keep the order. So the loop that gets it waits, maybe in another process.
+   * `before`: the attempt of this loop's last event, or 0. @returns whether the consumer is still open
+   */
+  async #backOff(event: StreamEvent<T>, before: number): Promise<boolean> {
+    const [{ backoff }, { signal }] = [this.#options, this.#leaving];
+    // After a repeated event the outage is over, and one that comes from `retry` has waited already.
+    if (backoff === 0 || before > 1 || (before === 1 && this.#usesRetry)) return true;
+    const owed = this.#owed.before(event);
+    if (owed) this.#owe(event, owed.error);
+    await pause(delayAfter(event.attempt - 1, backoff), { clock: this.#clock, signal, holdsProcess: true });
+    this.#owed.delete(event);
+    return !signal.aborted;
+  }
+
+  #excuses(error: unknown): boolean {
+    if (!isInterruption(error)) return false;
+    // Its name may also be misspelt, and then no deployment ends the wait.
+    if (error.code === 'unknown_job') this.#warn(`Events of "${this.topic}" wait for their job`, error.message);
+    return true;
+  }
+
   #next(): StreamEvent<T> | undefined {
     return this.#checked(this.#intake.next());
   }
@@ -530,7 +576,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (event) this.#owed.delete(event);
     if (this.#options.filter === undefined || event === undefined || !this.#thrown.has(event)) return event;
     const error = this.#thrown.get(event);
-    this.#watch(this.#retry(event, { error }, true));
+    this.#watch(this.#retry(event, { error, after: 0 }, true));
     throw error;
   }
 
@@ -538,7 +584,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   async #leave(event: StreamEvent<T>, error: unknown): Promise<void> {
     // An error and `break` look the same here. Only a user who has asked for letters wants one, or a warning, for each `break`.
     const isOwed = this.#options.deadLetters !== undefined;
-    const stored = this.#retry(event, { error }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
+    const stored = this.#retry(event, { error, after: 0 }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
     await endsWithin(Promise.all([stored, this.#intake.handBack([], stored)]), leavePatience, this.#clock);
   }
 
@@ -566,17 +612,24 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   #retry(event: StreamEvent<T>, options: RetryOptions, isOwed = false): Promise<void> {
-    const { after = 0, error = 'its consumer has handed it back' } = options;
-    if (event.cameWith >= this.#attempts) return this.#reject(event, error, event.attempt);
+    const { after, error = 'its consumer has handed it back' } = options;
+    const [subscription, { delivery }] = [this.#subscription, event.arrival];
+    const counts = !this.#excuses(error) || (!this.#isBroadcast && subscription.handBack === undefined);
+    if (counts && event.cameWith >= this.#attempts) return this.#reject(event, error, event.attempt);
     if (isOwed) this.#owe(event, options.error);
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
     this.#figures.retried.add();
-    const [subscription, ms] = [this.#subscription, after > 0 ? after : 0];
-    const stored = this.#decisions.tell(() => subscription.retry?.(event.arrival.delivery, ms));
+    const delay = after ?? delayAfter(event.cameWith, this.#options.backoff);
+    const staysFirst = after === undefined && (this.#isBroadcast || this.window === 1);
+    if (staysFirst) this.#intake.rest(delay);
+    const ms = delay > 0 && !staysFirst ? delay : 0;
+    const stored = this.#decisions.tell(() =>
+      counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms),
+    );
     this.#intake.settle(event, stored, 'retried');
     if (subscription.retry) this.#intake.release();
-    else this.#intake.retry(event, ms);
+    else this.#intake.retry(event, ms, event.cameWith + Number(counts));
     return stored;
   }
 

@@ -3,9 +3,9 @@ import type { Delivery } from '../events.ts';
 import { eventBytes, type Frame, type PackedEvent } from '../frame.ts';
 
 export interface RetryOptions {
-  /** Milliseconds before the next attempt. Default 0. */
+  /** Milliseconds before the next attempt. Later events go first meanwhile. Default: the consumer's `backoff`. */
   readonly after?: number | undefined;
-  /** Why it has failed: kept with the event if this was its last attempt. */
+  /** Why it has failed: kept with the event if this was its last attempt. An error of a drain, restart or deployment counts no attempt. */
   readonly error?: unknown;
 }
 

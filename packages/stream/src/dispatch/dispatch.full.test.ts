@@ -49,7 +49,7 @@ describe('dispatch', () => {
     const job = async (attempt: number) => {
       if (seen.push(attempt) < 3) throw new Error('not yet');
     };
-    await own.within(1_000, dispatch(await own.consumer(), job, { clock: own.clock, args: ({ attempt }) => attempt }));
+    await own.within(4_000, dispatch(await own.consumer(), job, { clock: own.clock, args: ({ attempt }) => attempt }));
     expect(seen).toEqual([1, 2, 3]);
   });
 
@@ -133,7 +133,7 @@ describe('dispatch', () => {
     await own.within(0, Promise.all([producer.send('frames', 'bad'), producer.send('frames', 'mended')]));
     const job = async (event: StreamEvent<unknown>) => {
       const isBad = (await event.get()) === 'bad';
-      if (event.attempt < (isBad ? failures : 2)) await event.retry();
+      if (event.attempt < (isBad ? failures : 2)) await event.retry({ after: 0 });
       else if (isBad) throw new Error('bad');
     };
     const over = dispatch(stream, job, { clock, backoff: 60_000, args: (event) => event });
@@ -341,7 +341,7 @@ describe('In virtual time, dispatch', () => {
       signal.throwIfAborted();
     };
     const over = dispatch(await at.consumer(), job, { attempts: 1, clock: at.clock });
-    expect(await at.within(1_000, over)).toMatchObject({ done: 5, failed: 1 });
+    expect(await at.within(2_000, over)).toMatchObject({ done: 5, failed: 1 });
     expect(await at.letters()).toMatchObject([{ value: 3, attempts: 1 }]);
   });
 

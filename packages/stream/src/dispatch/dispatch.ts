@@ -5,9 +5,10 @@ import { deserialize, serialize } from 'node:v8';
 import {
   aFunction,
   anInteger,
-  backoffDelay,
   checkOptions,
   ClusterError,
+  delayAfter,
+  isInterruption,
   JobError,
   messageOf,
   MusterError,
@@ -60,11 +61,11 @@ export interface DispatchOptions<T, Args, Result> {
   /** Events with the same key run one after another, in order. Default: in any order. */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
   /**
-   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room, do not count; the death of
+   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room or the job, do not count; the death of
    * the job's process does. Default 5.
    */
   readonly attempts?: number | undefined;
-  /** Milliseconds before the second attempt; twice as many before each further one, up to a minute. Default 200. */
+  /** Milliseconds before the second attempt; twice as many before each further one, up to a minute. Default 1,000. */
   readonly backoff?: number | undefined;
   /**
    * Takes each result. The event is acknowledged afterwards; if this throws, the job runs again.
@@ -106,7 +107,6 @@ export async function dispatch<T, Args, Result>(
   return new Dispatch(stream, job, { ...snapshotOf(options, rules), backoff: amountOf(options.backoff) }).run();
 }
 
-const longestPause = 60_000;
 /** Milliseconds for which a dispatch that stops waits for its jobs. */
 const patience = 5_000;
 /** Milliseconds for which it then waits for the event system. Both together stay below the 10 s that are promised. */
@@ -289,7 +289,7 @@ class Dispatch<T, Args, Result> {
       }
       return key;
     } catch (error) {
-      this.#handling.add(event.retry({ error })).catch(() => {}); // The error of `key` says more.
+      this.#handling.add(event.retry({ error, after: 0 })).catch(() => {}); // The error of `key` says more.
       throw error;
     }
   }
@@ -301,7 +301,7 @@ class Dispatch<T, Args, Result> {
       await before;
       this.#lookAhead.remove(bytes);
     }
-    const { attempts = 5, backoff = 200 } = this.#options;
+    const { attempts = 5, backoff } = this.#options;
     const { signal } = this.#stop;
     const run = (): Promise<Failure | 'done' | 'stopped'> => this.#queue.add(() => this.#try(event));
     let hasCrashed = false;
@@ -326,7 +326,7 @@ class Dispatch<T, Args, Result> {
       if (outcome === 'stopped' || signal.aborted) break;
       const { error, wasAlone } = outcome;
       if (isClosed(error)) return this.#fail(error);
-      const counts = isCrash(error) ? wasAlone || hasCrashed : !isPassing(error);
+      const counts = isCrash(error) ? wasAlone || hasCrashed : !this.#controls.excuses(error) && !isPassing(error);
       hasCrashed ||= isCrash(error);
       if (counts && attempt >= attempts) {
         this.#failed += 1;
@@ -334,7 +334,7 @@ class Dispatch<T, Args, Result> {
       }
       if (counts) attempt += 1;
       this.#retried += 1;
-      const delay = backoffDelay({ first: backoff, max: longestPause }, tries);
+      const delay = delayAfter(tries + 1, backoff);
       this.#pausing += 1;
       this.#widen();
       await pause(delay, { clock: this.#clock, signal, holdsProcess: true });
@@ -445,9 +445,9 @@ function isClosed(error: Error): boolean {
   return isLocal && error.code === 'closed';
 }
 
-/** The job's process has died under it. An actor refuses with `crashed` those messages that had not started. */
+/** The job's process has died under it. */
 function isCrash(error: Error): boolean {
-  return error instanceof ClusterError && error.code === 'executor_lost' && error.detail !== 'crashed';
+  return error instanceof ClusterError && error.code === 'executor_lost' && !isInterruption(error);
 }
 
 /** Errors of the cluster that say that the same call may well succeed later. */

@@ -29,7 +29,7 @@ it('A loop that retries at once lets the rest of the process run', async () => {
   setImmediate(() => (state.hasRun = true));
   for await (const event of consumer) {
     if (state.hasRun) state.isDone = true;
-    else await event.retry();
+    else await event.retry({ after: 0 });
   }
   expect(state.isDone).toBe(true);
   await consumer.close();

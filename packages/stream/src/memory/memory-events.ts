@@ -65,7 +65,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   async publish(
     name: string,
     messages: readonly Message[],
-    { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
+    { producer, signal, onProgress, onFull, onUnread, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
     const unread: Message[] = [];
@@ -84,6 +84,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
       hasNews = true;
     }
     this.#changed(topic);
+    if (unread.length > 0) onUnread?.();
     // Another clock may stand still until the publish is over.
     if ((this.#publishes += 1) % inARow === 0 && this.#clock === systemClock)
       await new Promise<void>((resolve) => systemClock.soon(resolve));

@@ -20,6 +20,7 @@ import type { NatsEventsOptions } from './options.ts';
 import { OwnDrafts } from './drafts.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { fillLostEnd } from './lost-end.ts';
+import { labelOf } from './label.ts';
 import { Move } from './move.ts';
 import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
@@ -51,7 +52,11 @@ interface Known {
   isWhole?: boolean;
   /** The last messages have failed, so the stream may be without a leader. */
   hasFailed?: boolean;
+  /** The last look that found no reader, and was checked before a publication: one may have come in between. */
+  doubted?: StreamInfo;
 }
+
+const isUnread = ({ state, config }: StreamInfo): boolean => state.consumer_count === 0 && !labelOf(config).keep;
 
 /** How far a batch has come. */
 interface Progress {
@@ -244,6 +249,11 @@ class JetStream implements Topics {
       // The check after the publication decides. This one spares consumers an event without its value.
       if (left.some(({ hasObject }) => hasObject)) await room().then(() => drafts.check(left));
       await room();
+      if (isUnread(known.stream) && known.doubted !== known.stream) {
+        known.doubted = known.stream;
+        const now = await this.#places.info(topic);
+        if (now && isUnread(now)) options.onUnread?.();
+      }
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;

@@ -71,6 +71,7 @@ interface Sending {
   signs?: Timer;
   /** Events have their numbers and are not accepted yet, so no sign may overtake them. */
   isPublishing?: boolean;
+  hasWarned?: boolean;
   /** Aborted when a closing gives up. */
   readonly stop: AbortController;
   /** Tells a closing that events were accepted. */
@@ -408,7 +409,7 @@ export class StreamProducer implements AsyncDisposable {
     const { stop } = sending;
     const ms = Math.max(closePatience, this.#options.patience ?? 60_000);
     const giveUp = (): void => {
-      const text = `"${this.#options.publisher.name}" has accepted nothing for "${topic}" within ${ms} ms, so the producer has closed without ending it. Check the broker, the store, and how far the groups are behind.`;
+      const text = `"${this.#options.publisher.name}" has accepted nothing for "${topic}" within ${ms} ms, so the producer has closed without ending it. Check the broker, the store, and how far the groups are behind. To wait as long as the topic is full, give the producer "patience: Infinity".`;
       stop.abort(new ClusterError('timeout', text, { detail: topic }));
     };
     let timer: Timer | undefined;
@@ -486,6 +487,7 @@ export class StreamProducer implements AsyncDisposable {
         signal,
         onProgress: () => (answered(), sending.progressed?.()),
         onFull: answered,
+        onUnread: () => warnOfUnread(topic, sending),
         // A later call cannot know what an earlier one has left with the event system.
         onUnsent: (calls += 1) === 1 ? onUnsent : undefined,
       });
@@ -525,6 +527,14 @@ export class StreamProducer implements AsyncDisposable {
     const [store, keys] = [this.#storeOf(topic), keysOf(events)];
     if (store && keys.length > 0 && ms < Infinity) this.#removal.removeLater((key) => store.ref(key), keys, ms);
   }
+}
+
+function warnOfUnread(topic: string, sending: Sending): void {
+  if (!sending.hasWarned)
+    warn(
+      `Events of "${topic}" are dropped, since it has no group and no consumer. To store them, give the producer "groups" or "keep".`,
+    );
+  sending.hasWarned = true;
 }
 
 function flushed({ aggregation, outbox }: Sending): Promise<void> {

@@ -106,7 +106,7 @@ class RedisStreams implements Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
+    { producer, signal, onProgress, onFull, onUnread, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
@@ -126,6 +126,7 @@ class RedisStreams implements Topics {
       // The messages are accepted, whatever becomes of this look.
       if (opened && readers !== opened.seen.length) await this.#openAgain(opened).catch(() => {});
       if (numbers.some((number) => number < 0)) throw fenced(topic);
+      if (numbers.length > 0) onUnread?.();
       const unwanted = new Set(numbers);
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
       left = left.slice(accepted);

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError } from '@muster/base';
 import { StoreError } from '@muster/store';
 import { dispatch, type StreamConsumer, type StreamEvent } from '../../src/index.ts';
 import type { Aggregates, Label } from './aggregates.ts';
@@ -23,6 +24,8 @@ export interface MemberOptions {
   /** Resolves when it is to stall no longer. */
   readonly released: Promise<unknown>;
   readonly log: (text: string) => void;
+  /** It is away for 3 s from its first use on. */
+  readonly isServiceAway: () => boolean;
   readonly saw: (n: number, position: string) => void;
 }
 
@@ -137,8 +140,10 @@ export class Member {
       const isFirst = !hasKeys || [...open.keys()].find((one) => keyOf(one) === keyOf(event)) === event;
       model.expect(isFirst || process.isDead, `Keys: ${name} runs ${taken.n} before an earlier event of its key.`);
       await this.#work(event);
-      const outcome = taken.n % 11 === 3 ? 'fail' : this.#dice.pick('fail', 'no room', 'done', 'done', 'done', 'done');
-      if (outcome === 'done') return;
+      const outcome =
+        taken.n % 11 === 3 ? 'fail' : this.#dice.pick('fail', 'no room', 'deployment', 'done', 'done', 'done', 'done');
+      if (program.hasDefaults ? !this.#options.isServiceAway() : outcome === 'done') return;
+      if (outcome === 'deployment') throw new ClusterError(this.#dice.pick('maintenance', 'unknown_job'), 'Not now.');
       if (outcome === 'no room') throw Object.assign(new Error('no room'), { retryable: true });
       if (taken.attempt < program.attempts) taken.attempt += 1;
       else if (!stopping.aborted) settle(event, 'reject');
@@ -146,8 +151,7 @@ export class Member {
     };
     await dispatch(consumer, job, {
       concurrency: this.#dice.pick(1, 3, 8),
-      attempts: program.attempts,
-      backoff: 1,
+      ...(!program.hasDefaults && { attempts: program.attempts, backoff: 1 }),
       signal,
       args: arrive,
       key: hasKeys ? (event) => keyOf(arrive(event)) : undefined,
@@ -186,6 +190,9 @@ export class Member {
   }
 
   #choose(...failures: readonly Decision[]): Decision {
+    const { program, isServiceAway } = this.#options;
+    if (program.hasDefaults)
+      return isServiceAway() ? this.#dice.pick(...failures.filter((one) => one !== 'reject')) : 'acknowledge';
     return this.#dice.below(4) === 0 ? this.#dice.pick(...failures) : 'acknowledge';
   }
 
@@ -202,7 +209,8 @@ export class Member {
     const error = new Error('failed');
     const call = (what: Decision): Promise<void> => {
       if (what === 'acknowledge') return event.acknowledge();
-      return what === 'reject' ? event.reject(error) : event.retry({ error, after: this.#dice.pick(0, 0, 20) });
+      if (what === 'reject') return event.reject(error);
+      return event.retry({ error, after: this.#options.program.hasDefaults ? undefined : this.#dice.pick(0, 0, 20) });
     };
     const second = this.#dice.below(8) === 0 ? [this.#dice.pick('acknowledge', 'retry', 'reject')] : [];
     await Promise.all([decision, ...second].map(call));

@@ -57,6 +57,8 @@ export interface Program extends Settings {
   readonly choosing: readonly number[];
   /** Groups name another event system in `deadLetters`. */
   readonly buriesElsewhere: boolean;
+  /** Attempts and backoff are the defaults. User code then fails only while a service that it needs is away. */
+  readonly hasDefaults: boolean;
   readonly steps: readonly Step[];
 }
 
@@ -111,11 +113,13 @@ export function programOf(seed: number): Program {
     if (stores && chance >= 27) return during({ do: 'stop store' });
     return chance === 10 && at > 15 ? [{ do: 'end second producer' }] : [usual()];
   });
+  const hasDefaults = seed % 8 === 2;
   return {
     seed,
+    hasDefaults,
     groups,
     places: 2,
-    attempts: dice.pick(1, 2, 3, 5),
+    attempts: Math.max(dice.pick(1, 2, 3, 5), hasDefaults ? 5 : 0),
     behind: dice.pick(8, 10_000, 10_000),
     keeps: dice.below(5) === 0,
     batch: dice.pick({}, {}, { count: 3 }, { ms: 10 }, { bytes: 20_000, ms: 10 }),

@@ -80,6 +80,7 @@ class Run {
   readonly #finale = new AbortController();
   readonly #over = new AbortController();
   #last: { readonly n: number; readonly position: string } | undefined;
+  #serviceBackAt: number | undefined;
   #names = 0;
   /** When something has last happened. */
   #heard = performance.now();
@@ -280,7 +281,7 @@ class Run {
         group: reading.group && group,
         from,
         window: reading.window,
-        attempts: program.attempts,
+        ...(!program.hasDefaults && { attempts: program.attempts, backoff: 0 }),
         filter: reading.group === 'picky' ? (label) => !skips((label as Label).n) : undefined,
         signal: reading.by.startsWith('dispatch') ? this.#over.signal : signal.signal,
       }),
@@ -302,6 +303,7 @@ class Run {
       signal: signal.signal,
       released: Promise.race([once(stopping.signal, 'abort'), once(this.#finale.signal, 'abort')]),
       log: (text) => this.#log(text),
+      isServiceAway: () => performance.now() < (this.#serviceBackAt ??= performance.now() + 3_000),
       saw: (n, position) => (this.#last = { n, position }),
     });
     const running = this.#watch(member.run());
@@ -411,6 +413,7 @@ class Run {
         const value = await event.get();
         this.#log(`letter of ${n} for ${group} after ${attempts} attempts: ${error}`);
         this.#aggregates.arrived(metadata as Label, id);
+        this.#model.expect(!this.#program.hasDefaults, `Outages: the good event ${n} is a dead letter.`);
         const isWhole = value?.equals(valueOf(n, size)) ?? true;
         this.#model.expect(isWhole, `Dead letters: that of ${n} has changed.`);
         this.#model.expect(group !== '', `Dead letters: a reader without a group has made that of ${n}.`);

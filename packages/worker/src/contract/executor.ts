@@ -192,6 +192,8 @@ export interface Executor {
   credit(task: number, acked: Totals): void;
   /** Aborts the job's signal and calls `return()` on its generator. The agent kills jobs that do not end. */
   abort(task: number, reason: string): void;
+  /** A drain is about to kill the job. Its stages give their rows back. */
+  drained?(task: number): void;
   answer(request: number, ok: boolean, payload: Uint8Array): void;
   /** Confirms a notice. Not `taken`: there was no room for it, and it must be sent again. */
   noted(task: number, taken: boolean): void;

@@ -200,6 +200,8 @@ export class Runtime implements Host, Tenants, Crowd {
         return this.#stream(message.task)?.credit(message);
       case 'abort':
         return this.#abort(message.task, message.reason);
+      case 'drained':
+        return this.#tasks.get(message.task)?.context.drained();
       case 'noted':
         return this.#tasks.get(message.task)?.notices.confirm(message.taken);
       case 'count':

@@ -81,6 +81,10 @@ export class InlineExecutor implements Executor {
     this.#runtime.handle({ type: 'credit', task, rows, bytes });
   }
 
+  drained(task: number): void {
+    this.#runtime.handle({ type: 'drained', task });
+  }
+
   abort(task: number, reason: string): void {
     this.#runtime.handle({ type: 'abort', task, reason });
   }

@@ -28,6 +28,8 @@ export interface ChildPort {
   readonly finishes?: boolean;
   /** Defaults for each request: the job's trace and remaining time. */
   readonly inherited: () => { readonly trace?: unknown; readonly timeout?: number | undefined };
+  /** Aborted shortly before a drain kills the job. */
+  drained?(): AbortSignal;
 }
 
 export interface ChildReply {

@@ -141,6 +141,8 @@ export class JobCluster implements Caller {
     return {
       kind,
       key,
+      // For the client of a catalog, which may be of another build.
+      [Symbol.for('muster.drained')]: this.#port.drained?.(),
       call: (job, args, options) => this.#value({ verb: 'actor.call', job, actor }, args, options),
       stream: (job, args, options) => this.#rows({ verb: 'actor.stream', job, actor }, args, options),
       delete: (options) => this.#value({ verb: 'actor.call', job: '$delete', actor }, undefined, options).then(noop),

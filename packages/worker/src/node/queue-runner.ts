@@ -49,7 +49,7 @@ interface RunnerProcess extends Spawned {
 /** A runner that has lived so long begins the backoff anew. */
 const soundMs = 60_000;
 /** The share of a drain in which queued jobs may finish. The rest is for moving logs. */
-const drainShare = 2 / 3;
+export const drainShare: number = 2 / 3;
 /** How long a runner has for killing its jobs and reporting that, beyond their grace. */
 const reportMs = 1_500;
 /** Shorter trouble is usual while nodes start. */

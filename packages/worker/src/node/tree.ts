@@ -54,7 +54,7 @@ import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
 import { Refusals } from './record.ts';
-import { QueueRunner } from './queue-runner.ts';
+import { drainShare, QueueRunner } from './queue-runner.ts';
 import type { Shell } from './requests/requested-node.ts';
 import { holdingsFile } from './shards/holdings-file.ts';
 import { PoolWatch } from './health/pool-watch.ts';
@@ -154,6 +154,8 @@ export class NodeTree {
     this.#log.write('info', 'the node drains', { ms, running: this.agent.jobs.all.length });
     const until = this.#clock.now() + ms;
     this.#isDraining = true;
+    this.agent.jobs.termination.forewarn(ms, 'all');
+    this.agent.jobs.termination.forewarn(drainShare * ms, 'queued');
     // A draining agent refuses messages, also those that report to a queue on this node.
     const finishing = this.#runner.finish(ms);
     if (finishing !== undefined) await finishing;

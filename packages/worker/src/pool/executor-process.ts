@@ -180,6 +180,10 @@ export class ExecutorProcess implements PooledExecutor {
     this.#send({ type: 'abort', task, reason });
   }
 
+  drained(task: number): void {
+    if (this.understands('drained')) this.#send({ type: 'drained', task });
+  }
+
   /** Idle actors do not count beside others. Where they make room, some are always ending, and new ones would start ever more processes. */
   get aborted(): number {
     if (this.#aborted.size === 0 || this.leaving) return this.#aborted.size;

@@ -66,6 +66,7 @@ export const toExecutor: Layouts<ToExecutor> = {
   count: { since: 'counts', fields: {} },
   hold: { since: 'ahead', fields: {} },
   drop: { since: 'ahead', fields: { count: u32 } },
+  drained: { since: 'drained', fields: { task: u48 } },
 };
 
 export const fromExecutor: Layouts<FromExecutor> = {

@@ -32,7 +32,8 @@ const capabilities: Readonly<
     | 'queue-children'
     | 'sole-keys'
     | 'large-values'
-    | 'ahead',
+    | 'ahead'
+    | 'drained',
     string
   >
 > = {
@@ -54,6 +55,7 @@ const capabilities: Readonly<
   'queue-children': 'The executor reads `ofQueue` in `run`.',
   ahead:
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
+  drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -123,6 +125,11 @@ export interface Abort {
   readonly reason: string;
 }
 
+interface Drained {
+  readonly type: 'drained';
+  readonly task: number;
+}
+
 export interface AnswerMessage {
   readonly type: 'answer';
   readonly request: number;
@@ -153,7 +160,8 @@ export interface Drop {
   readonly count: number;
 }
 
-export type ToExecutor = Init | RunMessage | Start | Credit | Abort | AnswerMessage | Noted | Count | Hold | Drop;
+export type ToExecutor =
+  Init | RunMessage | Start | Credit | Abort | Drained | AnswerMessage | Noted | Count | Hold | Drop;
 
 /** The jobs module was loaded. `jobs` is its list of `JobEntry` as JSON. */
 export interface Loaded {

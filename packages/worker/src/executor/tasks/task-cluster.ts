@@ -9,6 +9,7 @@ import { JobCluster } from '../../nested/job-cluster.ts';
 /** The cluster handle of one running job, with the objects that it received. */
 export class TaskCluster {
   readonly cluster: JobCluster;
+  readonly drained: AbortController = new AbortController();
   /**
    * Objects that the job owns or borrowed through its requests. They are released at its end, unless it passed them on.
    */
@@ -39,6 +40,7 @@ export class TaskCluster {
           ? Promise.reject(ended(task))
           : whileRunning(task, host.ask(task, operation, payload), this.#open),
       finishes,
+      drained: () => this.drained.signal,
       ending: () => context.signal,
       inherited: () => ({
         trace: context.trace,

@@ -265,6 +265,10 @@ export class TaskContext implements MessageContext<unknown> {
     });
   }
 
+  drained(): void {
+    this.#task.host.inside(this.#task, () => this.#cluster?.drained.abort());
+  }
+
   /** Aborts the signal, also if it is created later. */
   abort(reason: Error): void {
     this.#aborted ??= reason;

@@ -41,6 +41,9 @@ const tooLate: Reason = {
   message: `ctx.waitUntil allows ${maxLateMs / 1_000} s; use a queue for longer work.`,
 };
 
+/** How long before a drain kills them jobs hear of it, in ms; at most half of their time. */
+const noticeMs = 2_000;
+
 /** How long after the end of a drain a node still waits for last snapshots, in ms. */
 export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
 
@@ -286,6 +289,14 @@ export class Termination {
       const detail = isHandedOver(job) ? 'lane-kill' : 'lane';
       if (job.entry.lane === lane) this.end(job, { code: 'unavailable', detail, message });
     }
+  }
+
+  /** A drain will kill these jobs after `ms`. They hear of it just before, since a killed job can give nothing back. */
+  forewarn(ms: number, which: 'all' | 'queued'): void {
+    this.#jobs.clock.after(Math.max(ms / 2, ms - noticeMs), () => {
+      for (const { executor, partKind, task } of this.#jobs.table.all)
+        if (which === 'all' || partKind === 'queued' || task.ofQueue === true) executor?.drained?.(task.id);
+    });
   }
 
   /** Refuses new casts, and kills the remaining jobs after `ms`. */

@@ -1,0 +1,29 @@
+// How stages, batch streams, consumers and `dispatch` keep an outage from using up the attempts of good data.
+import { ClusterError } from './cluster-error.ts';
+import { backoffDelay } from './retry.ts';
+import { warn } from './warn.ts';
+
+/** Milliseconds before the next attempt, after one or more failures. By default, five attempts span 15 s. */
+export const delayAfter = (failures: number, first: number = 1_000): number =>
+  backoffDelay({ first, max: 60_000 }, failures - 1);
+
+/** Whether the cluster has caused the error, as in a drain, a restart or a deployment. That counts no attempt. */
+export function isInterruption(error: unknown): error is ClusterError {
+  if (!(error instanceof ClusterError)) return false;
+  // The data may have killed the process. But an actor refuses with `crashed` those messages that had not started.
+  if (error.code === 'executor_lost') return error.detail === 'crashed';
+  return error.retryable || error.code === 'unknown_job';
+}
+
+/** Returns a function that warns of each subject at most once a minute, since failures come in thousands. */
+export function spacedWarnings(now: () => number, say: (text: string) => void = warn): SpacedWarnings {
+  const said = new Map<string, number>();
+  return (subject, details) => {
+    for (const [old, at] of said) if (now() - at >= 60_000) said.delete(old);
+    if (said.has(subject)) return;
+    said.set(subject, now());
+    say(`${subject}: ${details}`);
+  };
+}
+
+export type SpacedWarnings = (subject: string, details: string) => void;

@@ -1,0 +1,80 @@
+import { ClusterError } from '@muster/base';
+import { virtualClock } from '@muster/rexi/testing';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Partition } from './catalog/partition.ts';
+import { defaultKept, isAtDefaultLimit } from './catalog/tokens.ts';
+import { BatchClient, memoryCatalog } from './index.ts';
+
+async function lab(rows: number) {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warnings.mockRestore());
+  const clock = virtualClock();
+  const batches = await BatchClient.open({ catalog: memoryCatalog({ clock }), storage: { kind: 'memory' }, clock });
+  await batches.put({ x: new Int8Array(rows) });
+  await batches.finish();
+  const start = clock.now();
+  const seconds = () => Math.floor((clock.now() - start) / 1_000);
+  return { clock, batches, seconds, said: () => warnings.mock.calls.map(([text]) => text) };
+}
+
+const quiet = { reads: ['x'], size: 1, onError: () => undefined };
+
+it.each(['stage', 'stream'])('A %s waits for a service that is away, and keeps the order', async (kind) => {
+  const { clock, batches, seconds } = await lab(2);
+  const calls: string[] = [];
+  const ask = ([row]: readonly number[]): void => {
+    calls.push(`${row} at ${seconds()}`);
+    if (seconds() < 4) throw new Error('refused');
+  };
+  const loop = async (): Promise<void> => {
+    for await (const { meta } of batches.stream(['x'], { task: 't', size: 1 })) ask(meta.rows);
+  };
+  const loops = (): Promise<void> => loop().catch(loops);
+  const working = kind === 'stage' ? batches.stage('t', quiet, (_, { rows }) => ask(rows)) : loops();
+  await Promise.all([working, clock.pass(8_000)]);
+  expect(calls).toEqual(['0 at 0', '0 at 1', '0 at 3', '0 at 7', '1 at 7']);
+});
+
+it('A bad row holds up no other row of its stage, and is set aside with a warning', async () => {
+  const { clock, batches, said } = await lab(12);
+  const stage = batches.stage('t', { ...quiet, size: 4 }, (_, { rows }) => void (rows.includes(1) && JSON.parse('{')));
+  await clock.pass(500);
+  expect((await batches.status()).partitions['main']?.tasks['t']).toMatchObject({ done: 11, setAside: [] });
+  await clock.pass(15_000);
+  expect([(await stage).failed, said()]).toEqual([5, [expect.stringMatching(/"t" has set aside .* Row 1 /)]]);
+});
+
+it('The catalog warns of a row that the end of a lease sets aside', async () => {
+  const { clock, batches, said } = await lab(1);
+  await batches.open({ attempts: 1 });
+  await batches.claim(['x'], 1, { task: 't', lease: 10 });
+  await clock.pass(20);
+  await batches.status();
+  expect(said()).toEqual([expect.stringContaining('its lease ended')]);
+});
+
+it.each(['maintenance', 'down', 'unknown_job'] as const)('A stage counts no attempt for %s', async (code) => {
+  const { clock, batches, seconds } = await lab(1);
+  await batches.open({ attempts: 1 });
+  const stage = batches.stage('t', quiet, () => {
+    if (seconds() < 2) throw new ClusterError(code, 'Not now.');
+  });
+  await clock.pass(4_000);
+  expect(await stage).toEqual({ done: 1, dropped: 0, failed: 0 });
+});
+
+it('A loader that runs again stores nothing, although a task has removed its 1,200 puts', async () => {
+  await using batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
+  await batches.open({ removeAfter: ['t'] });
+  await Promise.all(Array.from({ length: 1_200 }, (_, n) => batches.put({ x: [n] }, { token: `${n}` })));
+  await (await batches.claim(['x'], 1_200, { task: 't' }))?.ack();
+  await batches.put({ x: [0] }, { token: '0' });
+  expect((await batches.status()).partitions['main']?.rows).toBe(0);
+});
+
+it('Only a limit of tokens that nobody has chosen is worth a warning', () => {
+  const full = Object.assign(new Partition('main'), { tokens: { size: defaultKept }, next: defaultKept + 1 });
+  expect(isAtDefaultLimit(full)).toBe(true);
+  full.options = { tokens: defaultKept };
+  expect(isAtDefaultLimit(full)).toBe(false);
+});

@@ -1,0 +1,73 @@
+import { ClusterError } from '@muster/base';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Lab, next } from '../test/lab.ts';
+import { dispatch, type StreamConsumer, type StreamEvent } from './index.ts';
+
+type Work = (event: StreamEvent<number>) => Promise<void>;
+
+const ways = {
+  async loop(consumer: StreamConsumer<number>, work: Work): Promise<void> {
+    try {
+      for await (const event of consumer) await work(event);
+    } catch {
+      await ways.loop(consumer, work);
+    }
+  },
+  async retry(consumer: StreamConsumer<number>, work: Work): Promise<void> {
+    for await (const event of consumer) await work(event).catch((error: unknown) => event.retry({ error }));
+  },
+  async dispatch(consumer: StreamConsumer<number>, work: Work, { clock }: Lab): Promise<void> {
+    await dispatch(consumer, work, { clock, args: (event) => event, key: () => 'one' });
+  },
+};
+
+function warnings(): unknown[] {
+  const said: unknown[] = [];
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((text) => void said.push(text));
+  onTestFinished(() => spy.mockRestore());
+  return said;
+}
+
+it.each([
+  ['loop', undefined, '1@0 1@1 1@3 1@7 2@7'],
+  ['dispatch', undefined, '1@0 1@1 1@3 1@7 2@7'],
+  ['retry', 1, '1@0 1@1 1@3 1@7 2@7'],
+  ['retry', undefined, '1@0 2@0 1@1 2@1 1@3 2@3 1@7 2@7'],
+] as const)('A %s with the window %s waits for a service that is away', async (way, window, expected) => {
+  const lab = new Lab();
+  await lab.fill(2);
+  const [start, calls] = [lab.clock.now(), [] as string[]];
+  const work: Work = async (event) => {
+    const seconds = Math.floor((lab.clock.now() - start) / 1_000);
+    calls.push(`${await event.get()}@${seconds}`);
+    if (seconds < 4) throw new Error('refused');
+  };
+  await lab.within(8_000, ways[way](await lab.consumer({ backoff: undefined, window }), work, lab));
+  expect(calls.join(' ')).toBe(expected);
+});
+
+it.each(['retry', 'dispatch'] as const)('A %s counts no attempt while its job is being deployed', async (way) => {
+  const [lab, said, attempts] = [new Lab(), warnings(), [] as number[]];
+  await lab.fill(1);
+  const work: Work = ({ attempt }) =>
+    attempts.push(attempt) < 3 ? Promise.reject(new ClusterError('unknown_job', 'No such job.')) : Promise.resolve();
+  await lab.within(4_000, ways[way](await lab.consumer({ attempts: 1 }), work, lab));
+  expect([attempts, said]).toEqual([[1, 1, 1], [expect.stringContaining('wait for their job')]]);
+});
+
+it('A consumer warns of dead letters once a minute', async () => {
+  const [lab, said] = [new Lab(), warnings()];
+  await lab.fill(3);
+  const consumer = await lab.consumer();
+  for (const n of [1, 2, 3]) await lab.within(40_000, (await next(consumer)).reject(`bad ${n}`));
+  expect(said).toEqual([expect.stringContaining('"t.dead": bad 1'), expect.stringContaining('bad 3')]);
+});
+
+it('A producer names the option with which it waits for a full topic when it closes', async () => {
+  const [hasty, patient] = [new Lab(), new Lab()];
+  await expect(hasty.within(70_000, hasty.fill(3, { behind: 1 }))).rejects.toThrow('patience: Infinity');
+  const filling = patient.fill(3, { behind: 1, patience: Infinity });
+  await patient.clock.pass(600_000);
+  expect(await patient.rest()).toEqual(['1/1', '2/1', '3/1']);
+  await filling;
+});

@@ -1,0 +1,21 @@
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { BatchClient } from '@muster/batch';
+import { expect, it, onTestFinished } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/batch.mjs', import.meta.url));
+
+it('A stage that outlasts a drain gives its rows back untried, and its caller hears of the drain', async () => {
+  const lab = new Lab({ spares: 0 });
+  onTestFinished(() => lab.close());
+  const [a, b] = await Promise.all([lab.node('a', { jobs }), lab.node('b', { jobs, args: ['--set', 'drain=4000'] })]);
+  const cluster = await lab.cluster([a.address, b.address], { minNodes: 2 });
+  const storage = { kind: 'file', directory: join(lab.dir, 'cells') };
+  await using batches = await BatchClient.open({ catalog: cluster.actor('catalog', 'e2e', { node: 'a' }), storage });
+  await batches.put({ text: ['one'] });
+  const onProgress = (): void => void process.kill(b.pid, 'SIGTERM');
+  const holding = cluster.call('hold', { storage: { ...storage, node: 'a' } }, { node: 'b', onProgress });
+  await expect(holding).rejects.toMatchObject({ code: 'maintenance' });
+  expect((await batches.claim(['text'], 1, { task: 'hold' }))?.attempt(0)).toBe(1);
+});
