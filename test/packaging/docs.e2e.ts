@@ -45,8 +45,8 @@ const runApart = [
   'docs/guides/test-your-jobs.md: jobs.test.ts',
   'docs/guides/run-from-a-terminal.md: backup.mjs',
   'docs/guides/run-in-steps.md: resource-jobs.mjs',
-  'docs/guides/streams.md: archive.mjs',
-  'docs/guides/streams.md: camera.mjs',
+  'docs/guides/stream-brokers.md: archive.mjs',
+  'docs/guides/stream-brokers.md: camera.mjs',
   'docs/reference/extending.md: bucket.test.mjs',
   'docs/guides/write-a-job.md: images.ts',
   'packages/batch/README.md: mine.test.mjs',
@@ -176,7 +176,7 @@ describe('The program in', () => {
   );
 
   it.skipIf(lacks('redis-server'))('the guide to streams sends frames to a consumer that comes later', async () => {
-    const page = 'docs/guides/streams.md';
+    const page = 'docs/guides/stream-brokers.md';
     const broker = await startBroker['redis-server']();
     try {
       const url = `redis://127.0.0.1:${broker.port}`;

@@ -91,7 +91,12 @@ export class BatchClient {
     }
   }
 
-  /** Sets the limits of a partition, and the types of its columns. Partitions exist from their first use on. */
+  /**
+   * Sets the limits of a partition, and the types of its columns. Partitions exist from their first use on.
+   *
+   * Each call replaces all limits of the one before. Leave capacity for `least`, for a sampler's whole claim and for incomplete groups,
+   * or both sides wait. Set-aside rows count until you retry or clear them.
+   */
   async open(given: OpenOptions, partition: string = this.#partition): Promise<void> {
     this.#check('open', given, { rules: partitionRules });
     const { schema = {}, removeAfter = [], ...limits } = given;
@@ -104,6 +109,8 @@ export class BatchClient {
 
   /**
    * Stores columns of one length: as new rows, or as further columns of rows. Waits while the partition is full.
+   *
+   * The columns are copied at once. Put numbers with nulls as a plain list. A number that its column's type would round is refused.
    * @throws BatchError `schema`, `storage`, `timeout`, … Then nothing is visible.
    */
   async put(columns: Columns, options: BatchPutOptions = {}): Promise<BatchMeta> {
@@ -166,7 +173,11 @@ export class BatchClient {
     });
   }
 
-  /** Removes a partition with its rows, tasks, tokens and options. Calls that wait for it fail with `gone`. */
+  /**
+   * Removes a partition with its rows, tasks, tokens and options. Calls that wait for it fail with `gone`.
+   *
+   * Stop its producers and consumers first, since any call creates it again. This is the only way to undo `finish`, or a column's type.
+   */
   async removePartition(partition: string): Promise<void> {
     await this.#storage.removePartition(partition);
   }
@@ -297,7 +308,11 @@ export class BatchClient {
     await this.#link.ask({ op: 'finish', partition });
   }
 
-  /** Rows by keys of your own, each with cells and tags. */
+  /**
+   * Rows by keys of your own, each with cells and tags.
+   *
+   * Setting a known key replaces its cells, and a task that has done the row does not get it again. For a new row, delete the key first.
+   */
   keys(partition: string = this.#partition): KeyedRows {
     return new KeyedRows({ link: this.#link, storage: this.#storage, partition });
   }
@@ -315,6 +330,9 @@ export class BatchClient {
   /**
    * Moves cells to where they belong, after units were added or lost. Clients find them all the while. With `nodeUnits`,
    * `units` names the nodes that all clients use from now on. Returns the number of objects that were moved.
+   *
+   * Name at least as many nodes as there are copies, and leave out one that is lost for good. Empty its units before you add it again.
+   * Checkpoints are not moved, so keep them in another storage.
    * @throws BatchError `storage` if a unit did not answer. Call it again when the unit is back.
    */
   async settle(units?: readonly string[]): Promise<number> {
@@ -324,6 +342,9 @@ export class BatchClient {
   /**
    * Copies all rows, and how far each task is, to another storage, while everything goes on. The copy is complete when this
    * returns, or does not exist.
+   *
+   * After 5 minutes without progress it may fail. A `memory` storage keeps no checkpoint, and `server` only one. In a spread storage, a
+   * new name needs all units.
    */
   async checkpoint(to: StorageConfig | BlockStore, name: string): Promise<CheckpointFacts> {
     return this.#with(to, (storage) => this.#storage.checkpoint(storage, name));
@@ -334,7 +355,11 @@ export class BatchClient {
     return this.#with(from, (storage) => this.#storage.restore(storage, name));
   }
 
-  /** The checkpoints in a storage, the oldest first. */
+  /**
+   * The checkpoints in a storage, the oldest first.
+   *
+   * It can miss those of earlier releases, and one of two that were added at the same moment. They still work by name.
+   */
   checkpoints(from: StorageConfig | BlockStore): Promise<ListedCheckpoint[]> {
     return this.#with(from, listCheckpoints);
   }

@@ -88,7 +88,12 @@ export interface ClaimOptions extends CallBounds {
   /** Consumers that work on one step together. Each asks with its own `rank`, from 0 on. Default: 1. */
   readonly ranks?: number | undefined;
   readonly rank?: number | undefined;
-  /** The step of these ranks. All that name it get rows that were chosen together, whenever they ask. */
+  /**
+   * The step of these ranks. All that name it get rows that were chosen together, whenever they ask.
+   *
+   * A rank that asks again for a step that was given back gets a new draw, so let all ranks repeat it, or none. Ranks that share rows
+   * share their lease. If one pauses for longer, the others get these rows again, and its claims are empty until it has caught up.
+   */
   readonly step?: number | string | undefined;
 }
 

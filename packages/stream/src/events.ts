@@ -64,6 +64,9 @@ export interface TopicSettings {
   /**
    * Keeps acknowledged events and their values for replay, until they are `ms` old or exceed `bytes` in the event system, whichever
    * comes first. The topic remembers it; `{ ms: 0 }` ends it. Default: they go at once.
+   *
+   * `bytes` leaves out values in the store; on JetStream it includes unacknowledged events. Consumers remove expired values, so one must
+   * run now and then.
    */
   readonly keep?: { readonly ms?: number | undefined; readonly bytes?: number | undefined } | undefined;
 }

@@ -15,6 +15,9 @@ export interface ArrowTable {
 
 /**
  * The columns of an Arrow table, for `put`. Numbers stay typed arrays, and are not copied if the table has one part.
+ *
+ * Decimals become exact strings, structs objects, and durations counts of their unit. Dates and timestamps become milliseconds since
+ * 1970, or a `bigint` of nanoseconds if a number would round them. Unions are refused.
  * @example
  * await batches.put(fromArrow(tableFromIPC(await readFile('rows.arrow'))));
  * @throws BatchError `bad_request` for a column whose values would change

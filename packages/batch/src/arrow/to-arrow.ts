@@ -21,6 +21,8 @@ import { fieldOf, itemsOf, typedData } from './typed-data.ts';
 /**
  * An Arrow table of columns, as `get` returns them. Columns that came from Arrow get their types back. Numbers and vectors
  * get the type of their column, and for others the cells decide.
+ *
+ * Each table has its own dictionaries, so write several in Arrow's stream format. Compare their schemas before you join them.
  * @example
  * const table = (await toArrow(await batches.get(meta))) as Table;
  * @throws BatchError `bad_request` if `apache-arrow` is not installed, the columns differ in length, or no Arrow type fits all cells of a column

@@ -26,7 +26,12 @@ export interface Choice<State> {
   readonly state?: State;
 }
 
-/** Chooses the rows of a claim. It runs in the process of the caller, so that its errors harm nobody else. */
+/**
+ * Chooses the rows of a claim. It runs in the process of the caller, so that its errors harm nobody else.
+ *
+ * It gets the oldest 10,000 ready rows, and more only if it chooses none. Its state is kept even if rows come back, so do not skip
+ * rows by it. Rows that it never chooses stay. It fails if it takes over a second twice. Give different samplers different tasks.
+ */
 export interface Sampler<State = unknown> {
   /** Columns whose cells it needs. It reads those of the oldest 10,000 ready rows, or more, so they should be small. */
   readonly columns?: readonly string[];

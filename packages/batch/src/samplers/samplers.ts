@@ -71,6 +71,8 @@ export interface BalancedOptions {
 /**
  * Gives each rank a share of `count` rows: as many groups as the others, and about the same sum of lengths. Each group
  * goes to the rank with the least so far, the longest group first.
+ *
+ * Only ready rows of a `group` stay together, so write a group in one put.
  */
 export function balanced(options: BalancedOptions): Sampler<never> {
   checkCall('balanced', options, { rules: { by: aText, group: aText }, needed: ['by'] });

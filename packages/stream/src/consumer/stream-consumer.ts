@@ -320,6 +320,9 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /**
    * The next event, which stays with this consumer until it is acknowledged or handed back. Undefined when the topic has ended, or the
    * consumer was closed, or `signal` aborted. If you hold events then and retry one, call it again.
+   *
+   * To collect a batch, pass `AbortSignal.timeout(1000)`, and finish the batch when that gives undefined. A batch that is larger than
+   * the producer's `behind` never fills. While you hold events, the end of the topic is put off.
    */
   async receive(signal?: AbortSignal): Promise<StreamEvent<T> | undefined> {
     if (signal) mustBe('The argument of receive()', signal, aSignal);
@@ -400,6 +403,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
    * Hands out no more events, gives a loop 1 s and the jobs of `dispatch` 5 s to finish, and hands back the rest without counting an
    * attempt. Ends within 20 s, also if broker and store are away. With `removeGroup` nobody will read for this group any more: producers no longer
    * wait for it, and values that only it needed are removed. May be called twice; a later call can still remove the group.
+   *
+   * Inside the consumer's own loop, acknowledge the event first, or it comes again.
    * @throws ClusterError `bad_options`, or if the group could not be removed
    */
   async close(options: CloseOptions = {}): Promise<void> {

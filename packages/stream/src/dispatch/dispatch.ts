@@ -58,11 +58,18 @@ export interface DispatchOptions<T, Args, Result> {
    * value itself.
    */
   readonly args?: ((event: StreamEvent<T>) => Args | Promise<Args>) | undefined;
-  /** Events with the same key run one after another, in order. Default: in any order. */
+  /**
+   * Events with the same key run one after another, in order. Default: in any order.
+   *
+   * This holds within one `dispatch`. To keep the order after a failure, throw: `event.retry()` lets later events go first. While too
+   * few keys run, up to 10,000 events or 64 MiB wait beyond the default window.
+   */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
   /**
    * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room or the job, do not count; the death of
    * the job's process does. Default 5.
+   *
+   * They are counted in memory, so a restart forgets them.
    */
   readonly attempts?: number | undefined;
   /** Milliseconds before the second attempt; twice as many before each further one, up to a minute. Default 1,000. */
