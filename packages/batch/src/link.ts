@@ -207,7 +207,8 @@ export class CatalogLink {
           ...(answer === 'full' && left > parkMs && { returns: true }),
         };
         answer = accepted<O>(await this.#park(parked, Math.min(left, parkMs), over, [signal, closed]));
-        const undo = signal?.aborted === true || closed?.aborted === true ? undoOf(op, answer) : undefined;
+        const hasLeft = signal?.aborted === true || closed?.aborted === true || this.#isHalted;
+        const undo = hasLeft ? undoOf(op, answer) : undefined;
         if (undo !== undefined) {
           answer = 'empty' as ResultOf<O>;
           await this.ask(undo, { timeout: stopMs });
@@ -231,6 +232,7 @@ export class CatalogLink {
     over: AbortController,
     signals: readonly (AbortSignal | undefined)[],
   ): Promise<unknown> {
+    if (this.#isHalted) return new Promise(() => undefined);
     const { waiter } = op;
     const hangUp = (): void => over.abort();
     let timer: Timer | undefined;
