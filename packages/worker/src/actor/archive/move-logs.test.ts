@@ -4,7 +4,8 @@ import { NodeDisk } from '../../testing/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
-import { moveLogs } from './move-logs.ts';
+import { bringLogs, moveLogs } from './move-logs.ts';
+import { identify } from '../journal/store-identity.ts';
 import { withLog } from '../journal/whole-log.ts';
 
 const place = (label: string, store: LogStore = NodeDisk.emptyLogs()) => ({ label, store });
@@ -20,6 +21,21 @@ function read({ store }: { store: LogStore }, name: string): Promise<string[]> {
     return texts;
   });
 }
+
+it.each([
+  ['another drain', ['old', 'new']],
+  ['its own drain', ['old']],
+])('A node brings a copy that had begun to leave, of which the store has half from %s', async (journey, expected) => {
+  const [from, to] = [place('from'), place('to')];
+  await write(from, 'k/1', 'old');
+  await new GivenLogs(from.store, 'a').depart('k/1', 'its own drain');
+  const deliver = (part: number, text: string) =>
+    new GivenLogs(to.store, 'b').take('k/1', { journey, part, values: [Buffer.from(text)], isLast: part === 1 });
+  await deliver(0, 'old');
+  await bringLogs('a', await identify(from.store, 'id'), from.store, to);
+  await deliver(1, 'new');
+  expect(await read(to, 'k/1')).toEqual(expected);
+});
 
 describe('Moving logs to another store', () => {
   it('copies long logs of several stores, and may be repeated', async () => {

@@ -5,7 +5,7 @@ import type { LogStore } from '@muster/log';
 import type { Roster } from '@muster/rexi';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import type { LogPart } from '../placement/given-logs.ts';
-import { GivenLogs } from '../placement/given-logs.ts';
+import { broughtBy, GivenLogs } from '../placement/given-logs.ts';
 import { KeptRoster } from '../placement/kept-roster.ts';
 import { identityOf, mark, seal, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
@@ -85,7 +85,8 @@ export async function bringLogs(node: string, id: string, store: LogStore, to: P
   await each(found, async ({ actor, isGiven }) => {
     // Only a search can tell whether a log that had begun to leave has arrived on another node.
     const leftOn = isGiven ? await logsOf(from).departureOf(actor) : undefined;
-    await copy(actor, from, to, { leftOn, replaces: await logsOf(from).replacedBy(actor) });
+    const [tried, replaces] = [await logsOf(from).journeysOf(actor), await logsOf(from).replacedBy(actor)];
+    await copy(actor, from, to, { journey: broughtBy + node, leftOn, tried, replaces });
   });
   for (const brought of ids) await mark(to.store, brought);
   return roster.entries;
@@ -151,7 +152,7 @@ async function copy(
   actor: string,
   from: Place,
   to: Place,
-  marks?: Pick<LogPart, 'leftOn' | 'replaces'>,
+  marks?: Pick<LogPart, 'journey' | 'leftOn' | 'tried' | 'replaces'>,
 ): Promise<void> {
   for (let part = 0, after = 0; ; part += 1) {
     const { last, ...rest } = await logsOf(from).part(actor, after);

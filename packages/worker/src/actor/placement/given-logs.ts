@@ -1,3 +1,4 @@
+import { ClusterError } from '@muster/base';
 import type { Log, LogStore } from '@muster/log';
 import { LogError } from '@muster/log';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
@@ -19,6 +20,8 @@ export interface LogPart {
   readonly replaces?: readonly string[] | undefined;
   /** It is a copy that had begun to leave on this journey, and counts as given here too. */
   readonly leftOn?: string | undefined;
+  /** All journeys on which that copy has begun to leave. */
+  readonly tried?: readonly string[] | undefined;
 }
 
 /** Beside the log of an actor there may be one of these, whose last entry says which journey it is on. No kind has such a name. */
@@ -28,6 +31,8 @@ const arriving = (actor: string): string => `/arriving/${actor}`;
 const replacing = (actor: string): string => `/replaces/${actor}`;
 /** The journey of a coordinator that does not tell the giving node its name. */
 const nameless = 'leaving';
+/** With the node's name, the journey on which a node brings its own logs to a new store. No ticket orders it among the others. */
+export const broughtBy = 'brought-by:';
 
 /**
  * Logs that nodes keep to themselves, and give to another one when they drain. A log counts as here once it has arrived whole, and no more
@@ -93,6 +98,10 @@ export class GivenLogs {
   /** The journey on which the log has begun to leave. Empty: it has not. */
   async journeyOf(actor: string): Promise<string> {
     return (await this.#newest(leaving(actor))) ?? '';
+  }
+
+  journeysOf(actor: string): Promise<string[]> {
+    return this.#textsOf(leaving(actor));
   }
 
   /** Empty: the log has not begun to leave, or on a journey without a name. */
@@ -175,9 +184,8 @@ export class GivenLogs {
       if (left === journey) await this.#store.remove(leaving(actor));
       if (left === journey || left === '' || (isOwn ?? left === nameless)) return false;
     }
-    if (part > 0 && (await this.#newest(arriving(actor))) !== `${journey} ${part - 1}`) return false;
     // The mark comes first: without any, an old copy or half a log would count as here.
-    await this.#append(arriving(actor), [Buffer.from(`${journey} ${part}`)]);
+    if (!(await this.#markArrival(actor, piece))) return false;
     if (part === 0) await this.drop(actor);
     if (values.some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
     await this.#append(actor, values);
@@ -185,6 +193,25 @@ export class GivenLogs {
     if (isLast && leftOn !== undefined) await this.depart(actor, leftOn || nameless);
     if (isLast) await this.#store.remove(arriving(actor));
     return true;
+  }
+
+  /** In a shared store, the mark also keeps two nodes from writing one log. False: a better copy is here, or on its way. */
+  async #markArrival(actor: string, { journey, part, leftOn, tried = [] }: LogPart): Promise<boolean> {
+    const marks = await this.#textsOf(arriving(actor));
+    if (part > 0 && marks.at(-1) !== `${journey} ${part - 1}`) return false;
+    const other = marks.at(-1)?.replace(/ \d+$/, '') ?? journey;
+    if (other !== journey && other.startsWith(broughtBy)) {
+      const text = `Node ${other.slice(broughtBy.length)} has begun to bring the log of actor ${actor} to this store, and must finish first.`;
+      throw new ClusterError('unavailable', text, { detail: 'log' });
+    }
+    if (leftOn && (![journey, ...tried].includes(other) || (await this.replacedBy(actor)).includes(leftOn)))
+      return false;
+    await withLog(this.#store, arriving(actor), (log) =>
+      log.append([Buffer.from(`${journey} ${part}`)], { after: marks.length }),
+    );
+    const hasArrived = marks.length === 0 && (await this.#has(actor)) && !(await this.#has(leaving(actor)));
+    if (hasArrived) await this.#store.remove(arriving(actor));
+    return !hasArrived;
   }
 
   /**
