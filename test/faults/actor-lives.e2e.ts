@@ -8,6 +8,7 @@ import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import { lacks, startNats, startRedis } from '@muster/rigs/servers';
 import { actors } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
+import { peerArgs } from '../harness/queues.ts';
 import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
@@ -26,7 +27,7 @@ async function start(id: string, logs?: string) {
 }
 
 it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
-  'A backup of a running node brings its actors to Redis, NATS and PostgreSQL, where reminders fire, actors expire, and one is deleted',
+  'A backup of a running node brings its actors to Redis, NATS and PostgreSQL, where reminders fire, actors expire, one is deleted, and a stuck message is discarded',
   async () => {
     const [redis, nats, postgres] = await Promise.all([startRedis(), startNats(), startPostgres()]);
     onTestFinished(async () => void (await Promise.all([redis.stop(), nats.stop(), postgres.stop()])));
@@ -54,7 +55,7 @@ it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
       const logs = join(lab.dir, `${config.kind}.json`);
       writeFileSync(logs, JSON.stringify(config), { mode: 0o600 });
       for (const file of [backup, late]) expect(await actors('import', file, '--logs', logs)).toMatch(/^0 Imported/m);
-      const { node, cluster, keys } = await start(config.kind, logs);
+      const { node, cluster, keys, reach } = await start(config.kind, logs);
       await until(
         'the reminder has fired',
         async () => (await actors('show', 'diary/late', '--logs', logs)).includes("events [ 'rung' ]"),
@@ -66,6 +67,13 @@ it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
       await cluster.actor('draft', 'short').call('add', 1);
       await until('the draft has expired', async () => (await keys('draft')).length === 0, 60_000);
       expect(await keys('diary')).toEqual(['a/😀', 'late']);
+      for (const handler of ['typo', 'add']) await cluster.actor('courier', 'one').call('post', handler);
+      const [stuck = '', behind = ''] =
+        (await actors('show', 'courier/one', '--logs', logs)).match(/(?<=number: )\d+/g) ?? [];
+      expect(await actors('discard', 'courier/one', behind, ...reach)).toMatch(/^2 .*the first message/s);
+      expect(await actors('discard', 'courier/one', stuck, ...reach)).toMatch(/^0 Discarded/);
+      const received = async () => String(await cluster.actor('courier', 'other').call('all')) === 'posted';
+      await until('the next message has arrived', received, 60_000);
       node.signal('SIGKILL');
     }
 
@@ -78,16 +86,21 @@ it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
   },
 );
 
-it('A node with peers delivers reminders and messages without a service, and reports a call that nobody awaited', async () => {
-  const node = await lab.node('alone', { jobs, args: ['--peers', 'none'] });
-  const cluster = await lab.cluster([node.address], { reminders: false });
+it('Nodes with peers deliver reminders and messages without a service, and report a call that nobody awaited', async () => {
+  const nodes = await Promise.all((await peerArgs(2)).map((args, n) => lab.node(`peer${n}`, { jobs, args })));
+  const cluster = await lab.cluster(
+    nodes.map(({ address }) => address),
+    { reminders: false },
+  );
   const [courier, file] = [cluster.actor('courier', 'one'), join(lab.dir, 'delivered')];
   await courier.call('forget');
   await courier.call('remind', { ms: 0, note: file });
   await cluster.close();
   await until('the message has arrived', () => existsSync(file), 60_000);
-  expect(node.errors).toMatch(/courier\.forget.* without awaiting its call of .*courier\.all/);
-  node.signal('SIGKILL');
+  expect(nodes.map(({ errors }) => errors).join('')).toMatch(
+    /courier\.forget.* without awaiting its call of .*courier\.all/,
+  );
+  for (const node of nodes) node.signal('SIGKILL');
 }, 90_000);
 
 it('A service ends by itself while it delivers a reminder', async () => {

@@ -50,6 +50,15 @@ describe.each(places)('With logs on %s, messages of ctx.send', (place) => {
     expect(JSON.stringify(await scene.stored('/due/'))).not.toContain('ada');
   });
 
+  it('reach many receivers without a replay for each while their sender sleeps', async () => {
+    const { scene, act, items } = await senders(place, { idleMs: 1 });
+    await act((ctx) => Array.from({ length: 20 }, (_, n) => ctx.send(cart(`${n}`), 'add', n)));
+    await scene.pass(3_000);
+    expect(await items('19')).toEqual([19]);
+    const entries = (await scene.stored())['cart/ada']?.filter((text) => text.includes('"node"'));
+    expect(entries?.length).toBeOneOf([2, 3, 4]);
+  });
+
   it('pass receivers that fail or hang', async () => {
     const { scene, act, items, steps } = await senders(place);
     steps['hang'] = ({ signal }) => pause(600_000, { clock: scene.world.clock, signal });
@@ -108,6 +117,20 @@ describe('A message of ctx.send', () => {
     expect(await items('bob')).toEqual([1, 2]);
   });
 
+  it('counts once at a receiver that deletes itself while the sender starts', async () => {
+    const wait = (ms: number): Promise<unknown> => pause(ms, { clock: scene.world.clock });
+    const init = (): Promise<unknown> => wait(500).then(() => []);
+    const { scene, act, steps, cluster } = await senders('a shared store', { idleMs: 1, init });
+    steps['close'] = vi.fn<Steps[string]>(async (ctx) => {
+      void cluster().actor('cart', 'ada').call('items');
+      await wait(100);
+      ctx.delete();
+    });
+    await act((ctx) => ctx.send(cart('bob'), 'run', 'close'));
+    await scene.pass(10_000);
+    expect(steps['close']).toHaveBeenCalledOnce();
+  });
+
   it('is not saved, nor are its events, before the index names its sender', async () => {
     const { scene, act, items, restart } = await senders('a shared store', { onReminder: () => undefined });
     await act((ctx) => ctx.record('before'));
@@ -122,6 +145,25 @@ describe('A message of ctx.send', () => {
     const { act, items } = await senders('a shared store');
     expect(await act((ctx) => (ctx.record(-1), ctx.send(cart(''), 'add', 1)))).toContain('The key in ctx.send');
     expect(await items('ada')).toEqual([]);
+  });
+
+  it.each([
+    ['record pause send', /Neither is saved/, [], []],
+    ['send pause record', /Neither is saved/, [], []],
+    ['record save send', /Both are saved/, [-1], [1]],
+    ['record save send record pause record', /^done/, [-1, -1, -1], [1]],
+  ])('is not parted from its events by: %s', async (words, outcome, ada, bob) => {
+    const { scene, act, items } = await senders('a shared store');
+    const transfer = async (ctx: CartContext): Promise<string> => {
+      for (const word of words.split(' '))
+        if (word === 'record') ctx.record(-1);
+        else if (word === 'send') ctx.send(cart('bob'), 'add', 1);
+        else await (word === 'save' ? ctx.saved() : Promise.resolve());
+      return 'done';
+    };
+    expect(await act(transfer)).toMatch(outcome);
+    await scene.pass(2_000);
+    expect([await items('ada'), await items('bob')]).toEqual([ada, bob]);
   });
 
   it('arrives although the caller of its sender has left', async () => {

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
-import { messageOf, Slots, within } from '@muster/base';
+import { messageOf, pause, Slots, within } from '@muster/base';
 import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 
@@ -29,6 +29,8 @@ const closingMs = 10_000;
 const maxReceivers = 8;
 /** Milliseconds for which they count as waking. Receivers that hang must not stop all others. */
 const carryingMs = 250;
+/** A sender that starts or ends is offered a receipt so often, with pauses of so many ms. */
+const [maxOffers, offerMs] = [300, 100];
 const maxErrorLength = 500;
 
 /** A node that is being asked. */
@@ -143,9 +145,16 @@ export class WakeUps {
     return reason === 'due';
   }
 
-  #visit(name: ActorName, max: number, receipt?: Receipt): Promise<{ reason: string; deliveries?: Delivery[] }> {
-    const takes = this.#stopping.signal.aborted ? 0 : max;
-    return this.#options.send(name, '$wake', { takes, ...(receipt && { receipt }) }) as Promise<never>;
+  /** A receipt must arrive, since a receiver that was deleted meanwhile would not recognize a repetition. */
+  async #visit(name: ActorName, max: number, receipt?: Receipt): Promise<{ reason: string; deliveries?: Delivery[] }> {
+    for (let offers = 1; ; offers += 1) {
+      const takes = this.#stopping.signal.aborted ? 0 : max;
+      const answer = (await this.#options.send(name, '$wake', { takes, ...(receipt && { receipt }) })) as {
+        reason: string;
+      };
+      if (answer.reason !== 'later' || receipt === undefined || offers === maxOffers) return answer;
+      await pause(offerMs, this.#options);
+    }
   }
 
   /** Without a receipt, the sender hands the messages out again, and their receiver ignores those that it has had. */

@@ -84,8 +84,8 @@ export interface Recorder<Event> {
   remind(name: string, when: number | Date, message?: unknown): void;
   /**
    * Sends a one-way message to a handler of a durable actor. It takes effect there once, after this actor's earlier messages to the same
-   * receiver, whatever crashes. It is saved with the events that are recorded beside it, with no `await` or request in between, or not at
-   * all. `args` may have 64 KiB. Requires `sends: true`.
+   * receiver, whatever crashes. It is saved with the events that are recorded beside it, or not at all. A handler that has an
+   * `await` between the two crashes its actor. `args` may have 64 KiB. Requires `sends: true`.
    * @throws ClusterError `bad_options`, `not_serializable`. If events were recorded beside it, the actor crashes, and they are not saved
    */
   send(to: { readonly kind: string; readonly key: string }, handler: string, args?: unknown): void;

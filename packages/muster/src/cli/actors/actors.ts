@@ -1,6 +1,6 @@
 import { command } from '../command.ts';
 import { flags } from './action.ts';
-import { exportLogs, importLogs, list, show } from './contents.ts';
+import { discard, exportLogs, importLogs, list, show } from './contents.ts';
 import { accept, giveUp, nodes, rebalance } from './keepers.ts';
 import { move } from './move.ts';
 import { Verbs } from '../verbs.ts';
@@ -8,6 +8,7 @@ import { Verbs } from '../verbs.ts';
 const verbs = new Verbs('muster actors', {
   list,
   show,
+  discard,
   export: exportLogs,
   import: importLogs,
   nodes,

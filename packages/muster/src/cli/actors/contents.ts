@@ -57,6 +57,36 @@ export const show: Action = {
   },
 };
 
+export const discard: Action = {
+  words: 'KIND/KEY NUMBER',
+  says: 'gives up a message that this actor has sent and that cannot be delivered; show prints its number',
+  flags: ofNodes,
+  async run(args, terminal) {
+    const [actor = '', word = ''] = args.words;
+    if (actor.indexOf('/') < 1) throw badUsage('Name the sender, as in account/ada.');
+    const { entriesOf, explain } = await import('@muster/worker');
+    await using cluster = await clusterOf(args);
+    const [{ kind, key }, done] = [partsOf(actor), Number(word)];
+    const sender = cluster.actor(kind, key);
+    const waiting = async (): Promise<{ number: number; from: string; to: string }[]> => {
+      const lines = explain(await entriesOf((after) => sender.call('$read', { after }) as never));
+      return [...lines].flatMap(({ is, value }) => (is === 'waiting message' ? (value as never) : []));
+    };
+    const all = await waiting();
+    const { from, to = '' } = all.find(({ number }) => number === done) ?? {};
+    // A receipt counts for all earlier messages too.
+    if (all.find((one) => one.to === to)?.number !== done)
+      throw badUsage(
+        `Name the first message that waits for its receiver; got ${word}. Run: muster actors show ${actor}`,
+      );
+    await sender.call('$wake', { receipt: { from, to, done } });
+    if ((await waiting()).some(({ number }) => number === done))
+      throw new ClusterError('unavailable', `Actor ${actor} is starting or ending, or lacks "sends: true". Try again.`);
+    terminal.out(`Discarded the message to ${printable(to)}. A delivery that has begun may still take effect.\n`);
+    return 0;
+  },
+};
+
 export const exportLogs: Action = {
   words: 'FILE [KIND|KIND/KEY]...',
   says: 'writes logs to a backup, also while their actors run; with --nodes, name the kinds',

@@ -157,9 +157,13 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
 }
 
 function* waitingIn({ changes }: Outbox): Generator<{ readonly is: string; readonly value: unknown }> {
+  const { from } = changes.find((one) => 'from' in one) ?? {};
   for (const one of changes) {
     if ('number' in one)
-      yield { is: 'waiting message', value: { to: one.to, handler: one.handler, args: unpacked([one.message]) } };
+      yield {
+        is: 'waiting message',
+        value: { number: one.number, to: one.to, handler: one.handler, args: unpacked([one.message]), from },
+      };
     else if ('why' in one) yield { is: 'failed delivery', value: { to: one.to, attempts: one.attempts, why: one.why } };
   }
 }

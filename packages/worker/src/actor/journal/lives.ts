@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole } from '../../contract/executor.ts';
 import type { ActorLogs } from './actor-logs.ts';
@@ -37,6 +37,13 @@ export interface DueActors {
   readonly nextIn: number;
 }
 
+/** A life without an executor. */
+interface Visit extends Life {
+  readonly expireMs: number | undefined;
+  loss?: JournalLoss;
+  timer?: Timer;
+}
+
 type Role = Pick<ActorRole, 'kind' | 'rules'>;
 
 const codec = new ValueCodec();
@@ -44,6 +51,8 @@ const codec = new ValueCodec();
 const recentMs = 600_000;
 /** Milliseconds without a question after which no service counts as connected. */
 const servicesMs = 2_000;
+/** Milliseconds for which a visit waits for the next receipt. Otherwise a sender's log would be read once for each of its receivers. */
+const receiptMs = 10_000;
 
 /** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
 export class Lives {
@@ -53,6 +62,7 @@ export class Lives {
   readonly #lists: KeyLists;
   /** By kind: when a service last asked for due actors. */
   readonly #askedAt: Map<string, number> = new Map();
+  readonly #visits: Map<string, Visit> = new Map();
   #gaveAt = -Infinity;
 
   constructor(options: LivesOptions) {
@@ -68,6 +78,7 @@ export class Lives {
     const isOwn = !logs.isShared;
     if (isOwn) this.blank.used();
     const actor = `${kind}/${key}`;
+    this.#endVisit(actor);
     const vanished = logs.vanished.watch(actor);
     const noted = (loss: JournalLoss): void => {
       if (loss.isVanished === true) vanished();
@@ -136,6 +147,7 @@ export class Lives {
   /** The node gets an order about a log. */
   notice(order: string, actor: string): void {
     if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(actor);
+    if (order !== 'where') this.#endVisit(actor);
     if (order === 'give') this.#gaveAt = this.#options.clock.now();
   }
 
@@ -160,19 +172,43 @@ export class Lives {
   }
 
   async #visit<T>(role: Role, key: string, work: (life: Life) => Promise<T>): Promise<T> {
-    let loss: JournalLoss | undefined;
-    const life = await this.open(role, key, (lost) => void (loss = lost));
+    const [actor, { expireMs }] = [`${role.kind}/${key}`, role.rules];
+    // This finds out whether another node has taken the log.
+    await this.#visits
+      .get(actor)
+      ?.journal.saved()
+      .catch(() => this.#endVisit(actor));
+    if (this.#visits.get(actor)?.expireMs !== expireMs) this.#endVisit(actor);
+    const earlier = this.#takeVisit(actor);
+    const visit: Visit = earlier ?? { expireMs, ...(await this.open(role, key, (loss) => void (visit.loss = loss))) };
+    const { journal } = visit;
     try {
-      await life.journal.begin();
-      return await work(life);
+      if (earlier === undefined) await journal.begin();
+      const result = await work(visit);
+      if (journal.agenda.outbox.size > 0 && !journal.isErased) this.#visits.set(actor, visit);
+      return result;
     } catch (cause) {
-      if (loss === undefined) throw cause;
-      const text = `The log of actor ${role.kind}/${key} was lost meanwhile: ${loss.cause}. Try again.`;
+      if (visit.loss === undefined) throw cause;
+      const text = `The log of actor ${actor} was lost meanwhile: ${visit.loss.cause}. Try again.`;
       throw new ClusterError('unavailable', text, { detail: 'log', cause });
     } finally {
-      await life.journal.close();
-      this.blank.ended(`${role.kind}/${key}`);
+      if (this.#visits.has(actor)) visit.timer = this.#options.clock.after(receiptMs, () => this.#endVisit(actor));
+      else await journal.close();
+      this.blank.ended(actor);
     }
+  }
+
+  #takeVisit(actor: string): Visit | undefined {
+    const visit = this.#visits.get(actor);
+    visit?.timer?.cancel();
+    this.#visits.delete(actor);
+    return visit;
+  }
+
+  #endVisit(actor: string): void {
+    void this.#takeVisit(actor)
+      ?.journal.close()
+      .catch(() => undefined);
   }
 
   /** In a store of this node alone, the marks of a log that has left are dropped, because no life here would do it. */

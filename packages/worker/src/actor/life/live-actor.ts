@@ -142,7 +142,7 @@ export class LiveActor {
   /** The index has named it. If it is starting or ending, the index names it again. */
   wake(args: Uint8Array): Promise<ActorDown> {
     const { phase } = this.#core;
-    if (phase !== 'ready' && phase !== 'busy') return Promise.resolve({ reason: 'none' });
+    if (phase !== 'ready' && phase !== 'busy') return Promise.resolve({ reason: 'later' });
     return this.#persistence.wake(
       args,
       () => this.#core.phase !== 'ready' || this.#core.running + this.#core.waiting > 0,

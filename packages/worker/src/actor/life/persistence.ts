@@ -154,7 +154,8 @@ export class Persistence {
   /** The answer is `due` if a reminder is. An actor that has expired is deleted. */
   async wake(args: Uint8Array, isInUse: () => boolean): Promise<ActorDown> {
     const life = this.#life;
-    if (life?.schedule === undefined || life.journal.isErased) return { reason: 'none' };
+    if (life?.schedule === undefined) return { reason: 'none' };
+    if (life.journal.isErased) return { reason: 'later' };
     if (isInUse()) life.schedule.use();
     return life.schedule.wake(args, () => isInUse() || life !== this.#life || this.#erase(life));
   }

@@ -40,13 +40,10 @@ interface Wish {
 }
 
 const codec = new ValueCodec();
-/** Milliseconds until a reminder whose delivery has begun is due again. */
+/** Milliseconds until a reminder whose delivery has begun, or a message that has failed, is due again. */
 const backoff = { first: 1_000, max: 600_000 };
-/** The same for a message that has failed, and for one whose coordinator has not come back. */
-const [afterFailure, afterSilence] = [
-  { first: 1_000, max: 60_000 },
-  { first: 5_000, max: 60_000 },
-];
+/** The same for a message whose coordinator has not come back. */
+const afterSilence = { first: 5_000, max: 60_000 };
 /** Fewer failures of a message are usual in a deployment. */
 const quietAttempts = 2;
 /** All reminders of an actor are in the node's memory, and are written again with each snapshot. */
@@ -130,9 +127,7 @@ export class Schedule {
     if (why === undefined)
       return journal.changeOutbox(isNews ? [{ to, done, attempts: 0, dueAt: Math.floor(now()) }] : []);
     const attempts = isNews ? 1 : Math.max(1, line.attempts);
-    journal.changeOutbox([
-      { to, done, why, attempts, dueAt: Math.ceil(now() + backoffDelay(afterFailure, attempts - 1)) },
-    ]);
+    journal.changeOutbox([{ to, done, why, attempts, dueAt: Math.ceil(now() + backoffDelay(backoff, attempts - 1)) }]);
     // A handler that has thrown after its events does not run again, so this may be the only word of it.
     if (attempts > quietAttempts || receipt.code === 'job_failed') this.#report(to, attempts, why);
   }

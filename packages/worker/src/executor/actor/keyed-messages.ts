@@ -33,6 +33,13 @@ interface Running {
   refusal?: Promise<ClusterError | undefined>;
 }
 
+/** What a handler has done since its last `await`, and before. */
+interface Deeds {
+  readonly first: Unsent;
+  readonly now: Set<'record' | 'send'>;
+  before?: 'record' | 'send';
+}
+
 /** Events are kept back up to this size in bytes, so that they fit into one entry with a reply. */
 const maxUnsentBytes = 8 * 1024 * 1024;
 const serialsPerEntry = 5_000;
@@ -54,6 +61,7 @@ export class KeyedMessages {
   readonly #replies: Replies = new Replies();
   readonly #running: Map<HostedTask, Running> = new Map();
   readonly #byId: Map<string, Running> = new Map();
+  #deeds: WeakMap<HostedTask, Deeds> | undefined;
   /** Of one message at a time, since events must keep their order. */
   #unsent: Unsent | undefined;
   /** Replies of the snapshot from which a replay begins, as far as it was read. */
@@ -132,7 +140,7 @@ export class KeyedMessages {
     const isKeyed = this.#running.has(by);
     if (!isKeyed && !this.writesSteps) return false;
     if ((this.#unsent?.bytes ?? 0) + list.length > maxUnsentBytes && this.#unsent?.bytes !== 0) this.#output.catchUp();
-    const unsent = this.#hold(by);
+    const unsent = this.#hold(by, 'record');
     unsent.lists.push(list);
     unsent.bytes += list.length;
     const waits = this.#sends ? by !== this.#actor : isKeyed && unsent.bytes <= maxUnsentBytes;
@@ -141,19 +149,36 @@ export class KeyedMessages {
   }
 
   send(by: HostedTask, outgoing: Uint8Array): void {
-    this.#hold(by).outgoing.push(outgoing);
+    this.#hold(by, 'send').outgoing.push(outgoing);
   }
 
   holdsFor(by: HostedTask): boolean {
     return this.#unsent?.by === by;
   }
 
-  #hold(by: HostedTask): Unsent {
+  #hold(by: HostedTask, deed: 'record' | 'send'): Unsent {
     const running = this.#running.get(by);
     if (running !== undefined) running.hasRecorded = true;
     if (!this.holdsFor(by)) this.#output.catchUp();
     this.#output.beforeNext(() => this.#save(by, running, { is: 'begun' }), by.id);
-    return (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
+    const unsent = (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
+    if (!this.#sends) return unsent;
+    const deeds: Deeds = this.#deeds?.get(by) ?? { first: unsent, now: new Set() };
+    (this.#deeds ??= new WeakMap()).set(by, deeds);
+    if (deeds.now.size === 0) queueMicrotask(() => this.#expectTogether(by, deeds));
+    deeds.now.add(deed);
+    return unsent;
+  }
+
+  /** During an `await`, an error or any output of the actor would save a debit without its credit. So such a handler fails at its first run. */
+  #expectTogether(by: HostedTask, deeds: Deeds): void {
+    const deed = deeds.now.has('record') ? 'record' : 'send';
+    deeds.now.clear();
+    if ((deeds.before ??= deed) === deed) return;
+    const isSaved = deeds.first !== this.#unsent;
+    if (isSaved) this.#output.catchUp();
+    const text = `"${by.job.name}" awaits between ctx.record and ctx.send, where a failure would part them. ${isSaved ? 'Both are' : 'Neither is'} saved. Await first, then record and send.`;
+    this.#actor.blame(new ClusterError('bad_options', text));
   }
 
   /** Sets or cancels a reminder. */
