@@ -1,6 +1,8 @@
 import { isAlive } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
@@ -100,24 +102,34 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.log({ level: 'warn' })).toMatchObject([{ checkpoint: 'loads', fields: { left: '1 Timeout' } }]);
   });
 
-  it('has a warning in the log if it changes the document or fails just after it has returned', async () => {
-    const engine = new Engine(cluster, { run: 'hurries' });
+  it('counts a change of the document or a failure just after it has returned', async () => {
+    const engine = new Engine(cluster, { run: 'hurries' }).register('forgetsChange');
     for (const fails of [false, true]) engine.register(`fails-${fails}`, { job: 'hurries', args: { fails } });
-    await engine.execute().done;
-    const left = (await engine.log({ level: 'warn' })).map(({ fields }) => fields?.['left']);
-    expect(left).toEqual(['a use of the document', 'process.exitCode 1']);
+    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['fails-true'] });
+    expect(await engine.document.find('/late')).toHaveLength(2);
   });
 
-  it('has a warning in the log if it changes the document after an answer that it has not awaited', async () => {
-    const engine = new Engine(cluster, { run: 'forgetsChange' }).register('forgetsChange');
-    await engine.execute().done;
-    expect(await engine.log({ level: 'warn' })).toMatchObject([{ fields: { left: 'a use of the document' } }]);
-  });
+  it.each(['document', 'file', 'command', 'connection', 'job'])(
+    'fails if its unawaited work with a %s goes on',
+    async (kind) => {
+      const server = createServer((socket) => socket.on('error', () => undefined).pipe(socket)).listen(0, '127.0.0.1');
+      onTestFinished(() => void server.close());
+      await once(server, 'listening');
+      const args = { kind, port: (server.address() as AddressInfo).port };
+      const engine = new Engine(cluster, { run: `goes-on-${kind}` }).register('goesOn', { args });
+      expect((await engine.execute().done).status).toBe('failed');
+      expect(await engine.errors()).toMatchObject([{ message: expect.stringContaining('still going on') }]);
+    },
+  );
 
-  it('fails if it asks a question that nobody can answer', async () => {
-    const engine = new Engine(cluster, { run: 'asks' }).register('asks', { timeout: 20_000 });
+  it.each(['asks', 'awaitsInput'])('fails if it asks a question that nobody can answer: %s', async (job) => {
+    const engine = new Engine(cluster, { run: job }).register(job, { timeout: 60_000 });
     await engine.execute().done;
     expect(await engine.errors()).toMatchObject([{ message: expect.stringContaining('has no terminal') }]);
+  });
+
+  it('clones the first fields that its process reads', async () => {
+    expect((await new Engine(cluster, { run: 'clones' }).register('clones').execute().done).status).toBe('completed');
   });
 
   it('goes on if a timer ends its question', async () => {

@@ -60,3 +60,9 @@ it('A process ends when it exits while it trims a log on disk', async () => {
   const { shared } = directory();
   expect(await user(shared, 'open', 'append', 'append', 'exitWhileTrimming').lines).toContain('append: 2');
 });
+
+it('A follower lets its process exit with `keepAlive: false`, and one that alone keeps it alive names that option', async () => {
+  const { shared } = directory();
+  expect(await user(shared, 'open', 'followAside').lines).toEqual(['open: ok', 'followAside: ok']);
+  expect(String(await once(user(shared, 'open', 'follow').child.stderr, 'data'))).toContain('keepAlive: false');
+});

@@ -44,7 +44,6 @@ const runApart = [
   'docs/guides/nodes-that-join-and-leave.md: main.ts',
   'docs/guides/test-your-jobs.md: jobs.test.ts',
   'docs/guides/run-from-a-terminal.md: backup.mjs',
-  'docs/guides/run-in-steps.md: resource-jobs.mjs',
   'docs/guides/stream-brokers.md: archive.mjs',
   'docs/guides/stream-brokers.md: camera.mjs',
   'docs/reference/extending.md: bucket.test.mjs',
@@ -157,7 +156,7 @@ describe('The program in', () => {
   });
 
   it('a guide that shows only a module shows one that loads', async () => {
-    const modules = ['run-from-a-terminal/backup', 'run-in-steps/resource-jobs'].map((path) => {
+    const modules = ['run-from-a-terminal/backup'].map((path) => {
       const [page = '', file = ''] = path.split('/');
       return printed.path(`docs/guides/${page}.md`, `${file}.mjs`);
     });

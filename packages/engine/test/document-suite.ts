@@ -124,6 +124,28 @@ export function documentSuite(where: string, start: () => Promise<Documents> | D
         );
       });
 
+      it('leaves out an optional value, and names that option otherwise', async () => {
+        const [document] = await two(...tree);
+        expect(await document.substitute('ls %{/a.flags}', { optional: true })).toBe('ls ');
+        await expect(document.substitute('%{/a.flags}')).rejects.toThrow('optional: true');
+      });
+
+      it('finds a node by the path of a field that it has', async () => {
+        const [document] = await two(...tree);
+        expect(await document.find('/machines/a.address')).toMatchObject([{ name: 'a' }]);
+        for (const path of ['/machines/a.bak', '/.env']) expect(await document.find(path)).toEqual([]);
+      });
+
+      it('gives a transaction nodes that can be cloned, which reads their fields', async () => {
+        const [document] = await two(...tree);
+        const change = document.begin();
+        const node = await change.one('/machines/a');
+        expect(structuredClone([node])).toStrictEqual([await document.get(node)]);
+        change.set(change.root, { seen: true });
+        await document.update((other) => other.set(node.id, { added: 1 }));
+        expect(await failure(change.commit())).toMatchObject({ code: 'conflict' });
+      });
+
       it.each(['app.bak', 'db.example.org', '100% done', '.env', 'a [1].pdf', 'für'])(
         'takes %s as a name',
         async (name) => {

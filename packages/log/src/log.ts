@@ -49,8 +49,9 @@ export interface Log {
   /**
    * Reads the entries that are there and then those that come. It ends when the loop is left, the signal is aborted
    * (`cancelled`) or the log is closed (`closed`). While the store cannot be reached, it waits.
+   * Waiting keeps the process alive, unless `keepAlive` is false or the log is in memory.
    */
-  follow(options?: ReadOptions): AsyncIterable<LogEntry>;
+  follow(options?: ReadOptions & { readonly keepAlive?: boolean | undefined }): AsyncIterable<LogEntry>;
   /** Lets the store remove entries up to this position. Those appended together go together, and the newest stay. @throws LogError */
   trim(upTo: number): Promise<void>;
   /**

@@ -28,6 +28,7 @@ export interface DocumentNode {
   readonly name: string;
   /** The id of the node above. */
   readonly parent: string;
+  /** In a transaction, a proxy that notes what you read. `postMessage` and `v8.serialize` need a copy of it. */
   readonly fields: Readonly<Record<string, unknown>>;
   /** The revision in which it was changed last. */
   readonly revision: number;
@@ -38,6 +39,8 @@ export interface TextOptions {
   readonly separator?: string | undefined;
   /** Put each value between quotes. Default: false. */
   readonly quote?: boolean | undefined;
+  /** A path without a value gives an empty string instead of an error. Default: false. */
+  readonly optional?: boolean | undefined;
 }
 
 export type Question =
@@ -123,12 +126,13 @@ function freeId(tree: Tree, parent: string, name: string): string {
 }
 
 function substituted(tree: Tree, text: string, options: TextOptions, mayRead: MayRead): string {
-  const { separator = ' ', quote = false } = options;
+  const { separator = ' ', quote = false, optional: isOptional = false } = options;
   const known = new Map<string, string>();
   const searches: Searches = new Map();
   const textOf = (path: string): string => {
     const texts = valuesOf(tree, path, mayRead, searches).map((value) => asText(value, path));
-    if (texts.length === 0) throw new EngineError('not_found', { detail: `%{${nameIn(path)}} has no value` });
+    if (texts.length === 0 && !isOptional)
+      throw new EngineError('not_found', { detail: `%{${nameIn(path)}} has no value` });
     return texts.map((each) => (quote ? JSON.stringify(each) : each)).join(separator);
   };
   return withPaths(text, (path) => {

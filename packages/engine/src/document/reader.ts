@@ -1,7 +1,7 @@
 import { warnOfUnknown } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { wrongValue } from './new-node.ts';
-import { strictPath, withPaths } from './paths.ts';
+import { parsePath, strictPath, withPaths } from './paths.ts';
 import type { DocumentNode, Filter, Question, TextOptions } from './queries.ts';
 import { page } from './queries.ts';
 import { rootId, volatileId } from './tree.ts';
@@ -70,13 +70,25 @@ export abstract class Reader {
   }
 
   /**
-   * All nodes with a path, each of them once.
+   * All nodes with a path, each of them once, parents first. If no node is named `a.b`, `/a.b` finds the node `a` if that has a field `b`.
+   * `/site/~ID` finds a node without a name. Encode special characters as in a URL: `%2F` for a slash, `%2E` for a dot in a field's name,
+   * `%5B` and `%5D` for brackets at the end of a name, and `%25` for a `%` before two hexadecimal digits.
    * @example
    * const machines = await document.find('/machines/*');
    * @throws EngineError `bad_options` for a wrong path, and for more than 10,000 nodes
    */
   async find(path: string): Promise<DocumentNode[]> {
-    return (await this.ask({ is: 'find', path: strictPath(path, false) })) as DocumentNode[];
+    const [ofNode, ofField] = [strictPath(path, false), strictPath(path, true)];
+    const nodes = (await this.ask({ is: 'find', path: ofNode })) as DocumentNode[];
+    if (nodes.length > 0 || ofField === ofNode) return nodes;
+    try {
+      const { attribute = '' } = parsePath(ofField);
+      const holders = (await this.ask({ is: 'find', path: ofField })) as DocumentNode[];
+      return holders.filter(({ fields }) => Object.hasOwn(fields, attribute));
+    } catch (error) {
+      if (error instanceof EngineError && ['bad_options', 'not_declared'].includes(error.code)) return [];
+      throw error;
+    }
   }
 
   /** The one node with a path. @throws EngineError `not_found`, or `ambiguous` with the number of nodes */
@@ -93,15 +105,20 @@ export abstract class Reader {
   }
 
   /**
-   * Replaces each `%{path}` in a text by the values of that path.
+   * Replaces each `%{path}` in a text by the values of that path, as `String()` writes them. Objects and bytes are refused. The first `}`
+   * after a dot ends the path. Values are not searched for paths, so put a `%{http_code}` that must stay into a field.
    * @example
    * await document.substitute('ping %{/machines/web-1.address}');
    * @throws EngineError `not_found` for a path without any value
    */
   async substitute(text: string, options: TextOptions = {}): Promise<string> {
-    warnOfUnknown(options, ['separator', 'quote'], 'substitute');
+    warnOfUnknown(options, ['separator', 'quote', 'optional'], 'substitute');
     const strict = withPaths(text, (path) => `%{${strictPath(path, true)}}`);
-    return (await this.ask({ is: 'text', text: strict, options: { ...options } })) as string;
+    return (await this.ask({ is: 'text', text: strict, options: { ...options } }).catch((cause: unknown) => {
+      if (!(cause instanceof EngineError && cause.code === 'not_found')) throw cause;
+      const todo = 'Check the path, or pass `{ optional: true }` for an empty string.';
+      throw new EngineError('not_found', { detail: cause.detail, todo, cause });
+    })) as string;
   }
 
   /** The path of a node, as people read it. @throws EngineError `not_found` */

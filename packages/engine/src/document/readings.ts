@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Conflict } from '../errors.ts';
 import { EngineError } from '../errors.ts';
+import { allowCloning, cloneableProxy } from './cloning.ts';
 import type { DocumentNode, Question } from './queries.ts';
 import { answer, hasNodes } from './queries.ts';
 import type { Fields, Tree } from './tree.ts';
@@ -31,6 +32,10 @@ export class Readings {
   /** Digests by the JSON of the rest of their reading. */
   readonly #digests: Map<string, string> = new Map();
 
+  constructor() {
+    allowCloning();
+  }
+
   answered(at: number, question: Question, value: unknown): void {
     this.#note(at, question, () => digestOf(essenceOf(question, value)));
   }
@@ -49,7 +54,7 @@ export class Readings {
         if (typeof key === 'string') look(storedName(key));
         return then(target, key);
       };
-    return new Proxy(
+    return cloneableProxy<Fields>(
       { ...givenFields(fields) },
       {
         get: looking<unknown>(Reflect.get),
@@ -95,17 +100,25 @@ export function outdated(tree: Tree, [, asked, digest]: Reading): Conflict | und
     const path = 'path' in asked ? asked.path : 'text' in asked ? asked.text.slice(0, 200) : where;
     return { path, id, field, mine: undefined, theirs };
   };
-  if (asked.is === 'field') {
-    const now = lookAt(recordIn(tree, id)?.fields ?? {}, asked.field);
-    if (digestOf(now) === digest) return undefined;
-    return asked.field === undefined ? conflict('@read') : conflict(givenName(asked.field), now);
-  }
+  if (digestIn(tree, asked) === digest) return undefined;
+  if (asked.is !== 'field' || asked.field === undefined) return conflict('@read');
+  return conflict(givenName(asked.field), own(recordIn(tree, id)?.fields, asked.field));
+}
+
+/** Whether two trees differ in anything that was read. */
+export function differIn(read: PackedReadings, one: Tree, other: Tree): boolean {
+  if (read === 'all') return one !== other;
+  return [...unpacked(read).values()].flat().some(([, asked]) => digestIn(one, asked) !== digestIn(other, asked));
+}
+
+function digestIn(tree: Tree, asked: Question | Look): string {
+  if (asked.is === 'field') return digestOf(lookAt(recordIn(tree, asked.id)?.fields ?? {}, asked.field));
   try {
     const now = answer(tree, asked, () => undefined);
-    return digestOf(essenceOf(asked, now)) === digest ? undefined : conflict('@read');
+    return digestOf(essenceOf(asked, now));
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
-    return error.code === 'not_found' && digest === notFound ? undefined : conflict('@read');
+    return error.code === 'not_found' ? notFound : error.code;
   }
 }
 

@@ -36,6 +36,8 @@ export interface TransactionSeams {
   readonly isReadOnly?: boolean | undefined;
   /** Its draft is committed together with a checkpoint, so `commit()` only ends it. Going back would miss an earlier commit. */
   readonly isOfCheckpoint?: boolean | undefined;
+  /** Where it notes what it reads. */
+  readonly readings?: Readings | undefined;
   /** Is told of each question and each change. */
   readonly onUse?: (() => void) | undefined;
   /** Gets the reply to each question while that is on its way. */
@@ -73,7 +75,7 @@ export class Transaction extends Reader {
   /** By node, the `set` that can take more fields: it has not left this object, and no path has changed since. */
   readonly #sets: Map<string, Assign> = new Map();
   #size: Size = { bytes: 0, items: 0, levels: 0 };
-  readonly #readings: Readings = new Readings();
+  readonly #readings: Readings;
   /** Ids that `ensure` has found, by parent and name. */
   readonly #ensured: Map<string, string> = new Map();
   /** Calls of `ensure` take turns, or two would make the same node. */
@@ -94,12 +96,18 @@ export class Transaction extends Reader {
     super();
     this.#operations = [...before];
     this.#seams = seams;
+    this.#readings = seams.readings ?? new Readings();
     this.id = seams.newId();
   }
 
   /**
    * Inserts a copy of a node with all below it, or of ordinary JSON; returns its id. The export of a whole document adds its nodes to
-   * the root. @throws EngineError `bad_options`; then nothing of it is inserted
+   * the root.
+   *
+   * Of JSON, objects and lists of objects become nodes, and other values become fields. At the top, `name`, `type`, `fields` and `children` keep their meaning. To keep an object as one value, put it into `fields`.
+   * If `fields` has another value for a key beside it, such as `title`, the one beside it becomes the field `@title`.
+   * Inserted nodes get new ids. A name may have 256 characters, a key 256 bytes, and a value 26 levels.
+   * @throws EngineError `bad_options`; then nothing of it is inserted
    */
   insert(parent: NodeRef, node: NewNode, position: Position = {}): string {
     const place = placeOf(parent, position);

@@ -134,6 +134,13 @@ interface Read {
 
 /**
  * Reads a tree, ready for `insert`. Text inside an element becomes its field `text`. Bytes are read in the encoding that they name.
+ *
+ * - Entities and default attributes of a `<!DOCTYPE>` apply. No other file is read, and an entity that stands for one is refused.
+ * - Comments, processing instructions and the document type are not kept. Prefixes such as `xsi:` stay a part of names.
+ * - `name=""` gives a node without a name, and the field `name`.
+ * - An element with text and an attribute `text` has that attribute as `@text`. With only the attribute, `@texts` is empty, and `toXml` writes an attribute again.
+ * - Where text and elements are mixed, `@texts` has the pieces of text with their white space. Outside of any text, white space between elements is layout, and is not kept.
+ *   If you change the `text` of such an element or its number of children, set `@texts` too: one piece more than it has children. Otherwise `toXml` writes all text before the first child.
  * @example
  * await engine.document.update((change) => change.insert(change.root, fromXml('<machine name="a" address="10.0.0.1"/>')));
  * @throws EngineError `bad_options` with the line of the mistake

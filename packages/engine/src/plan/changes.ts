@@ -27,12 +27,17 @@ export interface Fingerprint extends CodePrint {
   readonly usesSorted?: string | undefined;
   /** Somebody has accepted that it is not registered any more. */
   readonly isRetired?: boolean | undefined;
+  /** Somebody has accepted what other checkpoints have changed up to this revision of the document. */
+  readonly acceptedAt?: number | undefined;
 }
 
 /** A completed checkpoint. */
 export interface Completed {
   readonly name: string;
   readonly fingerprint: Fingerprint;
+  readonly revision?: number;
+  /** Checkpoints that come after it, were completed before it, and have used a part of the document that it has changed. */
+  readonly outdates?: readonly string[];
 }
 
 /** The facts from which a plan is made. */
@@ -89,6 +94,9 @@ export function changesOf(known: Known): Changes {
   const changed = new Map<string, string>();
   const doubted = new Set<string>();
   const renewed: Completed[] = [];
+  const outdating = new Map(
+    known.completed.flatMap((step) => step.outdates?.map((name) => [name, step] as const) ?? []),
+  );
   for (const { name, fingerprint: before } of known.completed) {
     const checkpoint = registered.get(name);
     if (checkpoint === undefined) {
@@ -96,7 +104,10 @@ export function changesOf(known: Known): Changes {
       continue;
     }
     const now = fingerprintOf(checkpoint, known.codeOf(checkpoint.job));
-    const why = difference(before, now) ?? (isSame(before.after, now.after) ? undefined : reversal(known, name));
+    const by = outdating.get(name);
+    const stale = by && (by.revision ?? 0) > (before.acceptedAt ?? 0) ? outdatedBy(by.name) : undefined;
+    const why =
+      difference(before, now) ?? stale ?? (isSame(before.after, now.after) ? undefined : reversal(known, name));
     const { code, parsed, version } = now;
     if (why !== undefined) changed.set(name, why);
     else if (parsed !== undefined && (parsed !== before.parsed || version !== before.version))
@@ -104,6 +115,10 @@ export function changesOf(known: Known): Changes {
     if ((parsed === undefined) !== (before.parsed === undefined) && code !== before.code) doubted.add(name);
   }
   return { changed, doubted, renewed };
+}
+
+export function outdatedBy(name: string): string {
+  return `has used a part of the document that ${name} has changed since`;
 }
 
 function difference(before: Fingerprint, now: Fingerprint): string | undefined {

@@ -1,4 +1,4 @@
-import { anInteger, aText, checkOptions, shown, type Rule, type Rules } from '@muster/base';
+import { anInteger, aSwitch, aText, checkOptions, shown, type Rule, type Rules } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { checkPattern, overlap } from '../document/scope.ts';
 import { storedFields } from '../document/values.ts';
@@ -21,12 +21,17 @@ export interface CheckpointOptions {
   readonly retry?: number | undefined;
   /** Milliseconds between a failed attempt and the next one. Default 0. */
   readonly retryDelay?: number | undefined;
-  /** Milliseconds after which an attempt is killed, and has failed. Default: no limit. */
+  /** Milliseconds after which an attempt is killed, and has failed. The wait for an executor counts; snapshots and undoing do not. Default: no limit. */
   readonly timeout?: number | undefined;
   /** Stands for its code: a completed checkpoint counts as changed when this changes, and not when its code does. */
   readonly version?: string | number | undefined;
   /** A job that undoes what this one has done outside of the document. It gets the same arguments, and must tolerate half-done work. */
   readonly compensate?: string | undefined;
+  /**
+   * After a failure, compensate and restore only before the next attempt, so that you can look at what it has left. What others write to its
+   * resources until then is lost. Default: false.
+   */
+  readonly deferUndo?: boolean | undefined;
   /** Paths of the document that it reads, such as `/machines/*`. Everything else is refused. Default: all. */
   readonly reads?: readonly string[] | undefined;
   /** Paths of the document that it changes. Default: all. */
@@ -48,6 +53,7 @@ export interface Checkpoint {
   readonly timeout: number;
   readonly version: string | undefined;
   readonly compensate: string | undefined;
+  readonly deferUndo?: boolean | undefined;
   readonly reads: readonly string[] | undefined;
   readonly writes: readonly string[] | undefined;
   readonly resources: readonly string[];
@@ -78,6 +84,7 @@ const rules: Rules<CheckpointOptions> = {
   timeout: milliseconds(1),
   version: { holds: (value) => aText.holds(value) || Number.isFinite(value), is: 'a text or a number' },
   compensate: aText,
+  deferUndo: aSwitch,
   reads: paths,
   writes: paths,
   resources: names,
@@ -133,9 +140,9 @@ export class Registrations {
 
 function checkpointOf(name: string, options: CheckpointOptions, after: readonly string[]): Checkpoint {
   const { job = name, args, estimate = 1, retry = 0, compensate, reads, writes, resources = [] } = options;
-  const { retryDelay = 0, timeout = Infinity } = options;
+  const { retryDelay = 0, timeout = Infinity, deferUndo } = options;
   const version = options.version === undefined ? undefined : String(options.version);
-  const attempts = { retry, retryDelay, timeout };
+  const attempts = { retry, retryDelay, timeout, deferUndo };
   return { name, job, args, version, after, estimate, ...attempts, compensate, reads, writes, resources, because: {} };
 }
 

@@ -23,8 +23,12 @@ export function amendment({ checkpoints, codeOf }: Known, taken: Taken, name: st
   const checkpoint = checkpoints.find((each) => each.name === name);
   const fingerprint = checkpoint && fingerprintOf(checkpoint, codeOf(checkpoint.job));
   const before = completed.find((step) => step.name === name)?.fingerprint;
+  const acceptedAt = completed.findLast(({ outdates }) => outdates?.includes(name))?.revision;
   if (before !== undefined)
-    return { renewed: [{ name, fingerprint: fingerprint ?? { ...before, isRetired: true } }], status };
+    return {
+      renewed: [{ name, fingerprint: fingerprint ? { ...fingerprint, acceptedAt } : { ...before, isRetired: true } }],
+      status,
+    };
   if (checkpoint === undefined || fingerprint === undefined)
     throw bad(`there is no checkpoint "${name}"; there are ${checkpoints.map((each) => each.name).join(', ')}`);
   if (!completes) throw bad(`"${name}" is not completed, so it has no change to accept`);
@@ -50,6 +54,7 @@ export function amendment({ checkpoints, codeOf }: Known, taken: Taken, name: st
       name,
       fingerprint,
       tokens: own,
+      read: '[]',
       undo: compensate === undefined && resources.length === 0 ? undefined : undo,
     },
     renewed: [],

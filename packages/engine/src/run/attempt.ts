@@ -5,11 +5,13 @@ import type { JobContext } from '@muster/worker/jobs';
 import { types } from 'node:util';
 import type { Operation } from '../document/operations.ts';
 import type { Draft } from '../document/owner.ts';
+import { Readings, type PackedReadings } from '../document/readings.ts';
 import type { Scope } from '../document/scope.ts';
 import { Transaction } from '../document/transaction.ts';
 import { EngineError } from '../errors.ts';
 import type { FailureText } from './failure.ts';
 import { shown, textOf } from './failure.ts';
+import { awaitLateWork, lateMs, refuseInput } from './late-work.ts';
 import type { Level } from './lines.ts';
 import { formsOf, masked } from './mask.ts';
 import { Output } from './output.ts';
@@ -57,6 +59,8 @@ export interface RunOrder {
   readonly awaitsKill?: boolean;
   /** The engine knows lines that say `of` which attempt they are. */
   readonly takesLeft?: boolean;
+  /** Milliseconds after which it is killed. The wait for an idle timer must not use them up. */
+  readonly timeout?: number;
 }
 
 /** Asks the job of a checkpoint for the lines that an attempt has left on its node. */
@@ -73,6 +77,8 @@ export interface Outcome {
   readonly draft: Draft | undefined;
   readonly value: unknown;
   readonly error: FailureText | undefined;
+  /** What it has read of the document. */
+  readonly read?: PackedReadings;
   /** The code that has run. */
   readonly ran?: { readonly parsed: string | undefined; readonly version: string | undefined };
   /** Its last lines. */
@@ -100,6 +106,9 @@ const quietLooks = 5;
 /** The most characters of a text about progress. */
 const mostText = 1_000;
 
+/** The most bytes that a run keeps of what one checkpoint has read. */
+const mostRead = 32_768;
+
 export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<readonly SpooledLine[]> {
   if (order.isLast && order.asksAgain !== true) return await readRestAtOnce(ctx.dataDir, order.attempt, order.after);
   return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
@@ -109,7 +118,8 @@ export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<reado
 export type Spoiling = JobContext & { spoilProcess?(why: string): void };
 
 /** The context of a job that can ask what it still has open. */
-type Asking = Spoiling & Reporting & { watchWork?(allowsPools: boolean): (() => Promise<string>) | undefined };
+type Asking = Spoiling &
+  Reporting & { watchWork?(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined };
 
 /** Runs the function of a checkpoint once. `runsScripts`: its process ends with it, so an open connection is no pool for later jobs. */
 export async function perform(
@@ -123,7 +133,7 @@ export async function perform(
   ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool, () => ctx.watchWork?.(false));
-  const unfinished = output && ctx.watchWork?.(!runsScripts);
+  const killedAt = systemClock.now() + (order.timeout ?? Infinity);
   const notices = new Notices(spool, (notice) => {
     reportLines(ctx, notice.news ?? []);
     ctx.progress(notice);
@@ -136,15 +146,26 @@ export async function perform(
   ctx.onUncaught = (error) => tellNode(textOf(error, spool.forms));
   const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
   const port = new OwnerClient(cluster as WithActors, attempt.run);
-  let lateUse = '';
-  const onUse = (): void => void (lateUse = 'a use of the document');
+  let isUsed = false;
+  const onUse = (): void => void (isUsed = true);
   const asked = new Set<Promise<unknown>>();
   const onAsk = (reply: Promise<unknown>): void => {
     const forget = (): void => void asked.delete(reply);
     asked.add(reply);
     reply.then(forget, forget);
   };
-  const seams = { port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
+  const watch = (allowsPools: boolean) => {
+    const unfinished = output && ctx.watchWork?.(allowsPools);
+    return async (): Promise<string> => {
+      const open = await unfinished?.(output?.threads);
+      const use = asked.size > 0 || isUsed ? 'a use of the document' : '';
+      isUsed = false;
+      return [open, use].filter(Boolean).join(', ');
+    };
+  };
+  const [lateWork, anyWork] = [watch(!runsScripts), watch(false)];
+  const readings = new Readings();
+  const seams = { readings, port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
   const document = new Transaction(seams, before);
   const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
@@ -166,22 +187,29 @@ export async function perform(
     local: (key, load, options) => ctx.local(key, output?.sparing(load) ?? load, options),
     dropLocal: (key) => ctx.dropLocal(key),
   };
+  const returned = new AbortController();
+  let left = '';
   let result: Omit<Outcome, 'lines'>;
   try {
     // The first notice leaves at the end of this turn. It tells the engine where to look if the function blocks.
     if (output !== undefined) await nextTurn();
     signal.throwIfAborted();
-    const value = await run(args, context);
+    const ends = [run(args, context), ...(output ? [refuseInput(anyWork, returned.signal)] : [])];
+    const value = await Promise.race(ends).finally(() => returned.abort());
     if (types.isGeneratorObject(value))
       throw new EngineError('bad_options', {
         detail: 'a checkpoint cannot be a generator; make it an async function, and report with `ctx.progress`',
       });
+    if (output !== undefined) {
+      isUsed = false;
+      // Node tells of a rejection only at the end of a turn.
+      await nextTurn();
+      left = await awaitLateWork(lateWork, Math.min(lateMs, (killedAt - systemClock.now()) / 2));
+    }
     if (output !== undefined && output.exitCode !== 0)
       throw new EngineError('failed', { detail: `the checkpoint has set process.exitCode to ${output.exitCode}` });
-    result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
-    lateUse = '';
-    // Work that it has not awaited shows only after its answers, and Node tells of a rejection only at the end of a turn.
-    if (output !== undefined) await Promise.allSettled(asked).then(nextTurn);
+    const read = readings.pack(mostRead) ?? '[]';
+    result = { draft: document.draft(true), read, value: dropsValue ? undefined : value, error: undefined };
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
   }
@@ -196,10 +224,6 @@ export async function perform(
   await output?.end();
   if (output?.hasRead === true) ctx.spoilProcess?.('a checkpoint has read standard input, which ends only once');
   notices.end();
-  // Short work ends during this wait, but too late for the result.
-  const left =
-    result.error === undefined &&
-    ((await unfinished?.()) || lateUse || (output?.exitCode ? `process.exitCode ${output.exitCode}` : ''));
   output?.stopHiding();
   if (left)
     spool.write(

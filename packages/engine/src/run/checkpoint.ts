@@ -51,6 +51,29 @@ export function describerOf(name: string): string {
 
 /**
  * Makes a checkpoint of a function. Export it from your jobs module.
+ *
+ * Its code is what its export uses, as the node has loaded it: the function, a wrapper around it, and the variables that these name, also
+ * in files that are imported or required by a relative path. Other checkpoints and the definition of the run are no part of it. Three rules say how much counts:
+ *
+ * 1. A variable counts with all that its module assigns to it outside of functions, and with the conditions and loops around that. Calls of `push`,
+ *    `unshift`, `splice`, `sort`, `reverse`, `set`, `add`, `delete`, `clear`, `Object.assign` and `Object.defineProperty` count as assignments.
+ * 2. Of a module or an object literal, only the members that the code names count, as in `config.port`, `this.port` or `const { port } = config`.
+ *    The literal may be frozen, or chosen with `? :` or `&&`. A spread or a computed key in it counts for every member that it may give. Code that passes the object on, or reads it by a computed key, names all members.
+ * 3. Any other value counts as a whole, such as a list, a class, an enum, or a call with its arguments. So one more item in a list of migrations changes every
+ *    checkpoint that reads it. Pass each its item in `args` instead. Checkpoints that one call makes, as in `export const { a, b } = makeSteps(…)`, have the same code.
+ *
+ * Every edit of this code is a change, even a harmless one, except for comments, layout, types, names of variables and the settings of `checkpoint()`.
+ * These do not count, although they may change what it does:
+ *
+ * - packages, the values of environment variables, and all files that it only reads, such as `001.sql`: pass their text in `args`;
+ * - files that it imports by a computed name, which is anything but a fixed text, alone or in `new URL(…, import.meta.url)`;
+ * - what any other function does to a variable while the module loads, also a callback of `forEach`, and what is done to it by another module or through another variable;
+ * - statements that only decide by throwing or returning whether an assignment is reached, as `accessSync(file)` in a `try`;
+ * - what a function reads from `this`, if a wrapper gets it by its name, as in `{ up: retry(up) }`;
+ * - members that the module sets on a package, on a function or on what a call has returned, unless the checkpoint names them: `api.defaults.baseURL = …` does not count for `api.post()`.
+ *
+ * A file that cannot be parsed counts as a whole. So does one that a checkpoint imports while it runs, unless it takes the names at once:
+ * `const { migrate } = await import('./steps.mjs')`. Settings that pass through a wrapper count as code. A minifier may change any checkpoint.
  * @example
  * export const migrate = checkpoint(async ({ to }, ctx) => {
  *   const database = await ctx.document.one('/database');
@@ -99,7 +122,7 @@ export function checkpoint(
       const runsScripts = place !== undefined && code?.runsScripts(place.name) === true;
       const outcome = await perform(
         work as (args: unknown, ctx: CheckpointContext) => unknown,
-        order,
+        { ...order, timeout: Math.min(order.timeout ?? Infinity, limits?.wall || Infinity) },
         ctx,
         runsScripts,
       );

@@ -5,7 +5,7 @@ import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { Operation } from '../document/operations.ts';
 import { EngineError } from '../errors.ts';
 import type { CodePrint, Completed } from '../plan/changes.ts';
-import { fingerprintOf } from '../plan/changes.ts';
+import { fingerprintOf, followersOf, outdatedBy } from '../plan/changes.ts';
 import type { Effect, ExecutionEvent, Failure, RunStatus } from '../plan/execution.ts';
 import { Execution, mostRepetitions } from '../plan/execution.ts';
 import type { Plan } from '../plan/plan.ts';
@@ -42,6 +42,7 @@ export interface ConductorOptions {
   readonly secrets: RunOrder['secrets'];
   readonly isDryRun: boolean;
   readonly stopOnError: boolean;
+  readonly keepsChanged: boolean;
   readonly concurrency: number;
   readonly onStep: (step: StepView, percent: number) => void;
   readonly onLine: (line: LogLine) => void;
@@ -61,6 +62,8 @@ export interface RunResult {
 
 /** The least milliseconds between two reports for people who watch. */
 const reportMs = 200;
+
+const undoneAtOnce = 'Its resources are restored now; to look at them first, register it with `deferUndo: true`.';
 
 export class Conductor {
   readonly #options: ConductorOptions;
@@ -84,6 +87,8 @@ export class Conductor {
   /** Until when a job may still run on a node that does not answer. */
   #mayRunUntil: number;
   #timer: Timer | undefined;
+  /** A checkpoint in the middle has outdated completed ones. */
+  #refusal: EngineError | undefined;
   #hasFailure: boolean = false;
   #hasListenerFailed: boolean = false;
   readonly #end: Promise<RunResult>;
@@ -95,7 +100,9 @@ export class Conductor {
     const { plan, checkpoints, clock, cluster, owner, taken, stopOnError, concurrency } = options;
     this.#options = options;
     this.#log = new RunLog(clock, (lines) => owner.write(lines));
-    this.#jobs = new JobCalls(cluster, (lines) => this.#write(lines));
+    const advised = (line: LogLine): LogLine =>
+      line.todo && this.#undoesAtOnce(line.checkpoint) ? { ...line, todo: `${line.todo} ${undoneAtOnce}` } : line;
+    this.#jobs = new JobCalls(cluster, (lines) => this.#write(lines.map(advised)));
     this.#wayBack = new WayBack({ ...options, call: (...call) => this.#must(...call) });
     this.#wayBack.check(taken, plan.kept);
     const retries = new Map([...checkpoints.values()].map(({ name, retry }) => [name, retry]));
@@ -130,7 +137,7 @@ export class Conductor {
 
   /**
    * Cleans up what earlier executions have left, goes back as far as the plan says, and runs the rest.
-   * @throws EngineError `failed` if it cannot go back; `taken_over`
+   * @throws EngineError `failed` if it cannot go back; `changed`, `taken_over`
    */
   async run(listing: Listing): Promise<RunResult> {
     const { isDryRun, taken, plan } = this.#options;
@@ -147,7 +154,8 @@ export class Conductor {
     // A cancel counts more than a pause, and the first event may end the execution.
     this.#take(early.find(({ is }) => is === 'cancel') ?? early[0] ?? { is: 'begin' });
     const result = await this.#end;
-    await this.#close(result.status, listing);
+    await this.#close(this.#refusal ? 'failed' : result.status, listing);
+    if (this.#refusal) throw this.#refusal;
     return result;
   }
 
@@ -215,7 +223,7 @@ export class Conductor {
   ): Promise<Ended> {
     const { run, isDryRun, checkpoints, owner, taken, secrets, clock } = this.#options;
     const { args, attempt, signal, dropsValue } = call;
-    const { reads, writes } = checkpoints.get(checkpoint) ?? {};
+    const { reads, writes, timeout = Infinity } = checkpoints.get(checkpoint) ?? {};
     const isUndoing = !checkpoints.has(checkpoint) && checkpoint.endsWith(':undo');
     const copy = { ...(this.#hasCopy && { isDryRun }), ...(isUndoing && { isUndoing }) };
     const scope = { ...(reads && { reads }), ...(writes && { writes }), ...copy };
@@ -233,6 +241,7 @@ export class Conductor {
         before: this.#dry,
         dropsValue,
         awaitsKill: isOutside,
+        ...(timeout < Infinity && { timeout }),
         ...(secrets && { secrets }),
       },
       signal,
@@ -335,7 +344,7 @@ export class Conductor {
   }
 
   async #commit(name: string): Promise<void> {
-    const { draft, ran } = this.#outcomes.get(name) ?? {};
+    const { draft, ran, read } = this.#outcomes.get(name) ?? {};
     this.#outcomes.delete(name);
     const { owner, codeOf, isDryRun } = this.#options;
     if (draft === undefined) throw new Error(`The checkpoint ${name} has no result.`);
@@ -348,13 +357,31 @@ export class Conductor {
       const step = { name, fingerprint: fingerprintOf(checkpoint, code), tokens: undo?.before ?? {}, undo };
       const lines = await this.#log.drain();
       try {
-        await owner.complete({ draft, step, lines });
+        const followers = this.#completedBehind(name);
+        this.#refuseOutdated(name, await owner.complete({ draft, step: { ...step, read, followers }, lines }));
       } catch (error) {
         this.#log.giveBack(lines);
         throw error;
       }
     }
     this.#take({ is: 'committed', name });
+  }
+
+  #completedBehind(name: string): string[] | undefined {
+    const { steps, kept } = this.#options.plan;
+    if (kept === 0 || steps.findLast((step) => step.does === 'keep' || step.name === name)?.name === name)
+      return undefined;
+    return [...followersOf(name, steps)].filter((each) => this.#execution.stateOf(each) === 'done');
+  }
+
+  /** Repeating them undoes work and runs `name` a second time, which the plan of this execution has not announced. */
+  #refuseOutdated(name: string, outdated: readonly string[]): void {
+    if (outdated.length === 0 || this.#options.keepsChanged) return;
+    const todo = `Execute the run again to repeat it from ${outdated[0]}, with ${name} first, or accept each of them.`;
+    const detail = outdated.map((each) => `${each} ${outdatedBy(name)}`).join('; ');
+    this.#refusal = new EngineError('changed', { detail, todo });
+    this.#complain(name, { message: this.#refusal.text, todo });
+    this.#take({ is: 'pause' });
   }
 
   /** A checkpoint could not be prepared or committed. */
@@ -367,10 +394,13 @@ export class Conductor {
   /** Resources go back at once. Until the next execution, others may write to them. */
   async #failed(name: string, failure: Failure): Promise<void> {
     this.#hasFailure = true;
-    const hasResources = (this.#wayBack.begunOf(name)?.resources.length ?? 0) > 0;
-    if (hasResources && !this.#cancel.signal.aborted)
+    if (this.#undoesAtOnce(name) && !this.#cancel.signal.aborted)
       await this.#wayBack.clean(name).catch((error: unknown) => this.#explain(name, error));
     this.#take({ is: 'failed', name, ...failure });
+  }
+
+  #undoesAtOnce(name: string): boolean {
+    return (this.#wayBack.begunOf(name)?.resources.length ?? 0) > 0 && !this.#checkpoint(name).deferUndo;
   }
 
   /** Logs why a checkpoint cannot go on. False: the execution cannot either. */

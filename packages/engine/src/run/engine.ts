@@ -284,6 +284,7 @@ export class Engine extends Run {
           taken,
           plan,
           stopOnError,
+          keepsChanged: options.changed === 'keep',
           concurrency,
           resources: this.#resources,
           secrets: this.secrets,

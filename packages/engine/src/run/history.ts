@@ -1,6 +1,8 @@
 /** The completed checkpoints of a run, each with the document before and after it. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Placed } from '../document/operations.ts';
 import { applied } from '../document/operations.ts';
+import { differIn } from '../document/readings.ts';
 import type { Tree } from '../document/tree.ts';
 import { differences, emptyTree, isWithin, recordIn } from '../document/tree.ts';
 import type { Completed } from '../plan/changes.ts';
@@ -47,7 +49,10 @@ export class History {
   }
 
   get completed(): CompletedStep[] {
-    return this.#points.map(({ step }) => step);
+    return this.#points.map(({ step }) => {
+      const { read: _, ...told } = step;
+      return told;
+    });
   }
 
   get last(): CompletedStep | undefined {
@@ -81,6 +86,17 @@ export class History {
   add(step: CompletedStep, before: Tree, tree: Tree): void {
     this.#points.push({ step, before, tree });
     this.#names.add(step.name);
+  }
+
+  /** Those of the `followers` that have read or written what this change of the document affects. */
+  outdated(followers: readonly string[], before: Tree, tree: Tree): string[] {
+    const written = new Set(writtenIn(before, tree));
+    const isAffected = (point: Point): boolean =>
+      differIn(point.step.read ?? 'all', before, tree) ||
+      writtenIn(point.before, point.tree).some((key) => written.has(key));
+    return this.#points
+      .filter((point) => followers.includes(point.step.name) && isAffected(point))
+      .map(({ step }) => step.name);
   }
 
   renew(renewed: readonly Completed[]): void {
@@ -132,7 +148,7 @@ export class History {
   keep(head: Tree): Kept {
     const trees = [...this.#points.map(({ tree }) => tree), head];
     return {
-      completed: this.completed,
+      completed: this.#points.map(({ step }) => step),
       trees: trees.map((tree, at) => keptTree(trees[at - 1], tree)),
       befores: this.#points.map(({ before, tree }, at) => keptTree(trees[at - 1] ?? tree, before)),
       back: this.#back && keptTree(head, this.#back),
@@ -142,6 +158,16 @@ export class History {
       undone: this.undone,
     };
   }
+}
+
+/** A key for each field, and for each node's name and place, that differs. */
+function writtenIn(one: Tree, other: Tree): string[] {
+  return [...differences(one, other)].flatMap(({ key, before, after }) => {
+    const fields = Object.keys({ ...before?.fields, ...after?.fields });
+    const changed = fields.filter((field) => !isDeepStrictEqual(before?.fields[field], after?.fields[field]));
+    const isMoved = before?.name !== after?.name || before?.parent !== after?.parent;
+    return [...changed.map((field) => `${key}.${field}`), ...(isMoved ? [key] : [])];
+  });
 }
 
 /** False if it concerns a node that has gone with an undone checkpoint. */

@@ -244,6 +244,11 @@ export class Output {
     return Number(process.exitCode ?? 0);
   }
 
+  /** Number of threads that it has started. */
+  get threads(): number {
+    return this.#pipe === undefined ? 0 : 1;
+  }
+
   /** Writes what was printed so far, so that the next line follows it. */
   flush(isLast: boolean = false): void {
     for (const stream of this.#streams) stream.flush(isLast);
@@ -340,7 +345,7 @@ export class Output {
   }
 }
 
-const noAnswer = 'Give the answer in `args` or as a secret, or pause the run before this checkpoint.';
+export const noAnswer = 'Give the answer in `args` or as a secret, or pause the run before this checkpoint.';
 
 /** Makes a question that would wait for ever an uncaught error, which ends the process. Returns what takes that back. */
 function refuseQuestions(prototype: object, isStuck: () => Promise<boolean>): () => void {

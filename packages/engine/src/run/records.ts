@@ -1,5 +1,6 @@
 /** What the owner of a run records. */
 import type { DocumentEvent } from '../document/owner.ts';
+import type { PackedReadings } from '../document/readings.ts';
 import type { Completed } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
 import type { Level, LogLine } from './lines.ts';
@@ -46,6 +47,10 @@ export interface CompletedStep extends Completed {
   readonly tokens: Tokens;
   /** The facts that undoing it requires. `undefined`: it has changed the document only. */
   readonly undo: Begun | undefined;
+  /** What it has read, which stays with the owner. Earlier releases did not record it, so any change counts. */
+  readonly read?: PackedReadings | undefined;
+  /** In events: the checkpoints that come after it, and were completed before it. */
+  readonly followers?: readonly string[] | undefined;
 }
 
 /** A checkpoint that may have left something outside of the document: it began, and did not complete, or is being undone. */

@@ -261,14 +261,15 @@ export class RunState {
     this.#orders = [...this.#orders.filter((each) => aim(each) !== aim(order)), order];
   }
 
-  #completed(step: Omit<CompletedStep, 'revision'>, before: Tree | undefined): void {
+  #completed({ followers, ...step }: Omit<CompletedStep, 'revision'>, before: Tree | undefined): void {
     const { revision, tree } = this.document;
     this.#begun.delete(step.name);
     for (const resource of Object.keys(step.tokens)) this.#dirty.delete(resource);
     this.#remember(step.tokens, step.undo?.takenWith);
     // Tokens may be large, and all steps share a message.
     const tokens = isFresh(step.undo) ? {} : { ...this.tokens, ...step.tokens };
-    this.#history.add({ ...step, tokens, revision }, before ?? tree, tree);
+    const outdates = followers && before && this.#history.outdated(followers, before, tree);
+    this.#history.add({ ...step, tokens, revision, ...(outdates && { outdates }) }, before ?? tree, tree);
   }
 
   #undone(name: string): void {

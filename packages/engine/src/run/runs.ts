@@ -146,10 +146,12 @@ export const runs: Actor = ownActor({
       yield* changesOf(run, args, ctx.signal);
     },
 
+    /** Answers with the checkpoints that it outdates. Earlier releases answer with a number. */
     complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
-      recorded(ctx, () => {
+      reply(() => {
         const events = state.complete(fence, draft, step, id);
-        return events.length > 0 ? [...events, { is: 'lines', lines }] : [];
+        if (events.length > 0) ctx.record(...events, { is: 'lines', lines });
+        return step.followers && state.completed.find(({ name }) => name === step.name)?.outdates;
       }),
 
     /** Records events for the process that executes the run. */

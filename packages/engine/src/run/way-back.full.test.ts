@@ -15,6 +15,8 @@ function world() {
     keep: checkpoint(() => 'dev'),
     large: checkpoint(() => 'x'.repeat(9_000_000)),
     say: checkpoint((args) => void said.push(args)),
+    write: checkpoint((fields: Record<string, number>, { document }) => document.set(document.root, fields)),
+    read: checkpoint(async (_, { document }) => void said.push((await document.one('/')).fields['a'])),
     fail: checkpoint(() => Promise.reject(new Error('no'))),
     hang: checkpoint((_, ctx) => (said.push('hang'), once(ctx.signal, 'abort'))),
   };
@@ -22,7 +24,51 @@ function world() {
   return { said, cluster, open: () => new Engine(cluster, { run: 'test' }) };
 }
 
+describe('A checkpoint that is added in the middle', () => {
+  async function added(args: object) {
+    const { said, cluster, open } = world();
+    const first = () =>
+      open()
+        .register('read')
+        .register('write', { args: { b: 1 } });
+    await first().execute().done;
+    cluster.restart(true);
+    return { said, engine: first().register('new', { job: 'write', args, insertBefore: 'read' }) };
+  }
+
+  it('repeats nothing if later ones have not used what it changes', async () => {
+    const { said, engine } = await added({ c: 2 });
+    expect([(await engine.execute().done).status, said]).toEqual(['completed', [undefined]]);
+  });
+
+  it('stops the run if a later one has read what it changes, and the next execution repeats that', async () => {
+    const { said, engine } = await added({ a: 2 });
+    await expect(engine.register('say', { args: 'end' }).execute().done).rejects.toMatchObject({ code: 'changed' });
+    expect([(await engine.execute().done).status, said]).toEqual(['completed', [undefined, 2, 'end']]);
+  });
+
+  it('stops the run if it overwrites the result of a later one, until that is accepted', async () => {
+    const { engine } = await added({ b: 2 });
+    await expect(engine.execute().done).rejects.toThrow('write has used');
+    await engine.accept('write');
+    expect((await engine.execute({ changed: 'refuse' }).done).status).toBe('completed');
+  });
+});
+
 describe('A resource', () => {
+  it.each([false, true])(
+    'is restored after a failure, or with deferUndo (%s) before the next attempt',
+    async (deferUndo) => {
+      const { said, open } = world();
+      const engine = open().resource('db', { snapshot: 'keep', restore: 'say' });
+      await engine.register('fail', { resources: ['db'], compensate: 'say', deferUndo }).execute().done;
+      expect(said).toHaveLength(deferUndo ? 0 : 2);
+      expect((await engine.errors())[0]?.todo?.includes('deferUndo')).toBe(!deferUndo);
+      await engine.execute().done;
+      expect(said).toHaveLength(deferUndo ? 2 : 4);
+    },
+  );
+
   it('that is named without a list is refused for that', () => {
     const engine = world().open().resource('db', { snapshot: 'keep', restore: 'say' });
     expect(() => engine.register('keep', { resources: 'db' as never })).toThrow('a list of names');

@@ -82,7 +82,10 @@ export class CheckedExecution implements Jobs {
       after.completed.map(({ name }) => name),
       status,
     );
-    if (status !== 'killed' && this.#hasBegun) same(after.status, status === 'stuck' ? 'failed' : status);
+    const isOutdating = model.done.slice(plan.kept).some(({ outdates }) => outdates.size > 0) && this.#hasArrived;
+    if (status !== 'killed') same(status === 'refused', isOutdating && choice.changed !== 'keep');
+    if (status !== 'killed' && this.#hasBegun)
+      same(after.status, status === 'stuck' || status === 'refused' ? 'failed' : status);
   }
 
   /** A kill may come at any moment, so the model takes from the run how far it has come. All else follows from that. */
@@ -96,7 +99,7 @@ export class CheckedExecution implements Jobs {
     const { restore } = await engine.plan({ changed: 'keep' });
     if (restore.length === 0) model.restoreRows();
     if (!(await world.isGoingBack())) model.restoreNames();
-    if (this.#isInterrupted) return;
+    if (this.#isInterrupted || status === 'refused') return;
     same([model.owedRows, model.owedNames, this.#returned], [undefined, undefined, undefined]);
     if (status !== 'failed' && this.#faults.is !== 'pause') same(this.#due, []);
     same(
@@ -231,7 +234,8 @@ export async function namesIn(document: Reader): Promise<string[]> {
   return (await document.children()).flatMap(({ name }) => (name === 'volatile' ? [] : [name])).toSorted();
 }
 
-function unlessFailed(error: unknown): 'stuck' {
+function unlessFailed(error: unknown): 'stuck' | 'refused' {
+  if (error instanceof EngineError && error.code === 'changed') return 'refused';
   if (error instanceof EngineError && error.code === 'failed') return 'stuck';
   throw error;
 }

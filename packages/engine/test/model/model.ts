@@ -22,6 +22,9 @@ export interface Choice {
 
 interface Done {
   step: Step;
+  readonly hasRead: boolean;
+  /** Completed checkpoints behind it, which have not seen its mark. */
+  readonly outdates: Set<string>;
   /** `rows` is undefined if it has no resource. */
   readonly before: { readonly rows: readonly string[] | undefined; readonly names: readonly string[] };
 }
@@ -53,7 +56,7 @@ export class Model {
 
   #hasChanged(then: Step): boolean {
     const now = this.stepOf(then.name);
-    if (now?.args !== then.args) return true;
+    if (now?.args !== then.args || this.done.some(({ outdates }) => outdates.has(then.name))) return true;
     if (now.version !== undefined && then.version !== undefined) return now.version !== then.version;
     return now.own !== then.own || now.helper !== then.helper;
   }
@@ -84,6 +87,7 @@ export class Model {
   accept(name: string): void {
     const [each, now] = [this.done.find(({ step }) => step.name === name), this.stepOf(name)];
     if (each !== undefined && now !== undefined) each.step = { ...now };
+    for (const { outdates } of this.done) outdates.delete(name);
   }
 
   /** Only so many stay completed. */
@@ -119,7 +123,11 @@ export class Model {
   /** `mark`: what it has added to document and resource. Without one, somebody has marked it as done. */
   complete(step: Step, mark?: string): void {
     const rows = !step.hasResource ? undefined : mark === undefined ? this.owedRows : this.rows;
-    this.done.push({ step: { ...step }, before: { rows, names: this.names } });
+    const behind = mark === undefined ? [] : this.steps.slice(this.steps.indexOf(step)).map(({ name }) => name);
+    const outdates = new Set(
+      behind.filter((name) => this.done.some((each) => each.step.name === name && each.hasRead)),
+    );
+    this.done.push({ step: { ...step }, hasRead: mark !== undefined, outdates, before: { rows, names: this.names } });
     if (step.hasResource) this.owedRows = undefined;
     if (mark === undefined) return;
     this.names = [...this.names, mark];

@@ -8,18 +8,22 @@ import { searchOf } from '@muster/rigs/seeds';
 const { timeout, run } = searchOf('engine', rounds(60, 3));
 
 /** No spies, which would remember millions of calls. */
-async function play(seed: number): Promise<string | undefined> {
+async function play(seed: number, plot: 'play' | 'endure' = 'play'): Promise<string | undefined> {
   const clock = virtualClock();
   const real = { ...systemClock };
   Object.assign(systemClock, { after: clock.after, now: clock.now });
-  return brokenPromiseOf(seed, clock).finally(() => Object.assign(systemClock, real));
+  return brokenPromiseOf(seed, clock, plot).finally(() => Object.assign(systemClock, real));
 }
 
 it(
   'No two jobs of a run change something at once, and the run completes, while links are cut, processes hang and nodes crash',
   { timeout },
-  async () => expect(await run(play)).toEqual([]),
+  async () => expect(await run((seed) => play(seed))).toEqual([]),
 );
+
+it('One execution with default options completes through outages and restarts', { timeout }, async () => {
+  expect(await run((seed) => play(seed, 'endure'))).toEqual([]);
+});
 
 it('A process that lets its jobs go on when it is cut off is found out', { timeout }, async () => {
   const planted = vi.spyOn(Ownership.prototype, 'contact').mockResolvedValue(new AbortController().signal);

@@ -52,6 +52,7 @@ class Scene implements Net {
   #changing: string | undefined;
   #count: number = 0;
   #hits: number = 0;
+  #jobMs: number = 5;
   #isCalm: boolean = false;
   /** A checkpoint may be completed with whatever its attempts have left. */
   #isMarked: boolean = false;
@@ -112,7 +113,7 @@ class Scene implements Net {
     const isHit = changes && this.#rarely(2) && (this.#hits += 1) <= 4;
     for (let left = isHit ? this.between(1, 3) : 0; left > 0; left -= 1)
       clock.after(this.between(0, 12_000), () => this.#isCalm || this.#break(by));
-    await pause(isHit ? longest : this.#rarely(4) ? this.#time() : 5, { clock, signal });
+    await pause(isHit ? longest : this.#rarely(4) ? this.#time() : this.#jobMs, { clock, signal });
     if (signal.aborted) await pause(this.between(0, defaults.kill), { clock });
     if (changes) this.#end(id);
     const fails = this.#rarely(8);
@@ -177,18 +178,48 @@ class Scene implements Net {
     );
   }
 
+  /** One execution with default options, whose jobs never fail by themselves, gets through outages and restarts. */
+  async endure(): Promise<void> {
+    [this.#isCalm, this.#jobMs] = [true, this.between(5, 10_000)];
+    const user = this.#engine({});
+    const end: { status?: string; names?: string[] } = {};
+    const strike = (): void => {
+      const [ms, kind] = [this.between(1, 8_000), this.between(0, 4)];
+      for (const node of this.nodes.slice(0, this.between(1, 4))) {
+        this.#say(`${node.name} has outage ${kind} for ${ms}`);
+        if (kind === 0) node.crashOwners();
+        else if (kind === 1) user.process.links[this.nodes.indexOf(node)]?.cut(ms);
+        else if (kind === 2 && this.#isShared) node.cutLog(ms);
+        else this.#crash(node, ms);
+      }
+    };
+    this.#call(user, 'executes', async (engine) => {
+      const handle = engine.execute();
+      await handle.accepted;
+      this.#ambush = { left: this.between(1, 40), strike };
+      this.clock.after(this.between(0, 60_000), strike);
+      end.status = (await handle.done).status;
+      end.names = (await engine.document.children()).map(({ name }) => name).filter((name) => name.includes('#'));
+    });
+    await this.#untilIdle();
+    same(end, { status: 'completed', names: this.#rows });
+  }
+
   async #untilIdle(): Promise<void> {
     const isBusy = (): boolean => [...this.#busy].some(({ isDead }) => !isDead);
     for (let second = 0; second < 3_600 && isBusy(); second += 1) await this.clock.pass(1_000);
     ok(!isBusy(), 'A call hangs.');
   }
 
-  #engine(): { readonly process: Process; readonly engine: Engine } {
+  #engine(attempts: { readonly retry?: number } = { retry: 1 }): {
+    readonly process: Process;
+    readonly engine: Engine;
+  } {
     const idle = this.#processes.filter((each) => !each.isDead && !this.#busy.has(each));
     const process = this.#pick([...idle, undefined]) ?? this.#newProcess();
     const engine = new Engine(process.cluster, { run: 'r', clock: process.clock });
     engine.resource('rows', { snapshot: 'keep', restore: 'restore', discard: 'discard' });
-    for (const [name, options] of Object.entries(steps)) engine.register(name, { ...options, retry: 1 });
+    for (const [name, options] of Object.entries(steps)) engine.register(name, { ...options, ...attempts });
     return { process, engine };
   }
 
@@ -284,6 +315,10 @@ class Scene implements Net {
     if (kind === 5) return (this.#say(`${process.name} stands still for ${ms}`), process.freeze(ms));
     if (kind === 7) return (this.#say(`the owners on ${node.name} crash`), node.crashOwners());
     if (kind === 8 && this.#isShared) return (this.#say(`${node.name} lacks the log for ${ms}`), node.cutLog(ms));
+    this.#crash(node, ms);
+  }
+
+  #crash(node: Machine, ms: number): void {
     if (!node.isUp) return;
     this.#say(`${node.name} crashes for ${ms}`);
     node.isUp = false;
@@ -322,8 +357,12 @@ class Scene implements Net {
 }
 
 /** Plays the faults of a seed. Returns their story if a promise was broken. `systemClock` must follow the clock. */
-export async function brokenPromiseOf(seed: number, clock: VirtualClock): Promise<string | undefined> {
+export async function brokenPromiseOf(
+  seed: number,
+  clock: VirtualClock,
+  plot: 'play' | 'endure',
+): Promise<string | undefined> {
   const scene = new Scene(seed, clock);
-  await scene.play().catch((error: unknown) => scene.faults.push(String(error)));
+  await scene[plot]().catch((error: unknown) => scene.faults.push(String(error)));
   return scene.faults.length === 0 ? undefined : [...scene.story, ...scene.faults].join('\n');
 }

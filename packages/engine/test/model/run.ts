@@ -122,7 +122,8 @@ export async function differenceOf(seed: number): Promise<string | undefined> {
     }
     // No run is ever stuck.
     world.history.push('execute');
-    await new CheckedExecution(scene, calm).run({});
+    do await new CheckedExecution(scene, calm).run({});
+    while (model.unchanged < model.done.length);
     await compare(scene);
     same(model.completed.toSorted(), model.steps.map(({ name }) => name).toSorted());
   };

@@ -3,13 +3,13 @@ import type { AppendOptions, Log, LogEntry, LogFence, ReadOptions } from '../log
 import type { AppendsOptions } from './appends.ts';
 import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
-import { checkAppend, checkPosition, checkRead } from './check.ts';
+import { checkAppend, checkFollow, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
 import { abortedBy, backOff, bounded, counted, isPassing, patiently } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
-  /** Something is under way from now on, until the returned function is called. */
-  readonly begin: () => () => void;
+  /** Something is under way from now on, until the returned function is called. `mayBeForgotten`: it is a follower without `keepAlive`. */
+  readonly begin: (mayBeForgotten?: boolean) => () => void;
   /** The log was closed. */
   readonly closed: () => void;
 }
@@ -91,10 +91,12 @@ export class BackedLog implements Log {
     });
   }
 
-  async *follow(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
-    checkRead(options);
+  async *follow(options: Parameters<Log['follow']>[0] = {}): AsyncGenerator<LogEntry> {
+    checkFollow(options);
     this.#refuseClosed();
-    const { clock, begin } = this.#options;
+    const { clock } = this.#options;
+    const { keepAlive } = options;
+    const begin = () => (keepAlive === false ? undefined : this.#options.begin(keepAlive === undefined));
     const bell = new Bell();
     const refusal = new AbortController();
     const place: Place = { after: options.after };

@@ -1,5 +1,14 @@
 import { BackendError } from '@muster/backends';
-import { holdProcess, messageOf, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
+import {
+  holdProcess,
+  messageOf,
+  systemClock,
+  systemEntropy,
+  warn,
+  type Clock,
+  type Entropy,
+  type Timer,
+} from '@muster/base';
 import { LogError } from '../errors.ts';
 import { LogFigures } from '../log-figures.ts';
 import type { Log, LogStore } from '../log.ts';
@@ -33,6 +42,9 @@ export function logErrorOf(cause: BackendError, store: string, log?: string): Lo
   return new LogError(cause.code === 'full' ? 'full' : 'unavailable', { log, store, detail: cause.detail, cause });
 }
 
+/** Milliseconds that a follower waits before it may be what keeps a finished script from exiting. */
+const aloneMs = 5_000;
+
 /** Logs over a backend. */
 export class BackedLogs implements LogStore {
   readonly name: string;
@@ -50,6 +62,8 @@ export class BackedLogs implements LogStore {
   readonly #closing: AbortController = new AbortController();
   readonly #reads: { count: number };
   #running = 0;
+  #doubt: Timer | undefined;
+  #hasWarned = false;
   #release: (() => void) | undefined;
   #closed: Promise<void> | undefined;
 
@@ -81,7 +95,7 @@ export class BackedLogs implements LogStore {
       limit: this.#limit,
       figures: this.#figures,
       errorOf: (error) => this.#errorOf(error, name),
-      begin: () => this.#begin(),
+      begin: (mayBeForgotten) => this.#begin(mayBeForgotten),
       reads: this.#reads,
       closed: () => void this.#open.delete(log),
     });
@@ -140,9 +154,10 @@ export class BackedLogs implements LogStore {
     await this.#backend.close();
   }
 
-  #begin(): () => void {
+  #begin(mayBeForgotten: boolean = false): () => void {
     this.#running += 1;
     if (this.#running === 1) this.#busy(true);
+    if (mayBeForgotten && this.#release) this.#doubt ??= this.#clock.after(aloneMs, () => this.#warnIfAlone());
     return () => {
       this.#running -= 1;
       if (this.#running === 0) this.#busy(false);
@@ -152,10 +167,23 @@ export class BackedLogs implements LogStore {
   /** Neither the pause before a retry nor the wait for another process has a socket that would keep this one alive. */
   #busy(is: boolean): void {
     this.#release?.();
+    this.#doubt?.cancel();
+    this.#doubt = undefined;
     // Under virtual time, the call of a simulated process that was killed never ends.
     const isReal = this.reach !== 'process' && this.#clock === systemClock;
     this.#release = is && isReal ? holdProcess() : undefined;
     this.#backend.busy?.(is);
+  }
+
+  #warnIfAlone(): void {
+    if (this.#hasWarned) return;
+    // oxlint-disable-next-line no-restricted-globals -- only the process knows what keeps it alive
+    this.#hasWarned = process.getActiveResourcesInfo().filter((kind) => !/^(?:Pipe|TTY)/.test(kind)).length === 1;
+    if (!this.#hasWarned) this.#doubt = this.#clock.after(aloneMs, () => this.#warnIfAlone());
+    else
+      warn(
+        'Only a follower of a log keeps this process alive. Give `follow` `keepAlive: false` to exit, or `true` to wait.',
+      );
   }
 
   #refuseClosed(): void {

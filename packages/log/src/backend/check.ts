@@ -1,4 +1,4 @@
-import { anObject, badOptions, checkOptions, isInteger, shown } from '@muster/base';
+import { anObject, aSwitch, badOptions, checkOptions, isInteger, shown } from '@muster/base';
 import type { AppendOptions, ReadOptions } from '../log.ts';
 
 /** Bytes of a log's name: more than the name of any actor has. */
@@ -34,13 +34,20 @@ export function checkAppend(values: readonly Uint8Array[], options: AppendOption
 
 /** @throws ClusterError `bad_options` */
 export function checkRead(options: ReadOptions): void {
-  checkOptions(options, { after: position, signal: { holds: isSignal, is: 'an AbortSignal' } }, { of: 'read' });
+  checkOptions(options, { after: position, signal: aSignal }, { of: 'read' });
+}
+
+/** @throws ClusterError `bad_options` */
+export function checkFollow(options: ReadOptions & { readonly keepAlive?: boolean | undefined }): void {
+  checkOptions(options, { after: position, signal: aSignal, keepAlive: aSwitch }, { of: 'follow' });
 }
 
 /** @throws ClusterError `bad_options` */
 export function checkPosition(name: string, value: number): void {
   if (!isInteger(value)) throw badOptions(`${name} must be ${position.is}; got ${shown(value)}.`);
 }
+
+const aSignal = { holds: isSignal, is: 'an AbortSignal' };
 
 function isSignal(value: unknown): boolean {
   return anObject.holds(value) && typeof (value as AbortSignal).aborted === 'boolean';

@@ -82,7 +82,7 @@ export interface Host {
   /** Something is left in this process that only its end removes. */
   spoil(why: string): void;
   /** Returns a function that says what the only job has opened from now on, and has not closed. `allowsPools`: not connections. */
-  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined;
+  watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined;
   /** False: the agent is too old for work after a reply. */
   readonly allowsLateWork: boolean;
   /** Whether HTTP requests of the job are in flight. */

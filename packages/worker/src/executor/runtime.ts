@@ -260,7 +260,7 @@ export class Runtime implements Host, Tenants, Crowd {
     for (const task of this.#tasks.values()) if (task instanceof ActorTask) task.offerMove();
   }
 
-  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined {
+  watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined {
     return this.#quiet.watchWork?.(allowsPools);
   }
 

@@ -13,6 +13,8 @@ export interface Belonging {
   readonly isLate?: boolean;
   /** It is an HTTP request. Default: no. */
   readonly isRequest?: boolean;
+  /** Whether it is a referenced timer that fires within its grace. Default: no. */
+  isShort?(): boolean;
   /** Once false, it is forgotten. */
   isOpen(): boolean;
   /** Whether it counts as work at the moment. Default: yes. */
@@ -68,6 +70,10 @@ export class Belongings {
   hasRequests(holder: Holder): boolean {
     const requests = this.#requests.get(holder);
     return requests !== undefined && [...requests].some((request) => request.isOpen());
+  }
+
+  hasShortTimer(holder: Holder | undefined): boolean {
+    return [...this.#all].some((each) => each.holder === holder && each.isShort?.() === true && each.isOpen());
   }
 
   /** A holder that has ended does something. */

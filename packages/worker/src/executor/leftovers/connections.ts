@@ -32,6 +32,8 @@ interface Connection {
   /** Undefined: it speaks another protocol, or has not written yet. */
   redis?: RedisCommands | undefined;
   hasWritten?: boolean;
+  /** When it was opened or written to for a job, until anything arrives. */
+  askedAt?: number | undefined;
   /** Whether data has arrived in this turn of the event loop; only known while it may be working off a queue. */
   isAnswering?: boolean;
 }
@@ -53,6 +55,9 @@ export class Connections {
   /** The sockets that were connected, unlike pipes to children. */
   readonly #connected: Set<Socket> = new Set();
 
+  /** When a connection was last written to for a job. */
+  askedAt: number = -Infinity;
+
   /** `anybody` has ended while no job runs. */
   constructor(follower: Follower, anybody: Holder, now: () => number) {
     this.#follower = follower;
@@ -72,6 +77,18 @@ export class Connections {
     return ofJobs.length === 0 ? undefined : ofJobs.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
   }
 
+  /** Whether nothing has followed a job's write since that time. Unless it `mustAnswer`, a peer that has never sent anything gets a second. */
+  awaitsAnswer(since: number, mustAnswer: boolean): boolean {
+    return [...this.#connected].some((socket) => {
+      const { askedAt = -Infinity } = this.#all.get(socket) ?? {};
+      return (
+        askedAt >= since &&
+        hasRef(socket) &&
+        (mustAnswer || socket.bytesRead > 0 || this.#now() - askedAt < answerGrace)
+      );
+    });
+  }
+
   /** The stream belongs to the executor. */
   ignore(stream: object): void {
     this.#ignored.add(stream);
@@ -87,7 +104,7 @@ export class Connections {
   #connecting(socket: Socket): void {
     const opener = this.#follower.holder();
     this.#connected.add(socket);
-    this.#add(socket, opener);
+    this.#add(socket, opener).askedAt = isJob(opener) ? this.#now() : undefined;
     aroundOnread(socket, (chunk, call) => this.#emitting(socket, 'data', chunk, call));
     if (opener !== undefined) this.#follower.note(opener, { what: 'opens connections', isTraffic: true });
   }
@@ -98,6 +115,7 @@ export class Connections {
     const connection = this.#of(socket, holder);
     connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
     connection.user = holder;
+    if (isJob(holder)) this.askedAt = connection.askedAt = this.#now();
     if (!isJob(connection.opener)) this.#followQueue(socket, connection, holder);
     if (connection.hasWritten !== true) connection.redis = RedisCommands.beginningWith(chunk);
     connection.hasWritten = true;
@@ -114,6 +132,7 @@ export class Connections {
       return this.#queues.writtenByJob(connection, connection.opener, holder, this.#now());
     const job = this.#queues.writtenByClient(connection, connection.isAnswering === true, this.#now());
     if (job === undefined) return;
+    this.askedAt = connection.askedAt = this.#now();
     const activity = { what: 'has queries in the queue of a connection', counts: () => hasRef(socket) };
     // While other jobs run, the queries may be theirs.
     this.#follower.note(job.hasFailed === true ? job : this.#anybody, activity);
@@ -165,7 +184,7 @@ export class Connections {
     const connection = isData && !this.#ignored.has(socket) ? this.#of(socket, currentHolder()) : this.#all.get(socket);
     if (event === 'close') this.#forget(socket);
     if (connection === undefined) return emit();
-    if (isData) connection.unanswered = undefined;
+    if (isData) connection.askedAt = connection.unanswered = undefined;
     if (event === 'data') connection.redis?.received(chunk);
     const { opener } = connection;
     const asker = isData && !isJob(opener) ? this.#queues.received(connection, this.#now()) : undefined;

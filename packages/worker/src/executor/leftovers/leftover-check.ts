@@ -216,19 +216,36 @@ export class LeftoverCheck {
     then();
   }
 
-  /** Returns a function that says what the only job has opened from now on, and has not closed. Empty: nothing. */
-  watchWork(allowsPools: boolean): () => Promise<string> {
-    const before = this.#open();
-    const left = (): string => this.#resources.ofJob(before, this.#open(), allowsPools);
+  /**
+   * Returns a function that says what the only job has opened or begun from now on, and has not finished. Empty: nothing.
+   * `ownThreads` of the job's threads are Muster's.
+   */
+  watchWork(allowsPools: boolean): (ownThreads?: number) => Promise<string> {
+    const [before, holder] = [this.#open(), this.#holder()];
+    const began = this.#options.clock.now();
+    const left = (ownThreads: number, since: number): string => {
+      const open = new Map(this.#open()).set('Worker', this.#workers.size - ownThreads);
+      if (ownThreads > 0) open.delete('MessagePort');
+      const hasRequests = holder !== undefined && this.#belongings.hasRequests(holder);
+      const isAsking = this.#connections.awaitsAnswer(began, hasRequests);
+      // A pool hides timers, since it has its own.
+      const opened =
+        this.#resources.ofJob(before, open, allowsPools) || (this.#belongings.hasShortTimer(holder) ? 'a timer' : '');
+      if (opened === '' && !isAsking && !hasRequests) return '';
+      const isBusy = (isAsking && hasRequests) || this.#connections.askedAt > since;
+      const traffic = isBusy ? 'requests in flight' : isAsking || hasRequests ? 'an unfinished request' : '';
+      return [opened, traffic].filter(Boolean).join(', ');
+    };
     const pause = (ms: number): Promise<void> =>
       new Promise((go) => void outside(() => this.#options.clock.after(ms, go)));
-    return async () => {
+    return async (ownThreads = 0) => {
+      const since = this.#options.clock.now();
       while (isLoadingNativeStrings()) await pause(releaseMs);
       for (const wait of retryDelaysMs) {
-        if (left() === '') return '';
+        if (left(ownThreads, since) === '') return '';
         await pause(wait);
       }
-      return left();
+      return left(ownThreads, since);
     };
   }
 

@@ -19,16 +19,25 @@ const startsTimers = 'starts timers';
  * `fires` is called before the code that waits for a timer, also for an unreferenced one.
  */
 export function followTimers(follower: Follower, hasPool: () => boolean, fires: (holder: Holder) => void): void {
-  const started = (isOpen: () => boolean, hasRef: () => boolean, repeats: boolean): void => {
+  const started = (isOpen: () => boolean, hasRef: () => boolean, repeats: boolean, ms = 0): void => {
     const holder = follower.holder();
     if (holder === undefined) return;
     follower.note(holder, { what: startsTimers, counts: hasRef });
+    const isShort = (): boolean => ms <= timeoutGrace && hasRef();
     if (repeats) follower.add({ holder, what: 'an interval', isOpen, counts: hasRef });
-    else follower.add({ holder, what: 'a timer', grace: timeoutGrace, isOpen, counts: () => hasRef() && !hasPool() });
+    else
+      follower.add({
+        holder,
+        what: 'a timer',
+        grace: timeoutGrace,
+        isOpen,
+        isShort,
+        counts: () => hasRef() && !hasPool(),
+      });
   };
-  const followed = (timer: Timer, repeats: boolean): Timer => {
+  const followed = (timer: Timer, repeats: boolean, ms?: number): Timer => {
     const isOpen = (): boolean => timer._destroyed !== true;
-    started(isOpen, () => timer.hasRef(), repeats);
+    started(isOpen, () => timer.hasRef(), repeats, ms);
     return timer;
   };
   const announced = <Given extends unknown[]>(given: Given): Given => {
@@ -55,6 +64,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       () => isOpen,
       () => options?.ref !== false,
       false,
+      ms,
     );
     const holder = follower.holder();
     return sleep(ms, value, options).finally(() => {
@@ -82,7 +92,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
 
   const { setTimeout, setInterval, setImmediate } = timers;
   const own = {
-    setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...announced(given)), false),
+    setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...announced(given)), false, given[1]),
     setInterval: (...given: Parameters<typeof setInterval>) => followed(setInterval(...announced(given)), true),
     setImmediate: (...given: Parameters<typeof setImmediate>) => (immediate(), setImmediate(...given)),
   };

@@ -50,6 +50,10 @@ export class TaskCluster {
     });
   }
 
+  get isWaiting(): boolean {
+    return this.#open.size > 0;
+  }
+
   /** No caller hears of these. Checkpoints and Muster's own actors leave calls open on purpose. */
   #reportDropped(): void {
     const { host, job, hasFailed, context } = this.#task;

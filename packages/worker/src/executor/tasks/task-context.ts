@@ -250,8 +250,11 @@ export class TaskContext implements MessageContext<unknown> {
   }
 
   /** For the engine, whose jobs have their process to themselves. */
-  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined {
-    return this.#task.host.watchWork(allowsPools);
+  watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined {
+    const watch = this.#task.host.watchWork(allowsPools);
+    if (watch === undefined) return undefined;
+    return async (ownThreads) =>
+      [await watch(ownThreads), this.#cluster?.isWaiting === true && 'calls in flight'].filter(Boolean).join(', ');
   }
 
   /** For the engine, whose checkpoints return their failures and keep their lines, without their secrets. See `Report`. */
