@@ -1,3 +1,4 @@
+import { build, stop as stopEsbuild } from 'esbuild';
 import { randomBytes } from 'node:crypto';
 import {
   cpSync,
@@ -70,6 +71,9 @@ for (const platform of platforms)
       system = await openSystem(platform, dir);
       project = await install(system, platform, dir);
       copyPrograms('docs/guides/run-from-a-terminal.md', project);
+      // The project has no tsx.
+      await build({ entryPoints: [join(project, 'backup.ts')], outfile: join(project, 'backup.mjs') });
+      await stopEsbuild();
       cpSync(fixtures, project, { recursive: true });
       writeFileSync(join(project, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     }, 900_000);

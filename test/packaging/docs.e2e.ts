@@ -43,9 +43,9 @@ const runApart = [
   'docs/guides/nodes-that-dial.md: service.ts',
   'docs/guides/nodes-that-join-and-leave.md: main.ts',
   'docs/guides/test-your-jobs.md: jobs.test.ts',
-  'docs/guides/run-from-a-terminal.md: backup.mjs',
-  'docs/guides/stream-brokers.md: archive.mjs',
-  'docs/guides/stream-brokers.md: camera.mjs',
+  'docs/guides/run-from-a-terminal.md: backup.ts',
+  'docs/guides/stream-brokers.md: archive.ts',
+  'docs/guides/stream-brokers.md: camera.ts',
   'docs/reference/extending.md: bucket.test.mjs',
   'docs/guides/write-a-job.md: images.ts',
   'packages/batch/README.md: mine.test.mjs',
@@ -156,13 +156,8 @@ describe('The program in', () => {
   });
 
   it('a guide that shows only a module shows one that loads', async () => {
-    const modules = ['run-from-a-terminal/backup'].map((path) => {
-      const [page = '', file = ''] = path.split('/');
-      return printed.path(`docs/guides/${page}.md`, `${file}.mjs`);
-    });
-    const [main = '', ...others] = modules;
-    const loading = start([...others.flatMap((module) => ['--import', module]), main]);
-    const { code } = await within('the modules are loaded', 60_000, loading.ended);
+    const loading = start([printed.path('docs/guides/run-from-a-terminal.md', 'backup.ts')]);
+    const { code } = await within('the module is loaded', 60_000, loading.ended);
     expect([loading.errors, code]).toEqual(['', 0]);
   });
 
@@ -179,9 +174,9 @@ describe('The program in', () => {
     const broker = await startBroker['redis-server']();
     try {
       const url = `redis://127.0.0.1:${broker.port}`;
-      const camera = start([printed.path(page, 'camera.mjs'), url]);
+      const camera = start([printed.path(page, 'camera.ts'), url]);
       expect((await within('the camera has ended', 60_000, camera.ended)).code, camera.errors).toBe(0);
-      expect(await outputOf(page, 'archive.mjs', url)).toEqual(['10 1000000', '20 1000000']);
+      expect(await outputOf(page, 'archive.ts', url)).toEqual(['10 1000000', '20 1000000']);
     } finally {
       await broker.stop();
     }

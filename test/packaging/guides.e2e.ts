@@ -1,0 +1,33 @@
+// A guide teaches one task. What does not fit belongs in a doc comment, or in docs/guarantees.
+import { describe, expect, it } from 'vitest';
+import { blocksOf, isCode, pages, readPage } from '../harness/pages.ts';
+
+const guides = pages.filter((page) => page.startsWith('docs/guides/'));
+
+/** Counts as `wc -w` does, so code and tables are included. */
+const wordsIn = (page: string): number => readPage(page).trim().split(/\s+/).length;
+
+function warningsIn(page: string): number {
+  const sections = readPage(page).split(/^## /m);
+  return sections.find((section) => section.startsWith('Warnings'))?.match(/^- /gm)?.length ?? 0;
+}
+
+describe('The guides', () => {
+  it('have at most 1,200 words each', () => {
+    expect(guides.filter((page) => wordsIn(page) > 1_200)).toEqual([]);
+  });
+
+  it('have at most 30,000 words together', () => {
+    expect(guides).toContain('docs/guides/quick-start.md');
+    expect(guides.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(30_000);
+  });
+
+  it('list at most three warnings each', () => {
+    expect(guides.filter((page) => warningsIn(page) > 3)).toEqual([]);
+  });
+
+  it('have their examples in TypeScript', () => {
+    const others = guides.flatMap(blocksOf).filter((block) => isCode(block) && block.language !== 'ts');
+    expect(others.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
+  });
+});
