@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/base';
-import { badOptions, ClusterError, systemClock } from '@muster/base';
+import { badOptions, ClusterError, pause, systemClock } from '@muster/base';
 import type { Delivery, SnapshotAnswer, ValueCodec, WakeArgs } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
@@ -58,6 +58,9 @@ export interface ActorHosts {
 const maxPlaced = 65_536;
 /** Milliseconds for which it is, where nodes may be too young. */
 const remembered = 1_000;
+
+/** How often a message is sent again to an actor that another service is ending, and the pause before that in ms. */
+const [maxRefusals, refusalMs] = [100, 100];
 
 /** States in which a node can hand over an actor. */
 const linked: ReadonlySet<string> = new Set(['up', 'suspect', 'draining']);
@@ -231,10 +234,12 @@ export class ClusterActors {
     const { parts, after } = this.#target(name);
     let home = parts[0]?.nodes[0];
     sent?.(home);
+    let refusals = 0;
     const follow = async (error: ClusterError): Promise<string | undefined> => {
       const previous = home;
       if (name.node === undefined) await this.#untilAnyUp(name);
       const owner = /^home (.+)$/s.exec(error.detail ?? '')?.[1];
+      const taker = this.#options.nodes().find(owner ?? '');
       if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
       const hasSnapshot =
         this.#options
@@ -243,11 +248,20 @@ export class ClusterActors {
           ?.jobs.has(name.kind + movingMark) === true;
       const isSought = error.detail === 'elsewhere' || (hasSnapshot && error.detail === 'moved');
       if (isSought && hasSnapshot && !this.#moves.has(actorOf(name))) this.#bring(name);
+      // Another service is ahead of this one, or behind it, in what it has seen of a rolling restart.
+      const isMoving = error.detail === 'moved' || taker?.state === 'draining' || taker?.hasLeft === true;
+      const isEarly =
+        !isSought &&
+        isMoving &&
+        name.node === undefined &&
+        this.#placeOf(name) === previous &&
+        (refusals += 1) <= maxRefusals;
+      if (isEarly) await this.#catchUp(name, refusals === 1);
       const next = isSought && !hasSnapshot ? this.#at(name, await this.#holders.locate(name)) : this.#target(name);
       await next.after;
       home = next.parts[0]?.nodes[0];
       sent?.(home);
-      return home === previous && !isSought ? undefined : home;
+      return home === previous && !isSought && !isEarly ? undefined : home;
     };
     return { parts: parts.map((part) => ({ follow, ...part })), ...(after && { after }) };
   }
@@ -259,9 +273,19 @@ export class ClusterActors {
     return fit.some(({ state }) => state === 'up') ? undefined : whenAnyUp?.(fit.map(({ name }) => name));
   }
 
+  async #catchUp({ kind }: ActorName, waitsForNodes: boolean): Promise<void> {
+    const { nodes, whenAnyUp, clock = systemClock } = this.#options;
+    const away = nodes().all.flatMap((node) => (linked.has(node.state) || !mayRun(node, kind) ? [] : node.name));
+    await ((waitsForNodes ? whenAnyUp?.(away) : undefined) ?? pause(refusalMs, { clock }));
+  }
+
+  #placeOf(name: ActorName, actor: string = actorOf(name)): string {
+    return (name.node === undefined ? this.#claimedHome(actor, name) : undefined) ?? this.#homeOf(name);
+  }
+
   #target(name: ActorName): RequestTarget {
     const actor = actorOf(name);
-    const home = (name.node === undefined ? this.#claimedHome(actor, name) : undefined) ?? this.#homeOf(name);
+    const home = this.#placeOf(name, actor);
     const at = this.#at(name, home);
     const nodes = this.#options.nodes();
     const previous = this.#homes.move(actor, { node: home, version: nodes.version });

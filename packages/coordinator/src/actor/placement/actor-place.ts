@@ -15,6 +15,8 @@ export interface ActorHost {
   readonly bornAt?: number | undefined;
   /** Since when this coordinator has reached it. Absent: from the beginning. */
   readonly upAt?: number | undefined;
+  /** It has drained, and was not reached since. */
+  readonly hasLeft?: boolean;
   /** Why it is not up, if that is known. */
   readonly trouble?: unknown;
   /** Absent: it is of the first release. */
