@@ -19,6 +19,8 @@ import { openStore } from './move.ts';
 interface Source {
   /** `kind/key`. Without a kind: all. */
   names(kind?: string): AsyncIterable<string>;
+  /** The snapshots of plain actors, which only a store can list. */
+  snapshots?(): Promise<string[]>;
   /** Empty: the actor has no state. */
   read(actor: string): Promise<Uint8Array[]>;
 }
@@ -102,6 +104,11 @@ export const exportLogs: Action = {
 };
 
 async function* logsOf(source: Source, chosen: readonly string[], terminal: Terminal): AsyncGenerator<ActorLog> {
+  for (const actor of chosen.length > 0 ? [] : ((await source.snapshots?.()) ?? [])) {
+    expectGoing(terminal);
+    const entries = await source.read(actor);
+    if (entries.length > 0) yield { actor, entries };
+  }
   const done = new Set<string>();
   // A listed actor without a log was deleted, or its log was lost. A second list fails in that case.
   for (let lists = 1, made = 0; made < lists; made += 1)

@@ -11,6 +11,7 @@ import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
 import { identityOf, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
+import { isSnapshot, readSnapshot, snapshotsIn, writeSnapshot } from './stored-snapshots.ts';
 
 // What operators do with logs:
 //
@@ -89,18 +90,25 @@ export class StoredActors {
     throw new ClusterError('unavailable', text);
   }
 
+  /** The names under which `read` and `write` take the snapshots of plain actors. */
+  snapshots(): Promise<string[]> {
+    return snapshotsIn(this.#store);
+  }
+
   async has(actor: string): Promise<boolean> {
     if ((await this.#logs.holding(actor)) === 'none') return false;
     return (await withLog(this.#store, actor, (log) => blankEndOf(log).catch(() => blankEndOf(log)))) === undefined;
   }
 
   async read(actor: string): Promise<Uint8Array[]> {
+    if (isSnapshot(actor)) return readSnapshot(this.#store, actor);
     if ((await this.#logs.holding(actor)) === 'none') return [];
     return entriesOf((after) => this.#logs.part(actor, after));
   }
 
   /** Writes the log of an actor that has no state here. It counts once it is whole. @throws ClusterError `unavailable`; LogError */
   async write(actor: string, entries: readonly Uint8Array[]): Promise<void> {
+    if (isSnapshot(actor)) return writeSnapshot(this.#store, actor, entries);
     const parts: Uint8Array[][] = [];
     for (let from = 0; from < entries.length;) {
       let to = from;

@@ -10,6 +10,7 @@ import { KeptRoster } from '../placement/kept-roster.ts';
 import { identityOf, mark, seal, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
+import { readSnapshot, snapshotsIn, writeSnapshot } from './stored-snapshots.ts';
 
 /** A log store, and what people call it. */
 interface Place {
@@ -48,6 +49,10 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
   await fill(target.store, 'move', async () => {
     const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
     for (const from of sources) await copyMarks(from, target);
+    for (const { store } of sources)
+      await each(await snapshotsIn(store), async (name) =>
+        writeSnapshot(target.store, name, await readSnapshot(store, name)),
+      );
     await each(found, ({ from, actor }) => copy(actor, from, target));
     const after = await find(sources, target);
     await each(after, async ({ from, actor, isGiven }) => {

@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { memoryLogs } from '@muster/log';
 import { newFolder } from '@muster/rigs/servers';
 import { expect, it, onTestFinished } from 'vitest';
+import { StoredActors } from '../archive/log-archive.ts';
+import { moveLogs } from '../archive/move-logs.ts';
 import { FileCopies } from './copies.ts';
 import { LogSnapshots } from './log-snapshots.ts';
 import { digestOf } from './snapshots.ts';
@@ -23,4 +25,21 @@ it('A file counts against the shared store only if an earlier build has written 
   await rolledBack.write(Buffer.of(3));
   touch();
   expect([await on('a').read(), await on('b').read()]).toEqual([Buffer.of(3), Buffer.of(3)]);
+});
+
+it('A snapshot survives a move of its store, and an import that is repeated after an interruption', async () => {
+  const [root, first, moved, imported] = [newFolder('snapshots'), memoryLogs(), memoryLogs(), memoryLogs()];
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const on = (store: typeof first, node: string) =>
+    new LogSnapshots(async () => store, new FileCopies(join(root, node))).of('counter/1');
+  const bytes = Buffer.alloc(2 ** 20, 'two entries');
+  await on(first, 'a').write(bytes);
+  await moveLogs([{ store: first, label: 'first' }], { store: moved, label: 'moved' });
+  const [from, to] = [new StoredActors(moved), new StoredActors(imported)];
+  const [name = ''] = await from.snapshots();
+  const entries = await from.read(name);
+  await to.write(name, entries.slice(0, 1));
+  expect(await to.read(name)).toEqual([]);
+  await to.write(name, entries);
+  expect(bytes.equals((await on(imported, 'b').read()) ?? Buffer.of())).toBe(true);
 });

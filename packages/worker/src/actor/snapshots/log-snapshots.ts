@@ -9,7 +9,12 @@ import { digestOf } from './snapshots.ts';
 
 /** Each entry begins with the version (1 byte), the time of its snapshot (6), that one's size (4), and its own offset in it (4). */
 const headerBytes = 15;
-const logOf = (id: string): string => `/snapshot/${id}`;
+export const snapshotLog = (id: string): string => `/snapshot/${id}`;
+
+const fieldOf = (entry: Uint8Array, at: number): number => Buffer.from(entry.subarray(at, at + 4)).readUInt32BE();
+export const beginsSnapshot = (entry: Uint8Array): boolean => fieldOf(entry, 11) === 0;
+export const endsSnapshot = (entry: Uint8Array): boolean =>
+  fieldOf(entry, 11) + entry.length - headerBytes === fieldOf(entry, 7);
 
 /**
  * Snapshots in the log store that all nodes share, so they need no setting and no permission of their own. The node's files stay in
@@ -87,17 +92,17 @@ export class LogSnapshots implements Snapshots, Copies {
 
   /** The last complete snapshot. */
   async #read(id: string): Promise<{ copy: Copy | undefined; end: number }> {
-    return withLog(await this.#open(), logOf(id), async (log) => {
+    return withLog(await this.#open(), snapshotLog(id), async (log) => {
       let copy: Copy | undefined;
       let [parts, end] = [[] as Uint8Array[], 0];
       for await (const { value, position } of log.read()) {
         const entry = Buffer.from(value);
         if (entry[0] !== 1)
           throw new ClusterError('version_mismatch', `The snapshot has version ${entry[0]}. Upgrade this node.`);
-        const [at, size, offset] = [entry.readUIntBE(1, 6), entry.readUInt32BE(7), entry.readUInt32BE(11)];
-        if (offset === 0) parts = [];
+        const at = entry.readUIntBE(1, 6);
+        if (beginsSnapshot(entry)) parts = [];
         parts.push(entry.subarray(headerBytes));
-        if (offset + entry.length - headerBytes === size) copy = { bytes: Buffer.concat(parts), at, state: 'shared' };
+        if (endsSnapshot(entry)) copy = { bytes: Buffer.concat(parts), at, state: 'shared' };
         end = position;
       }
       return { copy, end };
@@ -108,7 +113,7 @@ export class LogSnapshots implements Snapshots, Copies {
   async #append(id: string, { bytes, at }: Omit<Copy, 'state'>, behind?: number): Promise<void> {
     const store = await this.#open();
     const step = Math.min(store.maxBytes - 4, 2 ** 20) - headerBytes;
-    await withLog(store, logOf(id), async (log) => {
+    await withLog(store, snapshotLog(id), async (log) => {
       const before = behind ?? (await log.end());
       for (let offset = 0, after = before; offset === 0 || offset < bytes.length; offset += step) {
         const header = Buffer.alloc(headerBytes, 1);
