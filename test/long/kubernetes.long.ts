@@ -122,8 +122,8 @@ async function serve(containers: readonly Container[], ...args: readonly string[
     expect(service.errors).toBe('');
     for (const node of nodes) node.signal('SIGTERM');
     await Promise.all(nodes.map((node) => node.gone('the node', 45_000)));
-    for (const table of ['records', 'objects'])
-      expect(await sql(database, `select from muster.${table}`)).not.toEqual([]);
+    const logs = JSON.stringify(await sql(database, "select distinct encode(log, 'escape') from muster.records"));
+    for (const name of ['later/queue', '/snapshot/']) expect(logs).toContain(name);
     return service.output;
   } finally {
     for (const child of children) child.signal('SIGKILL');

@@ -46,9 +46,9 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
     await service.each((user) => user.audit());
     const users = [...service.users.values()];
     const acknowledged = users.reduce((sum, { ledger }) => sum + ledger.acknowledged.size, 0);
-    tell(
-      `checked; ${acknowledged} acknowledgements and ${users.reduce((sum, { errors }) => sum + errors, 0)} errors so far`,
-    );
+    const codes = users.flatMap(({ errors }) => errors.splice(0));
+    const counts = [...new Set(codes)].map((code) => `${codes.filter((one) => one === code).length} ${code}`);
+    tell(`${acknowledged} acknowledgements checked; errors: ${counts.join(', ') || 'none'}`);
   };
 
   let service: Service | undefined;

@@ -29,6 +29,8 @@ export class Site {
   release: Release;
   store: string | undefined;
   listed: readonly string[] = [];
+  /** Nodes of an earlier build. Each counts until its successor is ready, since it may have left its logs on its disk. */
+  readonly #earlier: Set<string> = new Set();
 
   /** `from`: a built checkout of Muster for the first release. */
   constructor(lab: ChaosLab, from: string | undefined) {
@@ -40,12 +42,13 @@ export class Site {
   }
 
   get hasEarlierBuild(): boolean {
-    return this.listed.some((id) => this.lab.launches.get(id)?.command !== this.second.command);
+    return this.listed.some((id) => this.#earlier.has(id));
   }
 
+  /** Not through the proxies: they share the process of the service, whose pauses would then hold up every lease. */
   list(ids: readonly string[]): void {
     this.listed = ids;
-    writeFileSync(`${this.listFile}.new`, ids.map((id) => `${this.lab.proxy(id).address}\n`).join(''));
+    writeFileSync(`${this.listFile}.new`, ids.map((id) => `${this.lab.node(id).address}\n`).join(''));
     renameSync(`${this.listFile}.new`, this.listFile);
   }
 
@@ -53,8 +56,13 @@ export class Site {
     const { lab, store } = this;
     const args = ['--peers', `file:${this.listFile}`];
     if (store !== undefined) args.push('--logs', store);
+    // An earlier build can neither give nor take a snapshot, so its users have always had to share them.
+    if (this.first.command !== this.second.command) args.push('--snapshots', join(lab.dir, 'snapshots'));
     for (const id of ids) lab.launches.set(id, { ...this.release, args });
     await Promise.all(ids.map((id) => (lab.nodes.has(id) ? lab.restartAgent(id) : lab.addNode(id))));
+    for (const id of ids)
+      if (this.release.command === this.second.command) this.#earlier.delete(id);
+      else this.#earlier.add(id);
     this.list([...new Set([...this.listed, ...ids])]);
   }
 

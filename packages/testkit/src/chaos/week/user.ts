@@ -19,7 +19,8 @@ export interface Judge {
 /** Keeps one use going at its pace, and checks what became of its effects. */
 export class User {
   readonly ledger: Ledger = new Ledger();
-  errors = 0;
+  /** The codes of its errors, allowed or not. */
+  readonly errors: string[] = [];
   /** Where its actor has last answered. */
   node: string | undefined;
   readonly #use: Use;
@@ -81,9 +82,14 @@ export class User {
 
   async #act(): Promise<void> {
     const n = (this.#count += 1);
-    const answer = await this.#use.act(n);
-    if (typeof answer === 'string') this.node = answer;
-    this.ledger.acknowledged.add(n);
+    const mayFail = this.#judge.allowsErrors();
+    try {
+      const answer = await this.#use.act(n);
+      if (typeof answer === 'string') this.node = answer;
+      this.ledger.acknowledged.add(n);
+    } catch (error) {
+      this.#hear(error, mayFail);
+    }
   }
 
   async #repeat(pace: number, work: () => Promise<unknown>): Promise<void> {
@@ -103,13 +109,14 @@ export class User {
     throw new LateError(`waits in vain for ${what}; its last error: ${this.#lastError}`);
   }
 
-  #hear(error: unknown): false {
+  /** `mayFail`: errors were allowed when the call began. */
+  #hear(error: unknown, mayFail = false): false {
     if (this.#stop.signal.aborted) return false;
-    this.errors += 1;
     this.#lastError = told(error);
-    const { code = '' } = error as { readonly code?: string };
+    const { code = 'other' } = error as { readonly code?: string };
+    this.errors.push(code);
     // A wrong answer is never allowed.
-    if (error instanceof AssertionError || !(this.#judge.allowsErrors() || code === this.#use.bears))
+    if (error instanceof AssertionError || !(mayFail || this.#judge.allowsErrors() || code === this.#use.bears))
       this.#judge.report(`got ${this.#lastError}`);
     return false;
   }
