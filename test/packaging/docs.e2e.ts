@@ -247,7 +247,7 @@ describe('The pages', () => {
     ].map((program) => helpOf(program));
     help.push(workerUsage(), usage(), ...Object.entries(commands).map(([name, command]) => command.help(name)));
     // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
-    const others = ['--watch', '--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
+    const others = ['--watch', '--conditions', '--check', '--omit', '--init', '--build', '--from-file', '--test'];
     others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');
     const known = [...optionsIn(help.join(' ')), ...others];
     const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
