@@ -84,7 +84,7 @@ describe('The code in the pages', () => {
 });
 
 it('Each package imports only those that the table in ARCHITECTURE.md allows', () => {
-  const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| `packages\/([\w-]+)` \|.*\| (.*) \|$/gm)];
+  const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| \[?`packages\/([\w-]+)`\S* \|.*\| (.*) \|$/gm)];
   const names = rows.map(([, name = '']) => name);
   // Another branch may have left an ignored folder.
   const packages = readdirSync(join(root, 'packages')).filter((name) =>

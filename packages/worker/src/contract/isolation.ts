@@ -1,2 +1,2 @@
-/** How a job shares its executor, see ARCHITECTURE.md. */
+/** How a job shares its executor, see this package's README. */
 export type Isolation = 'shared' | 'exclusive' | 'inline';
