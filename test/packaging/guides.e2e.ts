@@ -31,3 +31,12 @@ describe('The guides', () => {
     expect(others.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
   });
 });
+
+it('The manual has at most 55,000 words', () => {
+  const manual = pages.filter((page) => page.startsWith('docs/'));
+  expect(manual.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(55_000);
+});
+
+it('ARCHITECTURE.md is a map of at most 3,000 words', () => {
+  expect(wordsIn('ARCHITECTURE.md')).toBeLessThanOrEqual(3_000);
+});
