@@ -1,7 +1,9 @@
 // The programs of the guides that take seconds, most of them for nodes of their own. What they show is also tested in the shorter tiers.
 import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import { freePort } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
 import { firstPrograms, isSlow, Printed, root } from '../harness/pages.ts';
@@ -57,6 +59,27 @@ describe('The program in', () => {
     await until('the service answers again', async () => (await ask())?.ok);
     service.signal('SIGTERM');
     expect((await within('the service has ended', 25_000, service.ended)).code).toBe(0);
+  });
+
+  it.skipIf(lacksPostgres())('the guide to transactions adds a job that runs after the commit', async () => {
+    const server = await startPostgres();
+    onTestFinished(() => server.stop());
+    const caller = printed.path('docs/guides/queue-transactions.md', 'caller.js');
+    writeFileSync(
+      caller,
+      `import pg from 'pg';
+      import { cluster, signUp } from './service.js';
+      const client = new pg.Client(process.env.DATABASE_URL);
+      await client.connect();
+      await client.query('begin');
+      const job = await signUp('ada', client);
+      await client.query('commit');
+      console.log(await job.result());
+      await Promise.all([client.end(), cluster.close()]);`,
+    );
+    const service = start([caller], { DATABASE_URL: server.url });
+    const { code } = await within('the service has ended', 110_000, service.ended);
+    expect([code, service.output], service.errors).toEqual([0, 'Welcome, ada\n']);
   });
 
   it('the guide to nodes that dial has a service that such a node reaches', async () => {

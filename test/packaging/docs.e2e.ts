@@ -42,6 +42,7 @@ const runApart = [
   'docs/guides/monitor-a-cluster.md: telemetry.ts',
   'docs/guides/nodes-that-dial.md: service.ts',
   'docs/guides/nodes-that-join-and-leave.md: main.ts',
+  'docs/guides/queue-transactions.md: service.ts',
   'docs/guides/test-your-jobs.md: jobs.test.ts',
   'docs/guides/run-from-a-terminal.md: backup.ts',
   'docs/guides/stream-brokers.md: archive.ts',
