@@ -1,7 +1,11 @@
-import { lacksPgBouncer, sql, startPgBouncer } from '@muster/rigs/postgres';
-import { lacks, startRedis } from '@muster/rigs/servers';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { lacksPgBouncer, newDatabase, sql, startPgBouncer } from '@muster/rigs/postgres';
+import { freePort, lacks, startRedis } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
 import { expect, it, onTestFinished } from 'vitest';
+import { Lab } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 
 const patience = { timeout: 60_000 };
@@ -51,6 +55,22 @@ it.skipIf(lacksPgBouncer())(
     expect(await result).toBe(2);
   },
 );
+
+it.skipIf(lacksPgBouncer())('A node with a list of peers shares the queue of a copy, and takes it over', async () => {
+  const url = await newDatabase(await lazyServer());
+  const owner = await startCopy('postgres', url);
+  const { id } = await owner.mails.add('echo', 1);
+  const lab = new Lab({ spares: 0, timeouts: 'real' });
+  onTestFinished(() => lab.close());
+  const [logs, address] = [join(lab.dir, 'logs.json'), `ws://127.0.0.1:${await freePort()}`];
+  writeFileSync(logs, JSON.stringify({ kind: 'postgres', url }), { mode: 0o600 });
+  const jobs = fileURLToPath(new URL('../fixtures/jobs/copies.mjs', import.meta.url));
+  await lab.node('n1', { jobs, args: ['--logs', logs, '--listen', address, '--peers', address] });
+  const mails = (await lab.cluster([address])).queue('mails', patience);
+  await expect.poll(async () => (await mails.stats()).nodes, patience).toHaveLength(2);
+  await owner.cluster.close();
+  expect(await mails.result(id)).toBe(1);
+});
 
 it.skipIf(lacks('redis-server'))(
   'On Redis, a second copy is told why it has no queue until the first has ended',

@@ -140,7 +140,9 @@ export class LocalNodes {
     const { jobs, secret, count, port, data, logs, tell } = this.#options;
     const id = `n${at + 1}`;
     const addressOf = (index: number): string => `ws://127.0.0.1:${port + index}`;
-    const [listen, peers] = [addressOf(at), Array.from({ length: count }, (_, index) => addressOf(index))];
+    const listen = addressOf(at);
+    // Promised peers are those of a local cluster, which is one of several copies on a shared log store.
+    const peers = Promise.resolve(Array.from({ length: count }, (_, index) => addressOf(index)));
     const note = (event: string, facts: object): void => {
       // Such a request is sent again, or its caller is told.
       if (event === 'exit' && (facts as Failure).code !== 'maintenance') tell(jobError(id, facts as Failure));

@@ -125,7 +125,7 @@ export class Persistence {
     const { executor, actor, failed } = turn;
     const effects = this.#effectsOf(message.job, life, due?.reminder);
     // Muster's own actors ask their log themselves.
-    const isContested = this.#options.claim !== undefined && this.#rules.isOwn !== true;
+    const isContested = this.#options.isContested === true && this.#rules.isOwn !== true;
     const hold = (events: ExecutorEvents): ExecutorEvents =>
       (message.held = new HeldEvents({ events, journal, life: effects, executor, failed, handlerEnded, isContested }));
     message.turn({ executor, actor, failed, hold, args: due?.args });
@@ -230,12 +230,12 @@ export class Persistence {
 
 /** The error for a message to an actor that has lost its log. `isUndone`: it has had no effect, so it may be sent to the actor's new node. */
 function lossError(
-  { name, logs, claim }: PersistenceOptions,
+  { name, logs, isContested }: PersistenceOptions,
   { cause, owner }: JournalLoss,
   isUndone: boolean,
 ): ClusterError {
   const text = `The actor ${name} was stopped: ${cause}.${isUndone ? '' : ' Events of this message may have been stored.'}`;
   // A node of the same name belongs to another copy of the service. The caller cannot go there, so it starts the actor anew.
-  const detail = claim !== undefined && owner === logs.node ? 'elsewhere' : homeOf(owner);
+  const detail = isContested === true && owner === logs.node ? 'elsewhere' : homeOf(owner);
   return new ClusterError(isUndone ? 'maintenance' : 'executor_lost', text, { detail });
 }
