@@ -144,7 +144,7 @@ export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly oldest: number;
   /** Of arguments and results in the queue's memory. */
   readonly bytes: number;
-  /** The nodes that work off the queue now. */
+  /** The nodes that work off the queue now. Those of different copies of a service may have the same name. */
   readonly nodes: readonly { readonly node: string; readonly running: number }[];
   /** Names of jobs that are due, and that none of these nodes takes. */
   readonly unserved: readonly string[];
@@ -205,7 +205,12 @@ export type Question =
   /** Only jobs that still have this state. Answered with how many of them are gone. */
   | { readonly op: 'remove-all'; readonly ids: readonly string[]; readonly state: JobState }
   /** Without `spec`, it is removed. Answered with what is wrong, if anything. */
-  | { readonly op: 'schedule'; readonly name: string; readonly spec: ScheduleSpec | undefined }
+  | {
+      readonly op: 'schedule';
+      readonly unlessSet?: boolean;
+      readonly name: string;
+      readonly spec: ScheduleSpec | undefined;
+    }
   | { readonly op: 'finished'; readonly ids: readonly string[] }
   | EventsQuestion
   /** `failedAt`: only if the job's `endedAt` is still this one. */

@@ -71,6 +71,7 @@ export class Handover {
       retrying,
       at,
       problem,
+      wasReported: problem !== undefined,
       ...(unique !== undefined && { unique: { name: unique, second: 'after' } }),
     };
   }

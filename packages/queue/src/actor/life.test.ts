@@ -1,4 +1,6 @@
+import { virtualClock } from '@muster/base/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import type { EventsPage } from '../protocol.ts';
 import type { Fact } from '../state/facts.ts';
 import { Table } from '../state/table.ts';
 import { packValue } from '../values.ts';
@@ -39,4 +41,32 @@ it('Fences go on rising when an older backup of the queue is restored, and when 
   const restored = await fenceOf(backup, '2027-01-01T03:00Z');
   expect(restored).toBeGreaterThan(forgotten);
   expect(await fenceOf(backup, '2027-01-01T00:00Z')).toBe(restored + 1);
+});
+
+it('A deployment reports neither the old failures of a renamed queue, nor a new job whose runners may still come', async () => {
+  const [clock, warn, args] = [virtualClock(), vi.fn<() => void>(), packValue(1, 'args')];
+  const life = new Life(
+    new Table(settings),
+    { name: 'news', options: {}, settings, jobs: ['a'] },
+    {
+      key: 'queue',
+      signal: new AbortController().signal,
+      after: (ms, run) => clock.after(ms, run),
+      record() {},
+      async saved() {},
+      warn,
+    },
+  );
+  onTestFinished(() => life.close());
+  const question = { op: 'events', after: undefined, ms: 0 } as const;
+  const { next: after } = (await life.owner.ask(question)) as EventsPage;
+  await life.takeOver([
+    { id: 'old', job: 'a', args, problem: 'no', wasReported: true },
+    { id: 'new', job: 'b', args },
+  ]);
+  expect(await life.owner.ask({ ...question, after })).toMatchObject({ jobs: [{ id: 'new' }] });
+  clock.advance(5_000);
+  expect(warn).not.toHaveBeenCalled();
+  clock.advance(20_000);
+  expect(warn).toHaveBeenCalledOnce();
 });

@@ -68,6 +68,8 @@ export class Life {
   readonly #inbox: InboxReader | undefined;
   readonly #name: string;
   readonly #figures: Figures;
+  /** The ids of the jobs with `wasReported` that are being taken over. */
+  readonly #reported: Set<unknown> = new Set();
   #warnedAt = -Infinity;
 
   constructor(table: Table, { name, options, settings, jobs, renamedTo }: Declared, ctx: ActorContext) {
@@ -86,8 +88,10 @@ export class Life {
       after: (ms, run) => ctx.after(ms, run),
       record: (facts) => {
         ctx.record(facts);
-        figures.count(facts);
-        for (const fact of facts) this.#notice(fact);
+        const news = this.#reported.size === 0 ? facts : facts.filter(([, id]) => !this.#reported.has(id));
+        this.#reported.clear();
+        figures.count(news);
+        for (const fact of news) this.#notice(fact);
       },
     }));
     figures.show(owner);
@@ -136,7 +140,10 @@ export class Life {
   takeOver(jobs: readonly InboxJob[]): Promise<readonly string[]> {
     return this.#values.storing(
       jobs.map(({ args }) => args),
-      (values) => this.owner.takeOver(jobs.map((job, at) => ({ ...job, args: values[at] ?? job.args }))),
+      (values) => {
+        for (const { id, wasReported } of jobs) if (wasReported === true) this.#reported.add(id);
+        return this.owner.takeOver(jobs.map((job, at) => ({ ...job, args: values[at] ?? job.args })));
+      },
     );
   }
 
@@ -179,9 +186,8 @@ export class Life {
   }
 
   async close(): Promise<void> {
-    this.#inbox?.close();
     this.#figures.hide();
-    await this.#values.close();
+    await Promise.all([this.#inbox?.close(), this.#values.close()]);
   }
 
   #sweep(ms = sweepMs): void {
@@ -190,14 +196,16 @@ export class Life {
     this.#ctx.after(ms, () => void this.#values.sweep().then(next, () => undefined));
   }
 
-  #reportOrphans(told: readonly string[]): void {
+  #reportOrphans(told: readonly string[], seen: readonly string[] = []): void {
     this.#ctx.after(orphansMs, () => {
-      const { orphans } = this.owner;
+      const found = this.owner.orphans;
+      // In a deployment, a new job can come through the inbox before the runners that have it.
+      const orphans = found.filter((name) => this.#table.names.has(name) || seen.includes(name));
       for (const job of orphans.filter((name) => !told.includes(name))) {
         const why = `Jobs named "${job}" are waiting, but no node has that job. Deploy it, take them over with queue({ renamedJobs: { ${job}: 'NEW_NAME' } }), or drop them with removeAll({ state: 'waiting', job: '${job}' }).`;
         this.#ctx.warn?.('trouble', { queue: this.#name, why });
       }
-      this.#reportOrphans(orphans);
+      this.#reportOrphans(orphans, found);
     });
   }
 

@@ -318,13 +318,14 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     const question = { op: 'events', state, job, key: key?.toString(), ms: Infinity } as const;
     const read = (after?: Cursor): Promise<EventsPage> =>
       this.#link.send('ask', { ...question, after }, { signal, until: after && Infinity }) as Promise<EventsPage>;
+    const isOver = (): boolean => signal?.aborted === true;
     const first = read();
     first.catch(() => undefined);
     return (async function* () {
       try {
-        for (let page = await first; signal?.aborted !== true; page = await read(page.next)) yield* page.jobs;
+        for (let page = await first; !isOver(); page = await read(page.next)) yield* page.jobs;
       } catch (error) {
-        if (signal?.aborted !== true && (error as ClusterError).code !== 'closed') throw error;
+        if (!isOver() && (error as ClusterError).code !== 'closed') throw error;
       }
     })();
   }

@@ -166,6 +166,18 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     expect(rig.added).toEqual([id]);
   });
 
+  it('goes to only one of two copies whose logs differ, and later ones to the copy that is left', async () => {
+    const rigs = [await newRig(), new Rig({ url: bouncer.url, schema })] as const;
+    const ids = await committed(rigs[0], [1]);
+    for (const rig of rigs) rig.start();
+    await expect.poll(rowCount, { timeout: 30_000 }).toBe(0);
+    const [reader, other] = rigs[0].added.length > 0 ? rigs : [rigs[1], rigs[0]];
+    await reader.stop();
+    const later = await committed(other, [2]);
+    await expect.poll(rowCount, { timeout: 30_000 }).toBe(0);
+    expect([reader.added, other.added]).toEqual([ids, later]);
+  });
+
   it('leaves the inbox with a flush, so that a crash of the database does not bring it back', async () => {
     const rig = await newRig();
     const position = async (): Promise<unknown> =>

@@ -1,9 +1,9 @@
-import { backoffDelay, pause, type Clock } from '@muster/base';
+import { backoffDelay, pause, within, type Clock } from '@muster/base';
 import type { Refusal } from '../protocol.ts';
 import type { QueueOwner, InboxJob } from '../state/queue-owner.ts';
 import type { InboxRows } from './rows.ts';
 
-type Rows = Pick<InboxRows, 'oldest' | 'has' | 'remove' | 'close'>;
+type Rows = Pick<InboxRows, 'lease' | 'oldest' | 'has' | 'remove' | 'close'>;
 
 export interface InboxReaderOptions {
   readonly open: () => Promise<Rows>;
@@ -29,6 +29,8 @@ const looks = { first: 10, max: 250 };
 const restMs = 1_000;
 /** How long a question about a job waits for its row to be taken. The client then asks again. */
 const catchUpMs = 2_000;
+/** Milliseconds. The lease of a temporary queue must also outlast its jobs. One that is refused for `rival` is not that of an earlier life. */
+const leases = { renew: 1_000, durable: 3_000, temporary: 10_000, rival: 15_000, release: 500 };
 
 /**
  * Turns the rows of the inbox into jobs. A row is deleted only when the log has its job. Until that is done, the log also has its id, so a
@@ -44,6 +46,10 @@ export class InboxReader {
   #isClosed = false;
   #isFull = false;
   #most = maxRows;
+  #hasRows = false;
+  #leasedAt = -Infinity;
+  #refusedAt: number | undefined;
+  #closing: Promise<void> | undefined;
   /** Ends the pause behind the present pass. */
   #hurry = new AbortController();
 
@@ -77,14 +83,23 @@ export class InboxReader {
     if (this.#kept.has(id)) this.#hurry.abort();
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#isClosed = true;
     this.#hurry.abort();
-    // Not awaited: the server may be silent.
-    void this.#rows?.then(
-      (rows) => rows.close(),
-      () => undefined,
-    );
+    // The server may be silent.
+    const briefly = { ms: leases.release, clock: this.#options.clock };
+    const hasLeased = this.#leasedAt > -Infinity;
+    this.#closing ??= this.#rows
+      ?.then(async (rows) => {
+        if (hasLeased)
+          await within(
+            rows.lease(0).catch(() => false),
+            briefly,
+          );
+        rows.close();
+      })
+      .catch(() => undefined);
+    if (hasLeased) await this.#closing;
   }
 
   get #isOver(): boolean {
@@ -107,21 +122,37 @@ export class InboxReader {
       }
       await pause(ms, { clock, signal });
     }
-    this.close();
+    await this.close();
   }
 
-  /** Returns whether it has taken jobs. */
+  /** Returns whether to look again at once. */
   async #pass(): Promise<boolean> {
     const rows = await this.#open();
     await this.#clear(rows);
     await this.#clearFinished(rows);
-    const jobs = await rows.oldest(this.#most, [...this.#kept]);
-    if (this.#isOver) return false;
+    const isMine = await this.#lease(rows);
+    const jobs = await rows.oldest(isMine ? this.#most : 1, [...this.#kept]);
+    this.#hasRows = jobs.length + this.#kept.size > 0;
+    if (this.#isOver || !isMine) return this.#hasRows && this.#refusedAt === undefined;
     const taken = jobs.length === 0 ? [] : await this.#recording(() => this.#options.take(jobs));
     this.#isFull = taken.length < jobs.length;
     // What a full queue leaves would be fetched again and again.
     this.#most = Math.min(maxRows, this.#isFull ? taken.length + 1 : 2 * this.#most);
     return taken.length > 0;
+  }
+
+  /** Copies of a service whose logs differ would each run the job of a row. While the inbox is empty, nothing is written. */
+  async #lease(rows: Rows): Promise<boolean> {
+    const { clock, isUnfinished } = this.#options;
+    const now = clock.now();
+    if (this.#isOver || now - this.#leasedAt < leases.renew) return !this.#isOver;
+    const isMine = this.#hasRows && (await rows.lease(isUnfinished ? leases.temporary : leases.durable));
+    if (isMine) this.#leasedAt = now;
+    this.#refusedAt = isMine || !this.#hasRows ? undefined : (this.#refusedAt ?? now);
+    if (now - (this.#refusedAt ?? now) < leases.rival) return isMine;
+    throw new Error(
+      "another copy of the service reads it into a log of its own. Give all copies logs: { kind: 'postgres', url }",
+    );
   }
 
   async #clear(rows: Rows): Promise<void> {

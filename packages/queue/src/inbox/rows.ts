@@ -1,7 +1,7 @@
 import { BackendError } from '@muster/backends';
 import { bytesOf, PostgresConnection, reading, sqlOf, writing } from '@muster/backends/postgres';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
-import { checkOptions } from '@muster/base';
+import { checkOptions, systemEntropy } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { aName, fieldsOf, jobRules, milliseconds } from '../job-options.ts';
 import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
@@ -31,6 +31,7 @@ const table: Table = {
 export class InboxRows {
   readonly #connection: PostgresConnection;
   readonly #name: string;
+  readonly #reader: string = Buffer.from(systemEntropy.bytes(8)).toString('hex');
 
   private constructor(connection: PostgresConnection, queue: string) {
     this.#connection = connection;
@@ -56,6 +57,22 @@ export class InboxRows {
   async register(): Promise<void> {
     const text = `${writing} insert into ${this.#connection.schema}.queues values (${this.#name}) on conflict do nothing`;
     await this.#connection.query({ text });
+  }
+
+  /**
+   * Keeps other readers from the rows for `ms`, unless one of them has done so. The lease is a row of `queues` named
+   * `reader QUEUE READER UNTIL`, so existing tables need no migration.
+   */
+  async lease(ms: number): Promise<boolean> {
+    const [queues, prefix] = [`${this.#connection.schema}.queues`, `'reader ' || md5(${this.#name})`];
+    const [leases, now] = [
+      `from ${queues} where starts_with(name, ${prefix})`,
+      'floor(1000 * extract(epoch from clock_timestamp()))::bigint',
+    ];
+    const text = `${reading} set local synchronous_commit = off; select pg_advisory_xact_lock(hashtext(${prefix}));
+      delete ${leases} and (split_part(name, ' ', 3) = '${this.#reader}' or split_part(name, ' ', 4) <= ${now}::text);
+      insert into ${queues} select ${prefix} || ' ${this.#reader} ' || (${now} + ${ms}) where not exists (select ${leases}) returning 1`;
+    return (await this.#connection.query({ text })).length > 0;
   }
 
   /** The oldest rows that are there now. It keeps no position, because transactions commit in another order than they insert. */

@@ -47,7 +47,7 @@ export class Renames {
       this.isEmpty.set(from, isEmpty);
       taken = jobs.length === 0 ? [] : ((await send(to, takeHandler, jobs)) as string[]);
       for (const [name, spec] of schedules) {
-        const problem = await send(to, 'ask', { op: 'schedule', name, spec });
+        const problem = await send(to, 'ask', { op: 'schedule', name, spec, unlessSet: true });
         if (problem === undefined) await send(from, 'ask', { op: 'schedule', name, spec: undefined });
       }
     } while (taken.length > 0);

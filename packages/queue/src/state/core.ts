@@ -161,11 +161,12 @@ export class Core {
   }
 
   /** Keeps a job that will not run, for somebody who knows its id and has heard no other answer. */
-  addFinished({ id, job, key, args }: NewJob, state: Finished, error: AttemptError, now: number): void {
+  addFinished(added: NewJob & { wasReported?: boolean }, state: Finished, error: AttemptError, now: number): void {
+    const { id, job, key, args, wasReported = false } = added;
     if (this.table.find(id) !== undefined) return;
     this.record(['add', id, job, key, defaultPriority, now, now, args, undefined, undefined]);
     this.record(['finish', id, now, state, error]);
-    this.onChange(id);
+    if (!wasReported) this.onChange(id);
   }
 
   refuseName({ job }: Pick<NewJob, 'job'>): Refusal | undefined {

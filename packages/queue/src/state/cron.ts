@@ -63,7 +63,8 @@ function timesOf(cron: string, timezone: string): Schedule['next'] {
 /** Rewrites what croner refuses and cron-parser accepts, which BullMQ and pg-boss use. */
 function standardOf(cron: string, name: string): string {
   const fields = (aliases.get(cron.trim()) ?? cron).trim().split(/\s+/);
-  if (fields.length !== 5 && fields.length !== 6) return cron;
+  if (fields.length > 6 || /^(@|$)|:/.test(fields[0] ?? '')) return cron;
+  while (fields.length < 5) fields.unshift('*');
   const standard = ranges.slice(-fields.length).map((range, at) => {
     const hash = Buffer.from(`${at}${name}`).reduce((sum, byte) => (sum * 48_271 + byte) % 2_147_483_647, 0);
     return fields[at]?.replaceAll(/[^,]+/g, (term) => termOf(term, range, hash));
@@ -73,11 +74,11 @@ function standardOf(cron: string, name: string): string {
 
 function termOf(term: string, [first, last, lastHashed = last]: Range, hash: number): string {
   const [, values = term, step] = /^(.+)\/(\d+)$/.exec(term) ?? [];
-  const [isHashed, from = first, to = step === undefined ? lastHashed : last] =
-    /^H(?:\((\d+)-(\d+)\))?$/.exec(values) ?? [];
+  const [isHashed, from = first, to = step === undefined ? lastHashed : last, which = ''] =
+    /^H(?:\((\d+)-(\d+)\))?(L|#\d)?$/.exec(values) ?? [];
   if (isHashed !== undefined) {
     const start = Number(from) + (hash % Math.min(Number(to) - Number(from) + 1, Number(step ?? Infinity)));
-    return step === undefined ? String(start) : `${start}-${to}/${step}`;
+    return step === undefined ? `${start}${which}` : `${start}-${to}/${step}`;
   }
   if (step === undefined) return term;
   if (Number(step) > last - first + 1) return values.replace('*', String(first)).replace(/-.*/, '');

@@ -89,6 +89,16 @@ describe('The order of jobs', () => {
     expect((await Promise.all(answers)).map(({ start }) => start.length)).toEqual([2, 2]);
   });
 
+  it('shows both nodes of one name in two copies of a service', async () => {
+    const bench = new Bench();
+    const runners = [bench.runner('one'), bench.runner('other')];
+    for (const runner of [...runners, ...runners]) {
+      bench.clock.advance(1);
+      await runner.say({ node: 'n1' });
+    }
+    expect(bench.owner.stats().nodes).toHaveLength(2);
+  });
+
   it('shows a node once that has just restarted, with the jobs of both its runners', async () => {
     const bench = new Bench({ perNode: 1 });
     for (const runner of ['before', 'after']) {

@@ -39,6 +39,8 @@ export interface QueueOwnerPort {
 /** A row of the inbox. `problem`: it cannot be read, and becomes a failed job. */
 export interface InboxJob extends NewJob {
   readonly problem?: string | undefined;
+  /** It has failed under an earlier name of the queue, so hooks, logs and metrics have had it. */
+  readonly wasReported?: boolean;
 }
 
 interface Parked<Answer> {
@@ -162,7 +164,8 @@ export class QueueOwner {
         case 'run-now':
           return core.runNow(question.id, question.runAt, now.wall);
         case 'schedule': {
-          const { name, spec } = question;
+          const { name, spec, unlessSet } = question;
+          if (unlessSet === true && core.scheduler.all.has(name)) return undefined;
           return (spec && core.refuseName(spec.job)) ?? core.scheduler.set(name, spec, now.wall);
         }
         case 'finished':
@@ -212,9 +215,12 @@ export class QueueOwner {
     const runningAt = (runner: string): number =>
       [...(table.leases.get(runner)?.jobs.values() ?? [])].filter((job) => !gated.has(job)).length;
     const present = this.#runners.present(now);
-    // A node that has just restarted has two runners here.
-    const nodes = new Map<string, number>();
-    for (const { runner, node } of present) nodes.set(node, (nodes.get(node) ?? 0) + runningAt(runner));
+    // A node that has just restarted has two runners here, one after the other. Nodes of one name in several copies speak side by side.
+    const nodes = new Map<string, QueueStats['nodes'][number]>();
+    for (const [runner, { node, at }] of present) {
+      const [latest = runner] = present.findLast(([, next]) => next.node === node && (next.since ?? 0) >= at) ?? [];
+      nodes.set(latest, { node, running: (nodes.get(latest)?.running ?? 0) + runningAt(runner) });
+    }
     let { delayed } = lineup;
     // Those behind another of their unique name are not in the lineup.
     for (const jobs of table.uniques.values())
@@ -232,8 +238,8 @@ export class QueueOwner {
         now.wall - [...gated].reduce((since, job) => Math.min(since, waitsSince(job)), lineup.oldest),
       ),
       bytes: open.bytes + completed.bytes + failed.bytes,
-      nodes: Array.from(nodes, ([node, count]) => ({ node, running: count })),
-      unserved: lineup.names.filter((name) => !present.some(({ names }) => names.has(name))),
+      nodes: [...nodes.values()],
+      unserved: lineup.names.filter((name) => !present.some(([, { names }]) => names.has(name))),
       schedules: Array.from(scheduler.all, ([name, { job }]) => {
         const at = scheduler.dueAt.get(name);
         return { name, job: job.job, nextAt: at === Infinity ? undefined : at };

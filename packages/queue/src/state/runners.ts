@@ -16,6 +16,8 @@ interface Heard {
   /** Monotonic: when its last message came, and the last one for which its lease was recorded. */
   at: number;
   renewedAt: number;
+  /** When its first message came. */
+  since?: number;
   serial: number;
   readonly node: string;
   /** The jobs that it takes now, and the same with their earlier names. */
@@ -62,11 +64,8 @@ export class Runners {
   }
 
   /** The runners that have asked lately. */
-  present({
-    monotonic,
-  }: Now): { readonly runner: string; readonly node: string; readonly names: ReadonlySet<string> }[] {
-    const recent = [...this.#heard].filter(([, { at, serial }]) => serial > 0 && monotonic - at < 3 * this.parkMs);
-    return recent.map(([runner, { node, names }]) => ({ runner, node, names }));
+  present({ monotonic }: Now): [runner: string, heard: Readonly<Heard>][] {
+    return [...this.#heard].filter(([, { at, serial }]) => serial > 0 && monotonic - at < 3 * this.parkMs);
   }
 
   /** Takes what a runner reports. Undefined: a later message has overtaken this one, so only its ends count. */
@@ -84,6 +83,7 @@ export class Runners {
     };
     if (serial <= heard.serial) return undefined;
     this.#heard.set(runner, heard);
+    heard.since ??= now.monotonic;
     [heard.at, heard.serial] = [now.monotonic, serial];
     if (jobs.length !== heard.jobs.length || jobs.some((name, at) => name !== heard.jobs[at])) this.#learn(heard, jobs);
     this.#takeBackUnheard(message, now);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { settingsOf } from '../actor/declaration.ts';
-import type { ScheduleOptions } from '../schedule-options.ts';
+import { specOf, type ScheduleOptions } from '../schedule-options.ts';
 import { Bench, sources } from '../../test/bench.ts';
 
 const hour = 3_600_000;
@@ -122,6 +122,8 @@ describe('A schedule', () => {
     ['0 5/15 * * * *', /^01T00:05 01T00:20$/],
     ['0 0 * * mon/2', /^03T00:00 04T00:00$/],
     ['*/90 * * * *', /^01T01:00 01T02:00$/],
+    ['3 * * *', /^01T03:00 01T03:01$/],
+    ['0 0 ? * H(1-1)#2', /^11T00:00 08T00:00$/],
     ['@weekends', /^02T00:00 03T00:00$/],
     ['H H(2-4) * * THU', /^07(T0[2-4]:..) 14\1$/],
     ['H/30 5 * * *', /^01T05:[0-2](.) 01T05:[3-5]\1$/],
@@ -151,6 +153,14 @@ describe('A schedule', () => {
     await expect(queue.schedule('x', { job: 'a', cron: 'often' })).rejects.toThrow(/cannot use cron "often"/);
     await expect(queue.unschedule('nightly')).rejects.toThrow(/change it there/);
     expect((await queue.stats()).schedules).toHaveLength(1);
+  });
+
+  it('of a renamed queue does not replace one that was set under the new name', async () => {
+    const { queue, owner } = new Bench();
+    await queue.schedule('ada', { job: 'b', every: hour });
+    for (const name of ['ada', 'bob'])
+      owner.ask({ op: 'schedule', name, spec: specOf(name, { job: 'a', every: hour }), unlessSet: true });
+    expect(owner.stats().schedules).toMatchObject([{ job: 'b' }, { job: 'a' }]);
   });
 
   it('stays due while the queue is full', async () => {
