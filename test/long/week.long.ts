@@ -9,7 +9,7 @@ const release = 'c2b29b4';
 const packages = 'base backends rexi metrics store log stream queue worker batch coordinator engine muster'.split(' ');
 
 async function expectToPass(...args: string[]): Promise<void> {
-  const chaos = spawnNode([join(root, 'packages/testkit/dist/bin/muster-chaos.js'), '--beside', '1', ...args]);
+  const chaos = spawnNode([join(root, 'packages/testkit/dist/bin/muster-chaos.js'), '--beside', '1', ...args], {});
   onTestFinished(() => void chaos.signal('SIGTERM'));
   const { code } = await chaos.ended;
   expect(code, chaos.output + chaos.errors).toBe(0);
