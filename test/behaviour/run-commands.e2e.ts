@@ -109,10 +109,18 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.document.find('/late')).toHaveLength(2);
   });
 
-  it.each(['document', 'file', 'command', 'connection', 'job'])(
+  it.each(['document', 'file', 'command', 'connection', 'job', 'query', 'pool', 'download'])(
     'fails if its unawaited work with a %s goes on',
     async (kind) => {
-      const server = createServer((socket) => socket.on('error', () => undefined).pipe(socket)).listen(0, '127.0.0.1');
+      const server = createServer((socket) => {
+        socket.on('error', () => undefined);
+        if (kind === 'query') return void socket.resume().write('ready');
+        if (kind !== 'download') return void socket.pipe(socket);
+        socket.once('data', () => {
+          socket.write('HTTP/1.1 200 OK\r\n\r\n');
+          const drip = setInterval(() => (socket.writable ? socket.write('x') : clearInterval(drip)), 20);
+        });
+      }).listen(0, '127.0.0.1');
       onTestFinished(() => void server.close());
       await once(server, 'listening');
       const args = { kind, port: (server.address() as AddressInfo).port };

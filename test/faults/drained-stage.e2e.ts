@@ -9,7 +9,7 @@ const jobs = fileURLToPath(new URL('../fixtures/jobs/batch.mjs', import.meta.url
 it('A stage that outlasts a drain gives its rows back untried, and its caller hears of the drain', async () => {
   const lab = new Lab({ spares: 0 });
   onTestFinished(() => lab.close());
-  const [a, b] = await Promise.all([lab.node('a', { jobs }), lab.node('b', { jobs, args: ['--set', 'drain=4000'] })]);
+  const [a, b] = await Promise.all([lab.node('a', { jobs }), lab.node('b', { jobs, args: ['--set', 'drain=10000'] })]);
   const cluster = await lab.cluster([a.address, b.address], { minNodes: 2 });
   const storage = { kind: 'file', directory: join(lab.dir, 'cells') };
   await using batches = await BatchClient.open({ catalog: cluster.actor('catalog', 'e2e', { node: 'a' }), storage });

@@ -35,6 +35,18 @@ it.each(['stage', 'stream'])('A %s waits for a service that is away, and keeps t
   expect(calls).toEqual(['0 at 0', '0 at 1', '0 at 3', '0 at 7', '1 at 7']);
 });
 
+it('A stage that restarts during an outage keeps the order', async () => {
+  const { clock, batches, seconds } = await lab(2);
+  await (await batches.claim(['x'], 1, { task: 't' }))?.nack('refused');
+  const calls: number[] = [];
+  const stage = batches.stage('t', quiet, (_, { rows }) => {
+    calls.push(...rows);
+    if (seconds() < 1) throw new Error('refused');
+  });
+  await Promise.all([stage, clock.pass(4_000)]);
+  expect(calls).toEqual([0, 0, 1]);
+});
+
 it('A bad row holds up no other row of its stage, and is set aside with a warning', async () => {
   const { clock, batches, said } = await lab(12);
   const stage = batches.stage('t', { ...quiet, size: 4 }, (_, { rows }) => void (rows.includes(1) && JSON.parse('{')));

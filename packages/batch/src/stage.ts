@@ -71,8 +71,8 @@ export class Stage {
   readonly #turn: () => Promise<void> | undefined;
   /** The claims that have only backoffs left. */
   readonly #resting: Set<Promise<unknown>> = new Set();
-  /** A claim with new rows has failed as a whole, and nothing has succeeded since. */
-  #isOutage = false;
+  /** A claim with new rows has failed as a whole, maybe before a restart, and nothing has succeeded since. */
+  #isOutage = true;
 
   constructor(parts: StageParts) {
     this.#turn = turns(parts.clock);

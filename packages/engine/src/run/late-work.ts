@@ -31,10 +31,12 @@ export async function awaitLateWork(open: OpenWork, ms: number): Promise<string>
     if (active.test(left)) note(left);
   }
   stop();
-  if (left === '' || lately.size === 0) return left;
+  if (left === '') return '';
+  // This name is for a timer beside a pool of connections. If it has done nothing, it is most likely the pool's own.
+  if (lately.size === 0) return left === 'a timer' ? '' : left;
   throw new EngineError('failed', {
     detail: `its work was still going on ${Math.round(ms)} ms after it had returned (${[...lately].at(-1)})`,
-    todo: 'Await all that must finish, and stop the rest. `forEach` awaits nothing.',
+    todo: 'Await all that must finish, and stop the rest. `forEach` awaits nothing. Call `unref()` on a child process that may be killed.',
   });
 }
 

@@ -5,6 +5,7 @@ import { currentHolder, onBehalfOf } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
 import { ClientQueues } from './client-queues.ts';
+import { needsAnswer } from './protocols.ts';
 import { RedisCommands } from './redis-commands.ts';
 
 // oxlint-disable-next-line no-restricted-globals -- Node's own, from before the timers of user code are followed
@@ -34,6 +35,8 @@ interface Connection {
   hasWritten?: boolean;
   /** When it was opened or written to for a job, until anything arrives. */
   askedAt?: number | undefined;
+  /** Of its last write. Undefined: unknown. */
+  needsAnswer?: boolean | undefined;
   /** Whether data has arrived in this turn of the event loop; only known while it may be working off a queue. */
   isAnswering?: boolean;
 }
@@ -80,13 +83,21 @@ export class Connections {
   /** Whether nothing has followed a job's write since that time. Unless it `mustAnswer`, a peer that has never sent anything gets a second. */
   awaitsAnswer(since: number, mustAnswer: boolean): boolean {
     return [...this.#connected].some((socket) => {
-      const { askedAt = -Infinity } = this.#all.get(socket) ?? {};
+      const { askedAt = -Infinity, needsAnswer: isNeeded = true } = this.#all.get(socket) ?? {};
       return (
+        (isNeeded || mustAnswer) &&
         askedAt >= since &&
         hasRef(socket) &&
         (mustAnswer || socket.bytesRead > 0 || this.#now() - askedAt < answerGrace)
       );
     });
+  }
+
+  /** Whether a database still works on a query that a job has sent since that time. */
+  hasQuery(since: number): boolean {
+    return [...this.#all].some(
+      ([socket, each]) => each.needsAnswer === true && (each.askedAt ?? -Infinity) >= since && hasRef(socket),
+    );
   }
 
   /** The stream belongs to the executor. */
@@ -115,6 +126,7 @@ export class Connections {
     const connection = this.#of(socket, holder);
     connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
     connection.user = holder;
+    connection.needsAnswer = socket.bytesRead > 0 ? needsAnswer(chunk) : undefined;
     if (isJob(holder)) this.askedAt = connection.askedAt = this.#now();
     if (!isJob(connection.opener)) this.#followQueue(socket, connection, holder);
     if (connection.hasWritten !== true) connection.redis = RedisCommands.beginningWith(chunk);

@@ -223,29 +223,31 @@ export class LeftoverCheck {
   watchWork(allowsPools: boolean): (ownThreads?: number) => Promise<string> {
     const [before, holder] = [this.#open(), this.#holder()];
     const began = this.#options.clock.now();
-    const left = (ownThreads: number, since: number): string => {
+    const left = (ownThreads: number, since: number, received: number): string => {
       const open = new Map(this.#open()).set('Worker', this.#workers.size - ownThreads);
       if (ownThreads > 0) open.delete('MessagePort');
       const hasRequests = holder !== undefined && this.#belongings.hasRequests(holder);
-      const isAsking = this.#connections.awaitsAnswer(began, hasRequests);
+      const hasQuery = this.#connections.hasQuery(began);
+      const isAsking = hasQuery || this.#connections.awaitsAnswer(began, hasRequests);
       // A pool hides timers, since it has its own.
       const opened =
         this.#resources.ofJob(before, open, allowsPools) || (this.#belongings.hasShortTimer(holder) ? 'a timer' : '');
       if (opened === '' && !isAsking && !hasRequests) return '';
-      const isBusy = (isAsking && hasRequests) || this.#connections.askedAt > since;
+      const isReading = (this.#connections.received ?? 0) > received;
+      const isBusy = hasQuery || (hasRequests && (isAsking || isReading)) || this.#connections.askedAt > since;
       const traffic = isBusy ? 'requests in flight' : isAsking || hasRequests ? 'an unfinished request' : '';
       return [opened, traffic].filter(Boolean).join(', ');
     };
     const pause = (ms: number): Promise<void> =>
       new Promise((go) => void outside(() => this.#options.clock.after(ms, go)));
     return async (ownThreads = 0) => {
-      const since = this.#options.clock.now();
+      const [since, received = 0] = [this.#options.clock.now(), this.#connections.received];
       while (isLoadingNativeStrings()) await pause(releaseMs);
       for (const wait of retryDelaysMs) {
-        if (left(ownThreads, since) === '') return '';
+        if (left(ownThreads, since, received) === '') return '';
         await pause(wait);
       }
-      return left(ownThreads, since);
+      return left(ownThreads, since, received);
     };
   }
 

@@ -24,7 +24,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     if (holder === undefined) return;
     follower.note(holder, { what: startsTimers, counts: hasRef });
     const isShort = (): boolean => ms <= timeoutGrace && hasRef();
-    if (repeats) follower.add({ holder, what: 'an interval', isOpen, counts: hasRef });
+    if (repeats) follower.add({ holder, what: 'an interval', isOpen, isShort, counts: hasRef });
     else
       follower.add({
         holder,
@@ -78,6 +78,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       () => isOpen && options?.signal?.aborted !== true,
       () => options?.ref !== false,
       true,
+      ms,
     );
     try {
       yield* ticks(ms, value, options);
@@ -93,7 +94,8 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
   const { setTimeout, setInterval, setImmediate } = timers;
   const own = {
     setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...announced(given)), false, given[1]),
-    setInterval: (...given: Parameters<typeof setInterval>) => followed(setInterval(...announced(given)), true),
+    setInterval: (...given: Parameters<typeof setInterval>) =>
+      followed(setInterval(...announced(given)), true, given[1]),
     setImmediate: (...given: Parameters<typeof setImmediate>) => (immediate(), setImmediate(...given)),
   };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate'] as const) Object.assign(own[name], timers[name]);

@@ -42,7 +42,7 @@ const tooLate: Reason = {
 };
 
 /** How long before a drain kills them jobs hear of it, in ms; at most half of their time. */
-const noticeMs = 2_000;
+const noticeMs = 5_000;
 
 /** How long after the end of a drain a node still waits for last snapshots, in ms. */
 export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
