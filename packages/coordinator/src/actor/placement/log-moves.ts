@@ -155,7 +155,7 @@ export class LogMoves {
     const batches: { readonly to: ActorHost; readonly actors: string[] }[] = [];
     for (const actor of actors) {
       const to = this.#homeOf(actor);
-      if (to === undefined || to === from) continue;
+      if (to === undefined || to === from || (knowsRosters(to) && !rosters.knowsStoreOf(to))) continue;
       rosters.enrol({ ...rosters.storeOf(to), node: to }, nameOf(actor).kind);
       const open = batches.findLast((batch) => batch.to === to && batch.actors.length < batchSize);
       if (open !== undefined) open.actors.push(actor);

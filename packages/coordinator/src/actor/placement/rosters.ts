@@ -38,6 +38,8 @@ export class Rosters {
   readonly #sessions: WeakMap<ActorHost, number | undefined> = new WeakMap();
   /** What each node has said of its store last. */
   readonly #stores: WeakMap<ActorHost, Pick<Heard, 'store' | 'isShared' | 'isRestored'>> = new WeakMap();
+  /** The number of the session in which it has said that. */
+  readonly #heardIn: WeakMap<ActorHost, number | undefined> = new WeakMap();
   /** The dead nodes that the array leaves out, once a warning has named them. */
   readonly #leftOut: Set<string> = new Set();
   #isUsed = false;
@@ -110,6 +112,7 @@ export class Rosters {
     this.#digests.set(node, digestFor(node, 'roster' in args && roster.length === 0 ? ours : roster));
     this.#missing.delete(answer.store);
     this.#stores.set(node, answer);
+    this.#heardIn.set(node, node.session?.number);
     return { ...answer, node, roster };
   }
 
@@ -140,6 +143,11 @@ export class Rosters {
     return this.#stores.get(node) ?? {};
   }
 
+  /** Whether `storeOf` is of the present session. A node that restarts may have another store. */
+  knowsStoreOf(node: ActorHost): boolean {
+    return this.#heardIn.has(node) && this.#heardIn.get(node) === node.session?.number;
+  }
+
   /** Whether logs may come to the node, as far as it has answered. */
   takesLogs(node: ActorHost): boolean {
     const store = this.storeOf(node);
@@ -155,10 +163,13 @@ export class Rosters {
   }
 
   /** The node is about to get a log. */
-  enrol({ node: { name: node, address }, store }: Pick<Heard, 'node' | 'store'>, kind: string): void {
+  enrol({ node: host, store }: Pick<Heard, 'node' | 'store'>, kind: string): void {
+    // Everybody would miss a store that the node has left empty.
+    if (knowsRosters(host) && !this.knowsStoreOf(host)) return;
+    const { name: node, address } = host;
     // An earlier build does not say which store it has: it is probably the one that the node had last.
     const entries = this.#roster.filter((entry) => entry.node === node).sort((a, b) => b.generation - a.generation);
-    const id = store ?? entries[0]?.store;
+    const id = store ?? (knowsRosters(host) ? this.storeOf(host) : entries[0])?.store;
     const isNew = !entries.some((entry) => entry.store === id && entry.address !== undefined);
     if (id)
       this.#roster = changeRoster(this.#roster, {
