@@ -310,6 +310,6 @@ it('use a limited memory of nodes, which forgets the least recently used actor',
 it('A message is sent again if another service is ending its actor, although this one knows no other node', async () => {
   const { actors, asked } = bench('a');
   void actors.handle({ kind: 'index', key: 'k' }).call('add');
-  const refusal = new ClusterError('maintenance', 'It is moving.', { detail: 'moved' });
+  const refusal = new ClusterError('maintenance', 'The actor index/k is moving to another node.', { detail: 'moved' });
   expect(await asked[0]?.target.parts[0]?.follow?.(refusal)).toBe('a');
 });

@@ -249,7 +249,7 @@ export class ClusterActors {
       const isSought = error.detail === 'elsewhere' || (hasSnapshot && error.detail === 'moved');
       if (isSought && hasSnapshot && !this.#moves.has(actorOf(name))) this.#bring(name);
       // Another service is ahead of this one, or behind it, in what it has seen of a rolling restart.
-      const isMoving = error.detail === 'moved' || taker?.state === 'draining' || taker?.hasLeft === true;
+      const isMoving = wasToldToMove(error) || taker?.state === 'draining' || taker?.hasLeft === true;
       const isEarly =
         !isSought &&
         isMoving &&
@@ -364,6 +364,11 @@ function expectLives(
   if (!linked.has(state) || !hasKind(jobs, kind) || session?.supports(needs) === true) return;
   const text = `Node ${name} runs an older version that cannot ${verb} actors; upgrade it.`;
   throw new ClusterError('version_mismatch', text, { node: name });
+}
+
+/** Nodes of all versions give the same detail if the actor has lost its log, which its caller should hear. */
+function wasToldToMove({ detail, text }: ClusterError): boolean {
+  return detail === 'moved' && text.endsWith(' is moving to another node.');
 }
 
 function actorOf({ kind, key }: ActorName): string {
