@@ -16,21 +16,21 @@ services:
     <<: *node
     command: >-
       --id a --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise a:7101,127.0.0.1:7101
-      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
+      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json --snapshots-in-logs
     ports: ['127.0.0.1:7101:7101']
     volumes: ['a:/data']
   b:
     <<: *node
     command: >-
       --id b --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise b:7101,127.0.0.1:7102
-      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
+      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json --snapshots-in-logs
     ports: ['127.0.0.1:7102:7101']
     volumes: ['b:/data']
   c:
     <<: *node
     command: >-
       --id c --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise c:7101,127.0.0.1:7103
-      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
+      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json --snapshots-in-logs
     ports: ['127.0.0.1:7103:7101']
     volumes: ['c:/data']
   database:

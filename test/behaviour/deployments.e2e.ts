@@ -71,13 +71,41 @@ it('Snapshots go to a shared log store as its nodes restart with it, and a node 
   const { a, b, cluster } = await pair();
   await add(cluster, 100);
   await stop(a);
-  const back = await again(a, '--logs', logs);
+  const back = await again(a, '--logs', logs, '--snapshots-in-logs');
   await whenUp(cluster, 2);
   expect(await add(cluster, 1)).toEqual([101]);
   await stop(b);
   await stop(back);
-  const c = await lab.node('c', { jobs, args: ['--logs', logs] });
+  const c = await lab.node('c', { jobs, args: ['--logs', logs, '--snapshots-in-logs'] });
   expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
+  const unasked = await lab.node('d', { jobs, args: ['--logs', logs] });
+  expect(await add(await lab.cluster([unasked.address]), 1)).toEqual([1]);
+}, 120_000);
+
+it('A name that is pinned to several nodes has its own snapshot on each, also after a drain', async () => {
+  const { a, cluster } = await pair();
+  const at = (node: string, key: string, by: number) => cluster.actor('counter', key, { node }).call('add', by);
+  expect([await at('b', 'both', 20), await at('a', 'both', 10), await at('a', 'one', 10)]).toEqual([20, 10, 10]);
+  await stop(a);
+  expect([await at('b', 'both', 1), await at('b', 'one', 1)]).toEqual([21, 1]);
+  await again(a);
+  await whenUp(cluster, 2);
+  expect([await at('a', 'both', 1), await at('a', 'one', 1)]).toEqual([11, 11]);
+}, 120_000);
+
+it('A node that knows its peers hands its snapshots over while no service is connected', async () => {
+  const b = await lab.node('b', { jobs });
+  const a = await lab.node('a', { jobs, args: ['--peers', b.address] });
+  const cluster = await lab.cluster([a.address]);
+  await add(cluster, 100);
+  await until(
+    'the runner has reached both',
+    () => [a, b].flatMap((node) => node.lines('session-opened')).length >= 3,
+    60_000,
+  );
+  await cluster.close();
+  await stop(a);
+  expect(await add(await lab.cluster([b.address]), 1)).toEqual([101]);
 }, 120_000);
 
 it('A node that returns with an older copy of its snapshots gets the newer ones', async () => {

@@ -242,6 +242,7 @@ export class ClusterActors {
       const taker = this.#options.nodes().find(owner ?? '');
       if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
       const hasSnapshot =
+        name.node === undefined &&
         this.#options
           .nodes()
           .find(previous ?? '')

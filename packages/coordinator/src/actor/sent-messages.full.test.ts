@@ -150,7 +150,7 @@ describe('A message of ctx.send', () => {
   it.each([
     ['record pause send', /Neither is saved/, [], []],
     ['send pause record', /Neither is saved/, [], []],
-    ['record save send', /Both are saved/, [-1], [1]],
+    ['record save send', /Both are saved.*record an event beside each/, [-1], [1]],
     ['record save send record pause record', /^done/, [-1, -1, -1], [1]],
   ])('is not parted from its events by: %s', async (words, outcome, ada, bob) => {
     const { scene, act, items } = await senders('a shared store');

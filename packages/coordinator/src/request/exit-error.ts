@@ -27,7 +27,7 @@ function unknownJob(job: string, jobs: readonly string[]): string {
   const [kind, handler] = job.split('.');
   if (handler === undefined) return `Unknown job "${job}"; the node's jobs: ${listed(jobs, 20)}.`;
   const messages = jobs.map((name) => name.split('.')).filter(({ length }) => length > 1);
-  const handlers = messages.flatMap(([other, name]) => (other === kind ? name : []));
+  const handlers = messages.flatMap(([other, name]) => (other === kind && !name?.startsWith('$') ? name : []));
   if (handlers.length > 0)
     return `The actor "${kind}" has no handler "${handler}"; its handlers: ${listed(handlers, 20)}.`;
   const kinds = [...new Set(messages.map(([other]) => other))];

@@ -10,8 +10,9 @@ import type { MessageListener } from './life/message.ts';
 import { Lives, notDurable } from './journal/lives.ts';
 import type { DueActors } from './journal/lives.ts';
 import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
+import type { Pin } from './snapshots/snapshots.ts';
 import { Room } from './room.ts';
-import { readAddress } from './address.ts';
+import { isPinned, readAddress } from './address.ts';
 import { givenUp, LogOrders } from './placement/log-orders.ts';
 import type { LogOrder } from '../contract/actor-order.ts';
 import { logOrders } from '../contract/actor-order.ts';
@@ -34,6 +35,7 @@ export class Actors implements HandOver {
   readonly name = 'actors';
   readonly #options: ActorsOptions;
   readonly #abandoned: WeakSet<LiveActor> = new WeakSet();
+  readonly #pins: WeakMap<LiveActor, Pin> = new WeakMap();
   readonly #live: Map<string, LiveActor> = new Map();
   readonly #of: Map<JobView, LiveActor> = new Map();
   /** Messages to durable actors that wait until the node knows whether it has the log. */
@@ -111,14 +113,14 @@ export class Actors implements HandOver {
   }
 
   #enter(job: JobView, told: MessageListener, role: ActorRole, key: string): void {
-    const actor = this.#actor(role, key);
+    const actor = this.#actor(role, key, job);
     this.#of.set(job, actor);
     actor.enter(job, told);
   }
 
   /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
   #withLog(job: JobView, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
-    if (hasSnapshots(rules) && this.#hasLeft(`${kind}/${key}`) && job.session.supports('moving-snapshots')) {
+    if (hasSnapshots(rules) && this.#hasLeft(`${kind}/${key}`) && pinOf(job) === undefined) {
       const text = `The snapshot of actor ${kind}/${key} has left this node.`;
       return entrance.refuse(new ClusterError('maintenance', text, { detail: 'elsewhere' }));
     }
@@ -289,7 +291,7 @@ export class Actors implements HandOver {
 
   #link(job: JobView, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
     const run = (): void => {
-      const actor = this.#actor(role, key);
+      const actor = this.#actor(role, key, job);
       if (!actor.isLinkable) return told({ reason: 'none' });
       this.#of.set(job, actor);
       actor.link(job, readExit(job.task.args), told);
@@ -341,7 +343,7 @@ export class Actors implements HandOver {
       // Its log may have left meanwhile, or its kind is durable only now.
       if (role?.rules.durable && !(await logs.has(`${kind}/${key}`).catch(() => false))) return;
       if (role !== undefined && hasSnapshots(role.rules) && this.#hasLeft(`${kind}/${key}`)) return;
-      if (role !== undefined && !this.#closing && this.#room.has(keepsState(role.rules))) this.#actor(role, key);
+      if (role !== undefined && !this.#closing && this.#room.has(keepsState(role.rules))) this.#actor(role, key, actor);
     });
   }
 
@@ -350,7 +352,8 @@ export class Actors implements HandOver {
     return undefined;
   }
 
-  #actor({ kind, rules }: ActorRole, key: string): LiveActor {
+  /** `cause`: the request that needs it, or its life before a reload. */
+  #actor({ kind, rules }: ActorRole, key: string, cause: JobView | LiveActor): LiveActor {
     const name = `${kind}/${key}`;
     const known = this.#live.get(name);
     if (known !== undefined) return known;
@@ -367,7 +370,9 @@ export class Actors implements HandOver {
       if (!this.#closing) lives.blank.ended(name);
     };
     const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
-    const made = new LiveActor({ ...this.#options, kind, key, rules, lives, room, newRules, forget });
+    const pin = cause instanceof LiveActor ? this.#pins.get(cause) : ended && pinOf(cause);
+    const made: LiveActor = new LiveActor({ ...this.#options, kind, key, pin, rules, lives, room, newRules, forget });
+    if (pin !== undefined) this.#pins.set(made, pin);
     this.#live.set(name, made);
     return made;
   }
@@ -379,6 +384,11 @@ interface Entrance {
   readonly run: () => Promise<void> | void;
   readonly refuse: (error: ClusterError) => void;
   readonly isLink?: boolean;
+}
+
+function pinOf({ session, task }: JobView): Pin | undefined {
+  if (!session.supports('moving-snapshots')) return 'possible';
+  return isPinned(task.shard) ? 'named' : undefined;
 }
 
 function roleOf({ entry }: JobView): ActorRole {

@@ -39,6 +39,11 @@ export function joinsActor(part: Uint8Array): boolean {
   }
 }
 
+/** Whether the caller has named the actor's node. */
+export function isPinned(part: Uint8Array): boolean {
+  return fieldsOf(part)['pinned'] === true;
+}
+
 function fieldsOf(part: Uint8Array): Readonly<Record<string, unknown>> {
   const value = part.length === 0 || part.length > maxBytes ? undefined : codec.unpack(part);
   return (value ?? {}) as Readonly<Record<string, unknown>>;

@@ -68,13 +68,16 @@ const flags = {
     'data-dir': option('DIR', "the node's own directory (default ./.muster/NAME)"),
     snapshots: option(
       'WHERE',
-      'keeps snapshots of actors in a directory, or in a store that a .json file (mode 0600) describes: {"kind": "redis", "url": "redis://…"}. Nodes may share it (default: the server of --logs, or else snapshots in the data directory)',
+      'keeps snapshots of actors in a directory, or in a store that a .json file (mode 0600) describes: {"kind": "redis", "url": "redis://…"}. Nodes may share it (default: snapshots in the data directory)',
       storePath,
     ),
     logs: option(
       'WHERE',
       'keeps the state of durable actors in a directory (LMDB), or in a log store that a .json file (mode 0600) describes: {"kind": "nats", "servers": ["nats://…"]}. Nodes may share the latter (default: logs in the data directory)',
       storePath,
+    ),
+    'snapshots-in-logs': toggle(
+      'keeps snapshots of actors in the server of --logs, and brings those of this node there',
     ),
     objects: option('SIZE', 'most bytes of stored objects; units: KiB, MiB, GiB, kB, MB, GB (default 1GiB)', byteSize),
   }),
@@ -184,6 +187,7 @@ function nodeOptions(values: Values): NodeOptions {
     ...defined({ advertise, peers, snapshots, tls, runnerTls: runnerCertificate(values) }),
     ...defined({ health: values['health-port'], metrics: values['metrics-port'], objectBudget: values.objects }),
     ...(logs !== undefined && { logs: { kind: 'lmdb', directory: logs } }),
+    ...(values['snapshots-in-logs'] && { snapshotsInLogs: true }),
     ...(dial.length > 0 && { dial }),
     pool: {
       ...(executors !== undefined && { limits: { executors } }),

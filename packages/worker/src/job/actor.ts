@@ -85,7 +85,7 @@ export interface Recorder<Event> {
   /**
    * Sends a one-way message to a handler of a durable actor. It takes effect there once, after this actor's earlier messages to the same
    * receiver, whatever crashes. It is saved with the events that are recorded beside it, or not at all. A handler that has an
-   * `await` between the two crashes its actor. `args` may have 64 KiB. Requires `sends: true`.
+   * `await` between the two crashes its actor, so record an event beside each later message. `args` may have 64 KiB. Requires `sends: true`.
    * @throws ClusterError `bad_options`, `not_serializable`. If events were recorded beside it, the actor crashes, and they are not saved
    */
   send(to: { readonly kind: string; readonly key: string }, handler: string, args?: unknown): void;

@@ -88,6 +88,7 @@ const names = [
   ...(['id', 'jobs', 'secret', 'listen', 'advertise', 'dial', 'peers', 'tls', 'runnerTls', 'plaintext'] as const),
   ...(['dataDir', 'snapshots', 'logs', 'objectBudget', 'lanes', 'limits', 'inline', 'polling', 'pool'] as const),
   ...([
+    'snapshotsInLogs',
     'labels',
     'health',
     'metrics',

@@ -45,10 +45,14 @@ export interface NodeOptions {
   readonly dataDir: string;
   /**
    * The store for actors' snapshots: a directory, or a store such as `{ kind: 'redis', url: 'redis://…' }`. If nodes
-   * share it, an actor keeps its state when its node is lost. Default: the store of `logs` if that is PostgreSQL, Redis or NATS, and
-   * otherwise `snapshots` in the node's directory.
+   * share it, an actor keeps its state when its node is lost. Default: `snapshots` in the node's directory.
    */
   readonly snapshots?: string | SnapshotStore;
+  /**
+   * Keeps snapshots in the server of `logs`, and so in its exports. The node brings its files there. Nodes before 0.4.0 cannot read them.
+   * Default: false.
+   */
+  readonly snapshotsInLogs?: boolean;
   /**
    * Where the state of durable actors is: a log store, as `{ kind: 'nats', servers: ['nats://…'] }`. If all nodes share it, an actor goes on
    * at another node when its own is lost. Default: LMDB in `logs` in the node's own directory.

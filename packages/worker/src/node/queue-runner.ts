@@ -19,7 +19,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { wakes } from '../contract/actor-rules.ts';
+import { hasSnapshots, wakes } from '../contract/actor-rules.ts';
 import type { ActorLogs } from '../actor/journal/actor-logs.ts';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
@@ -180,13 +180,16 @@ export class QueueRunner {
 
   /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
   async #checkWaking(table: Table): Promise<void> {
-    const { peers, hasService } = this.#options;
-    if (peers === undefined || hasService || ![...table.values()].some(({ actor }) => actor && wakes(actor.rules)))
-      return;
+    const { peers, hasService, snapshots, snapshotsInLogs } = this.#options;
+    const kinds = [...table.values()].flatMap(({ actor }) => actor?.rules ?? []);
+    // In a drain, the runner carries snapshots to the other nodes.
+    const carries = peers !== 'none' && typeof snapshots !== 'object' && !snapshotsInLogs && kinds.some(hasSnapshots);
+    if (peers === undefined || hasService || !(carries || kinds.some(wakes))) return;
     try {
       this.#tls = await certificateOf(this.#options, '');
       this.#wakes = true;
     } catch (error) {
+      if (!kinds.some(wakes)) return;
       const why = `The node needs --runner-cert and --runner-key: ${messageOf((error as Error).cause)}`;
       this.#around.log.write('info', 'reminders and messages of actors wait while no service is connected', { why });
     }

@@ -419,11 +419,16 @@ export class NodeTree {
 
   /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
   async #openSnapshots(logs: ActorLogs): Promise<Snapshots> {
-    const { dataDir, snapshots } = this.#options;
+    const { dataDir, snapshots, snapshotsInLogs } = this.#options;
+    if (snapshotsInLogs && (snapshots !== undefined || !logs.isShared)) {
+      const text =
+        'Snapshots can be in the logs only if "logs" is PostgreSQL, Redis or NATS, and "snapshots" is not given.';
+      throw new ClusterError('bad_options', text, { detail: 'snapshots' });
+    }
     if (typeof snapshots === 'string') return new FileCopies(snapshots);
     if (snapshots === undefined) {
       const files = new FileCopies(join(dataDir, 'snapshots'), `node ${this.identity.id}`);
-      return logs.isShared ? new LogSnapshots(() => logs.store(), files) : files;
+      return snapshotsInLogs ? new LogSnapshots(() => logs.store(), files) : files;
     }
     const store = new StoreSnapshots(snapshots);
     await store.open().catch((error: unknown) => {

@@ -91,6 +91,7 @@ describe('The handle of an actor', () => {
       ...jobsOf(id),
       'index.add': { steps: [] },
       'index.all': { steps: [] },
+      'index.$remind': { steps: [] },
     });
     const { world, cluster } = await up(['w1'], { scripts });
     await expect(world.run(cluster.actor('index', 'k').call('put', 1))).rejects.toThrow(

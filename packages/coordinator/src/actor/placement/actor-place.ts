@@ -72,7 +72,10 @@ export function homeOf({ kind, key, node }: ActorName, nodes: readonly ActorHost
   const fit = settled(nodes.filter(isFit), now);
   // A draining node may still have the actor, and its refusal lets the message wait for whichever node comes back.
   const some = fit.length > 0 ? fit : nodes.filter(({ state, jobs }) => state === 'draining' && hasKind(jobs, kind));
-  const names = (some.length > 0 ? some : nodes).map(({ name }) => name);
+  // A node that answers can say that the kind is unknown, unless one that is away may have it.
+  const up =
+    some.length > 0 || nodes.some((host) => mayRun(host, kind)) ? some : nodes.filter(({ state }) => state === 'up');
+  const names = (up.length > 0 ? up : nodes).map(({ name }) => name);
   return rendezvous(names, `${kind}\0${key}`)[0] as string;
 }
 
@@ -151,7 +154,8 @@ export function withKey(
 
 /** The part of a request to an actor. It has a single node, because another node would start a second actor. */
 export function actorPart(name: ActorName, home: string, codec: ValueCodec): PartSpec {
-  const { key, joins } = name;
-  const part = { shard: key, value: codec.pack({ actor: key, ...(joins && { joins }) }), nodes: [home] };
+  const { key, joins, node } = name;
+  const manner = joins ? { joins } : node !== undefined && { pinned: true };
+  const part = { shard: key, value: codec.pack({ actor: key, ...manner }), nodes: [home] };
   return joins ? { ...part, joins } : part;
 }

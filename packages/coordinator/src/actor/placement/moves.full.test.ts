@@ -357,3 +357,9 @@ describe('The former homes of an actor', () => {
     expect(formerHomes({ kind: 'account', key: 'a' }, 'n11', nodesAt('bornAt', 10))).toEqual([]);
   });
 });
+
+it('A kind that no node has is sought on a node that can say so', () => {
+  const jobs = new Map([['account.deposit', false]]);
+  const nodes = ['up', 'dialling'].map((state) => ({ name: state, address: '', state, jobs }));
+  expect(new Set(keys.map((key) => homeOf({ kind: 'acount', key }, nodes)))).toEqual(new Set(['up']));
+});

@@ -73,14 +73,12 @@ export class SnapshotMoves {
     const { ask, nodes } = this.#options;
     const own = await this.#hear(home, name, 'where');
     if (own.state === 'live') return true;
-    const asked = name.node !== undefined && holds(own) ? [] : this.#others(home);
-    const heard = await Promise.all(asked.map((node) => this.#hear(node, name, 'where')));
+    const heard = await Promise.all(this.#others(home).map((node) => this.#hear(node, name, 'where')));
     const running = heard.filter(({ state }) => state === 'live');
     await Promise.all(running.map(({ node }) => ask(node, name, { do: 'end' })));
     // The other service may already reach a node that has come back.
     const isBehind = wasRefused && own.hasLeft && nodes().some(({ state }) => !reachable.has(state));
-    if (running.length > 0 || (isBehind && name.node === undefined && heard.every(({ state }) => state !== 'arrived')))
-      return false;
+    if (running.length > 0 || (isBehind && heard.every(({ state }) => state !== 'arrived'))) return false;
     const all = [own, ...heard.filter(({ store }) => store !== own.store)];
     const best = bestOf(own, all);
     if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all))) return false;
@@ -103,7 +101,7 @@ export class SnapshotMoves {
     if (lost.length > 0)
       warn(
         `The snapshots on ${lost.join(', ')} cannot be reached. Actors that had one there begin with init or from an older copy, perhaps ` +
-          `${name.kind}/${name.key}. To keep their state, give all nodes one PostgreSQL, Redis or NATS as --logs.`,
+          `${name.kind}/${name.key}. To keep their state, give all nodes one PostgreSQL, Redis or NATS as --logs, and --snapshots-in-logs.`,
         { code: 'MUSTER_ACTOR' },
       );
     if (copies[0] !== undefined) await this.#options.ask(copies[0].node, name, { do: 'reclaim' });

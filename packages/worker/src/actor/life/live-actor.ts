@@ -9,6 +9,7 @@ import type { ActorEnd } from '../../job/actor.ts';
 import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
+import type { KeepingOptions } from '../snapshots/keeping.ts';
 import type { InstanceOptions } from './instance.ts';
 import { Crash } from './crash.ts';
 import { Instance, maxOwedMs } from './instance.ts';
@@ -37,7 +38,7 @@ import { remindOf } from '../../contract/orders.ts';
 
 const ofLink = 'the linked actor';
 
-export interface LiveActorOptions extends ActorsOptions {
+export interface LiveActorOptions extends ActorsOptions, Pick<KeepingOptions, 'pin'> {
   readonly kind: string;
   readonly key: string;
   readonly rules: ActorRules;

@@ -1,12 +1,12 @@
 // oxlint-disable-next-line no-restricted-imports -- the identity of a directory
 import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { wallClock } from '@muster/base';
 import { makeDirectory, replaceFile } from '@muster/base/files';
 import type { SnapshotState } from '@muster/rexi';
-import type { Copies, Copy, Snapshot, Snapshots } from './snapshots.ts';
+import type { Copies, Copy, Pin, Snapshot, Snapshots } from './snapshots.ts';
 import { digestOf, filesById } from './snapshots.ts';
 
 interface Mark {
@@ -17,6 +17,8 @@ interface Mark {
   readonly digest: string;
   /** Whether other nodes may have copies. */
   readonly hasMoved: boolean;
+  /** Other nodes may each have an actor of the same name. */
+  readonly pin?: Pin;
 }
 
 const removed = new Uint8Array(0);
@@ -38,21 +40,27 @@ export class FileCopies implements Snapshots, Copies {
     this.file = filesById(dir);
   }
 
-  of(name: string): Snapshot {
+  of(name: string, pin?: Pin): Snapshot {
     const id = digestOf(name);
     const file = this.file(id);
+    const aside = this.#path(id, 'aside');
+    const read = async (): Promise<Uint8Array | undefined> => {
+      if (pin === 'named' && existsSync(aside)) await rename(aside, this.#path(id, 'snapshot'));
+      return file.read();
+    };
     const write = async (snapshot: Uint8Array | undefined): Promise<void> => {
+      if (existsSync(aside)) await rm(aside, { force: true });
       await file.write(snapshot);
       const { state, at = 0, hasMoved = false } = this.#markOf(id) ?? {};
       if (snapshot === undefined && !hasMoved) return rm(this.#path(id, 'mark'), { force: true });
       // The clock of its former node may be ahead.
       const copy = { bytes: snapshot ?? removed, at: Math.max(wallClock(), at + 1) };
       // A power failure may lose this mark. The snapshot counts without one.
-      await writeFile(this.#path(id, 'mark'), textOf(state === 'arrived' ? state : 'own', copy, hasMoved), {
+      await writeFile(this.#path(id, 'mark'), textOf(state === 'arrived' ? state : 'own', copy, hasMoved, pin), {
         mode: 0o600,
       });
     };
-    return { read: () => file.read(), write };
+    return { read, write };
   }
 
   async store(): Promise<string> {
@@ -72,6 +80,16 @@ export class FileCopies implements Snapshots, Copies {
 
   mayHaveLeft(id: string): boolean {
     return this.#markOf(id)?.state === 'given';
+  }
+
+  isPinned(id: string): boolean {
+    return this.#markOf(id)?.pin !== undefined;
+  }
+
+  /** A file without a mark is from an earlier build, so only its next caller can tell whether it is pinned. */
+  async setAside(id: string): Promise<void> {
+    const bytes = this.#markOf(id) === undefined || this.isPinned(id) ? await this.file(id).read() : undefined;
+    if (bytes !== undefined) await replaceFile(this.#path(id, 'aside'), bytes);
   }
 
   async get(id: string): Promise<Copy | undefined> {
@@ -104,11 +122,11 @@ export class FileCopies implements Snapshots, Copies {
     }
   }
 
-  #path(id: string, ending: 'snapshot' | 'mark'): string {
+  #path(id: string, ending: 'snapshot' | 'mark' | 'aside'): string {
     return join(this.#dir, `${id}.${ending}`);
   }
 }
 
-function textOf(state: SnapshotState, { bytes, at }: Omit<Copy, 'state'>, hasMoved: boolean): string {
-  return JSON.stringify({ version: 1, state, at, digest: digestOf(bytes), hasMoved });
+function textOf(state: SnapshotState, { bytes, at }: Omit<Copy, 'state'>, hasMoved: boolean, pin?: Pin): string {
+  return JSON.stringify({ version: 1, state, at, digest: digestOf(bytes), hasMoved, pin });
 }

@@ -2,7 +2,7 @@ import { messageOf, pause } from '@muster/base';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { maxFrameBytes } from '../../wire/inbox.ts';
 import type { ActorsOptions } from '../actors-options.ts';
-import type { Snapshot } from './snapshots.ts';
+import type { Pin, Snapshot } from './snapshots.ts';
 
 /** A snapshot may be larger than a value. The executor that took it has checked its size. */
 const codec = new ValueCodec({ limits: { bytes: maxFrameBytes } });
@@ -14,6 +14,7 @@ export interface KeepingOptions extends Pick<ActorsOptions, 'snapshots' | 'note'
   /** The actor as `index/shard-7`. */
   readonly name: string;
   readonly key: string;
+  readonly pin?: Pin | undefined;
 }
 
 /** Stores the snapshots of one actor. They are written one after the other, and read after the last write. */
@@ -30,7 +31,7 @@ export class SnapshotWriter {
 
   constructor(options: KeepingOptions) {
     this.#options = options;
-    this.#snapshot = options.snapshots.of(options.name);
+    this.#snapshot = options.snapshots.of(options.name, options.pin);
   }
 
   /** A run has ended, and the next one may start at another node. So a failed write is repeated for some seconds. */

@@ -43,3 +43,15 @@ it('A snapshot survives a move of its store, and an import that is repeated afte
   await to.write(name, entries);
   expect(bytes.equals((await on(imported, 'b').read()) ?? Buffer.of())).toBe(true);
 });
+
+it('The file of an earlier build is kept for a pinned actor when another snapshot of its name arrives', async () => {
+  const [root, name] = [newFolder('snapshots'), 'counter/1'];
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const [files, id] = [new FileCopies(root), digestOf(name)];
+  await files.file(id).write(Buffer.of(1));
+  for (const at of [2, 3]) {
+    await files.setAside(id);
+    await files.put(id, { bytes: Buffer.of(at), at });
+  }
+  expect([await files.of(name).read(), await files.of(name, 'named').read()]).toEqual([Buffer.of(3), Buffer.of(1)]);
+});

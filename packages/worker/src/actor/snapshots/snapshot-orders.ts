@@ -114,6 +114,7 @@ export class SnapshotOrders {
       await this.#end(id);
       const copy = await this.#copies.get(id);
       if (copy === undefined) return [];
+      await this.#copies.setAside?.(id);
       await this.#copies.mark(id, 'given', copy);
       this.#leftAt.set(id, this.#options.clock.now());
       return [pieceOf(id, copy, 0)];
@@ -131,7 +132,7 @@ export class SnapshotOrders {
     const some: string[] = [];
     for (const id of list) {
       const isEnding = this.#live.has(id) && (this.#isDraining || this.#leftAt.get(id) !== undefined);
-      if (!isEnding && list.delete(id) && some.push(id) === page.count) break;
+      if (!isEnding && list.delete(id) && !this.#copies.isPinned?.(id) && some.push(id) === page.count) break;
     }
     if (some.length === 0) await pause(50, this.#options);
     // One that cannot be read stays, and must not hold the others back.
@@ -165,7 +166,10 @@ export class SnapshotOrders {
     const store = async (): Promise<void> => {
       if (this.#live.has(id)) return;
       const own = await this.#copies.get(id);
-      if (own === undefined || own.state === 'given' || own.at < at) await this.#copies.put(id, copy);
+      if (own === undefined || own.state === 'given' || own.at < at) {
+        await this.#copies.setAside?.(id);
+        await this.#copies.put(id, copy);
+      }
       this.#leftAt.set(id, undefined);
     };
     await this.#turns.take(id, store).finally(() => this.#arriving.delete(id));

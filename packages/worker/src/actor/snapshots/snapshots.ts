@@ -24,10 +24,13 @@ export interface Snapshot {
   write(snapshot: Uint8Array | undefined): Promise<void>;
 }
 
+/** Why a snapshot stays on its node: its caller has named the node, or is of an earlier build, which does not say so. */
+export type Pin = 'named' | 'possible';
+
 /** Stores the snapshots of actors. */
 export interface Snapshots {
   /** The snapshot of the actor with this name (`index/shard-7`). */
-  of(name: string): Snapshot;
+  of(name: string, pin?: Pin): Snapshot;
   /** Absent: they do not move between nodes. */
   readonly copies?: Copies;
   close(): Promise<void>;
@@ -47,6 +50,9 @@ export interface Copies {
   /** Those that may have to move before the node ends. */
   ids(): Promise<string[]>;
   mayHaveLeft(id: string): boolean;
+  isPinned?(id: string): boolean;
+  /** It is about to leave or to be replaced. Keeps it for an actor that may be pinned to this node. */
+  setAside?(id: string): Promise<void>;
   get(id: string): Promise<Copy | undefined>;
   put(id: string, copy: Omit<Copy, 'state'>): Promise<void>;
   mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void>;

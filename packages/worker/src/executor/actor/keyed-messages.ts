@@ -177,7 +177,7 @@ export class KeyedMessages {
     if ((deeds.before ??= deed) === deed) return;
     const isSaved = deeds.first !== this.#unsent;
     if (isSaved) this.#output.catchUp();
-    const text = `"${by.job.name}" awaits between ctx.record and ctx.send, where a failure would part them. ${isSaved ? 'Both are' : 'Neither is'} saved. Await first, then record and send.`;
+    const text = `"${by.job.name}" awaits between ctx.record and ctx.send, where a failure would part them. ${isSaved ? 'Both are' : 'Neither is'} saved. Await first, then record and send. If they are separate steps, record an event beside each ctx.send.`;
     this.#actor.blame(new ClusterError('bad_options', text));
   }
 
