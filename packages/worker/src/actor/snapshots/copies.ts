@@ -45,7 +45,9 @@ export class FileCopies implements Snapshots, Copies {
     const file = this.file(id);
     const aside = this.#path(id, 'aside');
     const read = async (): Promise<Uint8Array | undefined> => {
-      if (pin === 'named' && existsSync(aside)) await rename(aside, this.#path(id, 'snapshot'));
+      // After a rollback, an earlier build may have written a newer one.
+      if (pin === 'named' && existsSync(aside) && (await this.get(id))?.state !== 'own')
+        await rename(aside, this.#path(id, 'snapshot'));
       return file.read();
     };
     const write = async (snapshot: Uint8Array | undefined): Promise<void> => {
