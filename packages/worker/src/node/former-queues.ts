@@ -1,5 +1,6 @@
 import { aboutFormerQueue } from '@muster/rexi';
 import type { ActorLogs } from '../actor/journal/actor-logs.ts';
+import { newestOf, withLog } from '../actor/journal/whole-log.ts';
 import type { Log } from '../log/log.ts';
 
 /** A log of this name says that a renamed queue has handed over all its jobs. */
@@ -12,6 +13,8 @@ export class FormerQueues {
   readonly #log: Log;
   readonly #told: Set<string> = new Set();
   readonly #marked: Map<string, boolean> = new Map();
+  /** The queues that the module lacks, each with the position at which its claim was last seen. */
+  #found: Map<string, number | undefined> = new Map();
 
   constructor(logs: ActorLogs, log: Log) {
     this.#logs = logs;
@@ -34,7 +37,27 @@ export class FormerQueues {
     for (const name of all.flatMap((log) => /^([^/]+)\/queue$/.exec(log)?.[1] ?? []))
       if (!kinds.has(name) && !all.includes(markOf(name)) && (await logs.holding(`${name}/queue`)) === 'here')
         names.push(name);
-    this.names = names;
+    this.#found = new Map(names.map((name) => [name, undefined]));
+    if (this.mayChange) await this.review();
+    else this.names = names;
+  }
+
+  /** Whether `review` should be called now and then. */
+  get mayChange(): boolean {
+    return this.#logs.isShared && this.#found.size > 0;
+  }
+
+  /** Leaves out the queues whose claim is being renewed: another service on the same store runs them. @throws if the store fails */
+  async review(): Promise<void> {
+    const [found, store] = [this.#found, await this.#logs.store()];
+    const names: string[] = [];
+    for (const [name, seen] of found) {
+      const claim = await withLog(store, `/owner/${name}`, newestOf);
+      const isReleased = claim === undefined || Buffer.from(claim.value).toString() === 'null';
+      if (seen === undefined ? isReleased : seen === claim?.position) names.push(name);
+      found.set(name, claim?.position);
+    }
+    if (found === this.#found) this.names = names;
   }
 
   /** Warns of each once. `known`: the queues of other nodes. */

@@ -10,6 +10,7 @@ import type {
   QueueQuestion,
   QueueTrouble,
   RunnerSetup,
+  Timer,
   ToRunner,
 } from '@muster/rexi';
 import { checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
@@ -56,6 +57,8 @@ const reportMs = 1_500;
 const quietMs = 5_000;
 /** Other things are more urgent than former queues when a node starts. */
 const searchMs = 2_000;
+/** Longer than a queue of another service is without an owner in a failover. */
+const reviewMs = 15_000;
 const lookMs = 4_000;
 const maxErrorOutput = 2_000;
 /** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
@@ -95,6 +98,7 @@ export class QueueRunner {
   #messages: readonly string[] = [];
   #table: Table = new Map();
   #former: FormerQueues | undefined;
+  #review: Timer | undefined;
   /** The questions of observers that the runner has, by serial. */
   readonly #looks: Map<number, (answer: Seen) => void> = new Map();
   #serial = 0;
@@ -260,11 +264,19 @@ export class QueueRunner {
     this.#around.clock.after(ms, () => {
       if (this.#isLeaving) return;
       former.search(new Set(Array.from(this.#table.values(), ({ actor }) => actor?.kind)), this.#queues).then(
-        // A runner knows whether other nodes have them.
-        () => this.#respawner.current === undefined && former.tell([]),
+        () => this.#searched(former),
         () => this.#searchAfter(soundMs, former),
       );
     });
+  }
+
+  #searched(former: FormerQueues): void {
+    // A runner knows whether other nodes have them.
+    if (this.#respawner.current === undefined) former.tell([]);
+    this.#review?.cancel();
+    if (!former.mayChange) return;
+    const next = (): void => this.#searched(former);
+    this.#review = this.#around.clock.after(reviewMs, () => void (this.#isLeaving || former.review().then(next, next)));
   }
 
   #spawn(): RunnerProcess {

@@ -220,7 +220,7 @@ function queueOf({ entry }: JobView): string {
 
 const needsPostgres =
   "Copies can share a queue only through PostgreSQL: give all of them logs: { kind: 'postgres', url }, or connect them to the same nodes. " +
-  'This copy takes over when the other one has ended.';
+  'This copy takes over when the other one has ended. If that was killed, as an earlier run of this program may have been, it takes up to 5 s.';
 
 function ownedElsewhere(queue: string, todo: string): ClusterError {
   return new ClusterError('unavailable', `Another copy of the service owns the queue "${queue}". ${todo}`);
