@@ -7,7 +7,6 @@ import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
-import { isOfQueue } from '@muster/rexi';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
@@ -17,7 +16,7 @@ import { announceDev } from '../whereabouts.ts';
 import { keptDirectory, neededNodes } from '../../local/kept-directory.ts';
 import type { Inspector } from './inspector.ts';
 import { LocalNodes } from './local-nodes.ts';
-import { loadError, shortPath } from './messages.ts';
+import { jobList, loadError, shortPath } from './messages.ts';
 import { savesOf } from '../../local/sources.ts';
 import { TypeCheck } from './type-check.ts';
 
@@ -112,11 +111,7 @@ async function develop(
       try {
         await within(nodes.load(), { signal: terminal.end });
         if (terminal.end.aborted) return;
-        terminal.out(
-          isFirst
-            ? await started()
-            : `Loaded again: ${nodes.jobs.filter((job) => !isOfQueue(job, new Set(nodes.jobs))).join(', ')}\n`,
-        );
+        terminal.out(isFirst ? await started() : `Loaded again: ${jobList(nodes.jobs)}\n`);
       } catch (error) {
         if (error instanceof ClusterError && error.code === 'bad_options') throw error;
         const what = isFirst ? 'The nodes start when it is mended.' : 'The nodes keep the previous jobs.';
@@ -175,7 +170,7 @@ async function ownSecret(): Promise<string> {
 function welcome(jobs: string, secretFile: string | undefined, nodes: LocalNodes, page: string): string {
   const list = nodes.addresses.map((address) => `'${address}'`).join(', ');
   const from = secretFile === undefined ? '' : `: readFileSync('${secretFile.replaceAll(sep, '/')}', 'utf8')`;
-  return `${many(nodes.addresses.length, 'node')} with the jobs of ${shortPath(jobs)}: ${nodes.jobs.join(', ')}
+  return `${many(nodes.addresses.length, 'node')} with the jobs of ${shortPath(jobs)}: ${jobList(nodes.jobs)}
 Services reach them with:
   connect({ nodes: [${list}], secret${from} })
 Dashboard: ${page}

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { jobError, loadError, warning } from './messages.ts';
+import { jobError, jobList, loadError, warning } from './messages.ts';
 import { errorsIn } from './type-check.ts';
 
 const file = resolve('my jobs.mjs');
@@ -70,4 +70,8 @@ it('Type errors are those of the given files, with their explanations, and those
     '  Because of this.',
     "error TS5083: Cannot read file 'base.json'.",
   ]);
+});
+
+it('The list of jobs leaves out the messages of queues', () => {
+  expect(jobList(['mails.add', 'mails.work-off', 'cart.add', 'send'])).toBe('cart.add, send');
 });

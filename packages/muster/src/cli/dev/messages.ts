@@ -1,4 +1,5 @@
 /** How errors are shown to somebody who writes jobs: with file and line, in a form that editors and terminals can open. */
+import { isOfQueue } from '@muster/rexi';
 import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { printable } from '@muster/base/text';
@@ -53,4 +54,10 @@ export function warning(node: string, message: string, facts: Readonly<Record<st
   const about = actor ?? job;
   const parts = [node, typeof about === 'string' ? `${message} (${about})` : message, why ?? cause ?? line];
   return printable(parts.filter((part) => typeof part === 'string').join(': '));
+}
+
+/** The user's own jobs, without the messages of queues. */
+export function jobList(jobs: readonly string[]): string {
+  const all = new Set(jobs);
+  return jobs.filter((job) => !isOfQueue(job, all)).join(', ');
 }
