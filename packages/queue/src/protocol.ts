@@ -215,6 +215,7 @@ export type Question =
   | EventsQuestion
   /** `failedAt`: only if the job's `endedAt` is still this one. */
   | { readonly op: 'retry'; readonly jobs: readonly (readonly [id: string, failedAt: number])[] }
+  /** Answered with whether nodes have jobs that need no further permission to begin. */
   | { readonly op: 'pause'; readonly isPaused: boolean }
   | { readonly op: 'stats' }
   | ({ readonly op: 'list'; readonly limit: number; readonly newest?: boolean; readonly after?: number } & ListFilter);

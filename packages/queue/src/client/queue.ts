@@ -5,6 +5,7 @@ import {
   checkOptions,
   ClusterError,
   oneOf,
+  pause,
   shown,
   type Rule,
   type Rules,
@@ -143,6 +144,8 @@ const removable = oneOf('waiting', 'delayed', 'completed', 'failed', 'cancelled'
 
 /** So many waits get a poll of their own, which answers one round trip sooner. So does a short one, which must not time out before it has asked. */
 const [maxPolls, shortWaitMs] = [64, 1_000];
+/** By then, a job that a node has claimed has begun, has gone back, or must ask the queue again. */
+const claimedMs = 300;
 
 /** A handle on a queue of background jobs, from `cluster.queue(name)`. Its calls wait for a queue that is away for a moment. */
 export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
@@ -350,7 +353,8 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   /** No job starts until `resume`, also after a restart. Running jobs go on, and new ones are accepted. */
   async pause(): Promise<void> {
-    await this.#ask({ op: 'pause', isPaused: true });
+    const mayBegin = await this.#ask({ op: 'pause', isPaused: true });
+    if (mayBegin === true) await pause(claimedMs, { clock: this.#link.host.clock, holdsProcess: true });
   }
 
   async resume(): Promise<void> {

@@ -31,6 +31,8 @@ const restMs = 1_000;
 const catchUpMs = 2_000;
 /** Milliseconds. The lease of a temporary queue must also outlast its jobs. One that is refused for `rival` is not that of an earlier life. */
 const leases = { renew: 1_000, durable: 3_000, temporary: 10_000, rival: 15_000, release: 500 };
+const mayRepeat =
+  " (The queue's log is temporary, so another copy of the service may now run its unfinished jobs too. To prevent that, give all copies logs: { kind: 'postgres', url }.)";
 
 /**
  * Turns the rows of the inbox into jobs. A row is deleted only when the log has its job. Until that is done, the log also has its id, so a
@@ -118,7 +120,7 @@ export class InboxReader {
       } catch (error) {
         if (this.#isOver) break;
         this.trouble = (error as Error).message;
-        warn(`Jobs wait in its inbox, which cannot be read: ${this.trouble}`);
+        warn(`Jobs wait in its inbox, which cannot be read: ${this.trouble}${this.#kept.size > 0 ? mayRepeat : ''}`);
       }
       await pause(ms, { clock, signal });
     }

@@ -63,7 +63,7 @@ function timesOf(cron: string, timezone: string): Schedule['next'] {
 /** Rewrites what croner refuses and cron-parser accepts, which BullMQ and pg-boss use. */
 function standardOf(cron: string, name: string): string {
   const fields = (aliases.get(cron.trim()) ?? cron).trim().split(/\s+/);
-  if (fields.length > 6 || /^(@|$)|:/.test(fields[0] ?? '')) return cron;
+  if (fields.length > 6 || /^(@|$)|:/.test(fields.join(' '))) return cron;
   while (fields.length < 5) fields.unshift('*');
   const standard = ranges.slice(-fields.length).map((range, at) => {
     const hash = Buffer.from(`${at}${name}`).reduce((sum, byte) => (sum * 48_271 + byte) % 2_147_483_647, 0);

@@ -41,6 +41,16 @@ describe('A job that a node has claimed and not begun', () => {
     expect(await runner.say({ waiting, ready })).toMatchObject({ begin: [], kill: ready });
   });
 
+  it('delays the end of pause() while it may begin without asking', async () => {
+    const bench = new Bench();
+    await bench.add('a', 1);
+    await bench.runner().say({ waiting: [] });
+    const pausedAt = bench.queue.pause().then(() => bench.clock.now());
+    await bench.clock.settle();
+    await bench.clock.pass(1_000);
+    expect(await pausedAt).toBeGreaterThan(200);
+  });
+
   it.each<[string, (bench: Bench) => Promise<unknown>]>([
     ['a pause', (bench) => bench.queue.pause()],
     ['a higher priority', (bench) => bench.add('a', 3, { priority: 200 })],

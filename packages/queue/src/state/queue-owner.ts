@@ -172,7 +172,8 @@ export class QueueOwner {
           return finishedOf(core.table, question.ids, now.wall);
         case 'pause':
           core.advance(now.wall); // Schedules treat the times up to now as before.
-          return core.record(['pause', question.isPaused]);
+          core.record(['pause', question.isPaused]);
+          return core.table.running > core.table.gated.size;
         case 'stats':
           return this.stats(now);
         case 'list':

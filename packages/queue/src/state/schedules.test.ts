@@ -163,6 +163,12 @@ describe('A schedule', () => {
     expect(owner.stats().schedules).toMatchObject([{ job: 'b' }, { job: 'a' }]);
   });
 
+  it('takes a single date whose time follows a space', async () => {
+    const { queue } = new Bench();
+    await queue.schedule('once', { job: 'a', cron: '2027-02-01 10:00:00' });
+    expect((await queue.stats()).schedules).toMatchObject([{ nextAt: Date.parse('2027-02-01T10:00Z') }]);
+  });
+
   it('stays due while the queue is full', async () => {
     const bench = new Bench({ ...declared({ every: hour }), maxJobs: 1 });
     await bench.add('b', 'in the way');

@@ -4,10 +4,10 @@
  */
 export const shownBy = {
   'the queue leaves no time for a kill': 5,
-  'the queue counts leases by the time of day': 12,
-  'the queue waits for a silent runner for ever': 34,
+  'the queue counts leases by the time of day': 14,
+  'the queue waits for a silent runner for ever': 36,
   'the queue takes back jobs that are on their way': 8,
-  'the queue takes the end of an earlier attempt': 3,
+  'the queue takes the end of an earlier attempt': 6,
   'the queue does not recognise a repeated add': 2,
   'answers do not wait for the log': 1,
   'a replaced life can write': 2,
@@ -15,7 +15,7 @@ export const shownBy = {
   'a new life does not wait for old leases': 2,
   'a new life forgets how far its schedules were': 3,
   'the runner counts its lease from the answer': 8,
-  'the runner reports an end before the death': 1,
+  'the runner reports an end before the death': 4,
   'the runner waits for a kill for ever': 9,
 } as const;
 
