@@ -130,6 +130,12 @@ describe('An attempt on a node with one executor', () => {
     },
   );
 
+  it('only warns of a child process that is idle', async () => {
+    const engine = new Engine(cluster, { run: 'idle' }).register('goesOn', { args: { kind: 'idle' } });
+    expect((await engine.execute().done).status).toBe('completed');
+    expect(await engine.log({ level: 'warn' })).toHaveLength(1);
+  });
+
   it.each(['asks', 'awaitsInput'])('fails if it asks a question that nobody can answer: %s', async (job) => {
     const engine = new Engine(cluster, { run: job }).register(job, { timeout: 60_000 });
     await engine.execute().done;

@@ -19,3 +19,20 @@ it('A stage that outlasts a drain gives its rows back untried, and its caller he
   await expect(holding).rejects.toMatchObject({ code: 'maintenance' });
   expect((await batches.claim(['text'], 1, { task: 'hold' }))?.attempt(0)).toBe(1);
 });
+
+it('A service that closes gives back the rows of its running stage untried, but not those of a crashed one', async () => {
+  const lab = new Lab({ spares: 0 });
+  onTestFinished(() => lab.close());
+  const { address } = await lab.node('a', { jobs });
+  const [stays, leaves] = await Promise.all([lab.cluster([address]), lab.cluster([address])]);
+  const storage = { kind: 'file', directory: join(lab.dir, 'cells') };
+  await using batches = await BatchClient.open({ catalog: stays.actor('catalog', 'e2e', { node: 'a' }), storage });
+  await batches.put({ text: ['one'] });
+  const args = { storage: { ...storage, node: 'a' } };
+  await expect(leaves.call('crash', args)).rejects.toMatchObject({ code: 'executor_lost' });
+  const holding = leaves.call('hold', args, { onProgress: () => void leaves.shutdown({ timeout: 0 }) });
+  await expect(holding).rejects.toMatchObject({ code: 'closed' });
+  const { tasks } = (await batches.status()).partitions['main'] ?? {};
+  expect(tasks).toMatchObject({ hold: { claimed: 0 }, crash: { claimed: 1 } });
+  expect((await batches.claim(['text'], 1, { task: 'hold' }))?.attempt(0)).toBe(1);
+});

@@ -131,7 +131,8 @@ export class CatalogLink {
   #isHalted = false;
   #queue: Queued[] = [];
   /** Calls of other processes have other numbers. */
-  #lastKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
+  readonly #firstKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
+  #lastKey: number = this.#firstKey;
   /** Calls of the next message. Fewer after one that was too large, until the queue is empty. */
   #most = mostOps;
   /** The calls of the message that is on its way. */
@@ -247,11 +248,22 @@ export class CatalogLink {
     };
     const forgets = signals.map((one) => one && onAbort(one, stop));
     try {
-      return await this.#catalog.call('wait', { op, ms }, { signal: over.signal, timeout: Infinity });
+      return await this.#catalog.call(
+        'wait',
+        { op, ms },
+        { signal: over.signal, timeout: Infinity, ...this.#atClose([op]) },
+      );
     } finally {
       timer?.cancel();
       for (const forget of forgets) forget?.();
     }
+  }
+
+  /** A service that closes kills its jobs. With this option of a job's call, it first gives back the rows that this link has claimed. */
+  #atClose(ops: readonly Op[]): object | undefined {
+    if (this.drained === undefined || !ops.some(({ op }) => op === 'claim' || op === 'take')) return undefined;
+    const stop: Op = { op: 'stop', since: this.#firstKey, waiter: this.#lastKey };
+    return { [Symbol.for('muster.atClose')]: { id: this.#firstKey, job: 'ask', args: [stop] } };
   }
 
   #repeated<O extends Op, T>(
@@ -294,7 +306,7 @@ export class CatalogLink {
       .call(
         'ask',
         sent.map(({ op }) => op),
-        { timeout: Infinity },
+        { timeout: Infinity, ...this.#atClose(ops) },
       )
       .then(
         (answers) => sent.forEach(({ resolve }, at) => resolve((answers as OpOutcome[])[at] as OpOutcome)),

@@ -49,8 +49,8 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
   /** Calls at the same time. Default: 1. */
   readonly concurrency?: number | undefined;
   /**
-   * Milliseconds before a row's second attempt; twice as many before each further one, up to a minute. Other rows go on meanwhile,
-   * unless a whole claim has failed. Default: 1,000.
+   * Milliseconds before a row's second attempt; twice as many before each further one, up to a minute. The wait takes the place of a call,
+   * so later claims pass the row only with more `concurrency`. Default: 1,000.
    */
   readonly backoff?: number | undefined;
   /** Hears of each failure. If it throws, the stage ends with that error. Default: the first failure is a warning of the process. */

@@ -47,11 +47,11 @@ it('A stage that restarts during an outage keeps the order', async () => {
   expect(calls).toEqual([0, 0, 1]);
 });
 
-it('A bad row holds up no other row of its stage, and is set aside with a warning', async () => {
+it('No later claim passes a bad row during its backoff, and it is set aside with a warning', async () => {
   const { clock, batches, said } = await lab(12);
   const stage = batches.stage('t', { ...quiet, size: 4 }, (_, { rows }) => void (rows.includes(1) && JSON.parse('{')));
   await clock.pass(500);
-  expect((await batches.status()).partitions['main']?.tasks['t']).toMatchObject({ done: 11, setAside: [] });
+  expect((await batches.status()).partitions['main']?.tasks['t']).toMatchObject({ done: 3, setAside: [] });
   await clock.pass(15_000);
   expect([(await stage).failed, said()]).toEqual([5, [expect.stringMatching(/"t" has set aside .* Row 1 /)]]);
 });

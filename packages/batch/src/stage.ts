@@ -53,7 +53,6 @@ interface Progress {
   readonly ended: Set<number>;
   /** Rows that have failed stay in the claim during their backoff, so that no other process tries them sooner. */
   readonly backoffs: Promise<void>[];
-  failed: number;
 }
 
 /** The function has failed on some rows, or its cells were refused. */
@@ -69,10 +68,6 @@ export class Stage {
   /** Its reason is the first error that is no failure of rows. */
   readonly #over: AbortController = new AbortController();
   readonly #turn: () => Promise<void> | undefined;
-  /** The claims that have only backoffs left. */
-  readonly #resting: Set<Promise<unknown>> = new Set();
-  /** A claim with new rows has failed as a whole, maybe before a restart, and nothing has succeeded since. */
-  #isOutage = true;
 
   constructor(parts: StageParts) {
     this.#turn = turns(parts.clock);
@@ -90,10 +85,10 @@ export class Stage {
     try {
       for (;;) {
         await slots.take(over.signal);
-        const isLast = running.size + this.#resting.size === 0;
+        const isLast = running.size === 0;
         const claim = await this.#parts.claim(over.signal);
         if (claim === undefined) {
-          await Promise.all([...running, ...this.#resting]);
+          await Promise.all(running);
           // Otherwise `onError` may have given rows back meanwhile.
           if (isLast || this.#counts.failed === 0) break;
           slots.give();
@@ -109,7 +104,6 @@ export class Stage {
       over.abort(error);
     }
     await Promise.all(running);
-    await Promise.all(this.#resting);
     for (const forget of forgets) forget?.();
     over.signal.throwIfAborted();
     return this.#counts;
@@ -118,7 +112,7 @@ export class Stage {
   /** Never rejects. */
   async #finish(claim: Claim, before: Promise<unknown> | undefined): Promise<void> {
     const renewal = renew(claim, this.#parts);
-    const progress: Progress = { ended: new Set(), backoffs: [], failed: 0 };
+    const progress: Progress = { ended: new Set(), backoffs: [] };
     try {
       await before;
       const begun = beginRetry(claim, this.#parts.lease);
@@ -134,13 +128,9 @@ export class Stage {
       await Promise.all(progress.backoffs);
       await claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
     }
-    this.#isOutage =
-      progress.failed === claim.count && (this.#isOutage || [...claim].some((row) => claim.attempt(row) === 1));
-    if (progress.backoffs.length === 0) return renewal.end();
-    const resting = Promise.all(progress.backoffs).finally(() => (this.#resting.delete(resting), renewal.end()));
-    this.#resting.add(resting);
-    // A bad row must not hold up the others. In an outage they would only lose attempts, and their order.
-    if (this.#isOutage) await resting;
+    // The claim keeps its slot, so that later rows do not pass those that have failed.
+    await Promise.all(progress.backoffs);
+    renewal.end();
   }
 
   #pause(failures: number): Promise<void> {
@@ -177,7 +167,6 @@ export class Stage {
   async #blame(claim: Claim, row: number, { message, cause }: RowsFailed, progress: Progress): Promise<void> {
     const nack = (): Promise<void> => claim.nack(message, [row]);
     const stop = (error: unknown): void => void (hasCode(error, 'expired') || this.#over.abort(error));
-    progress.failed += 1;
     if (this.#parts.backoff === 0 || isLastAttempt(claim, row)) await nack();
     else progress.backoffs.push(this.#pause(claim.attempt(row)).then(nack).catch(stop));
     await this.#failed(cause, claim, [row]);

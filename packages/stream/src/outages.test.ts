@@ -32,7 +32,7 @@ it.each([
   ['loop', undefined, '1@0 1@1 1@3 1@7 2@7'],
   ['dispatch', undefined, '1@0 1@1 1@3 1@7 2@7'],
   ['retry', 1, '1@0 1@1 1@3 1@7 2@7'],
-  ['retry', undefined, '1@0 2@0 1@1 2@1 1@3 2@3 1@7 2@7'],
+  ['retry', undefined, '1@0 1@1 2@1 1@3 2@3 1@7 2@7'],
 ] as const)('A %s with the window %s waits for a service that is away', async (way, window, expected) => {
   const lab = new Lab();
   await lab.fill(2);
@@ -44,6 +44,20 @@ it.each([
   };
   await lab.within(8_000, ways[way](await lab.consumer({ backoff: undefined, window }), work, lab));
   expect(calls.join(' ')).toBe(expected);
+});
+
+it.each([2, undefined])('The backoff of a retry changes no order with the window %s', async (window) => {
+  const orderWith = async (backoff: number | undefined): Promise<number[]> => {
+    const [lab, calls] = [new Lab(), [] as number[]];
+    await lab.fill(12);
+    const work: Work = async (event) => {
+      calls.push(await event.get());
+      if (calls.at(-1) === 1 && event.attempt < 3) throw new Error('refused');
+    };
+    await lab.within(4_000, ways.retry(await lab.consumer({ backoff, window }), work));
+    return calls;
+  };
+  expect(await orderWith(undefined)).toEqual(await orderWith(0));
 });
 
 it.each(['retry', 'dispatch'] as const)('A %s counts no attempt while its job is being deployed', async (way) => {

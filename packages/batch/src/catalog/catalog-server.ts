@@ -215,7 +215,7 @@ export class CatalogServer {
   #run(op: Op, record: Record): OpOutcome {
     const { catalog, now } = this.#options;
     const at = now();
-    if (op.op === 'stop') this.#stops.get(op.waiter)?.();
+    if (op.op === 'stop') this.#stop(op, record);
     if (!isChange(op)) return catalog.ask(op, at);
     const run = (call: Change): OpOutcome => this.#checked(op, record({ at, ops: [call] })[0] as OpOutcome);
     switch (op.op) {
@@ -242,6 +242,15 @@ export class CatalogServer {
       default:
         return run(op);
     }
+  }
+
+  #stop({ since, waiter }: Extract<Op, { op: 'stop' }>, record: Record): void {
+    if (since === undefined) return this.#stops.get(waiter)?.();
+    const { catalog, now } = this.#options;
+    const isMeant = (key: unknown): boolean => typeof key === 'number' && key >= since && key <= waiter;
+    for (const [key, stop] of this.#stops) if (isMeant(key)) stop();
+    const held = [...catalog.claims].filter(([, { key }]) => isMeant(key));
+    if (held.length > 0) record({ at: now(), ops: held.map(([claim]) => ({ op: 'nack', claim, isUntried: true })) });
   }
 
   /** Whether what `#run` decides for this call depends on the effect of earlier ones. */

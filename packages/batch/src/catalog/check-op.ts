@@ -154,7 +154,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   peek: { partition: text, task: text, count: positive },
   blocks: { from: whole, count: positive },
   unused: { blocks: isRuns },
-  stop: { waiter: whole },
+  stop: { since: maybe(whole), waiter: whole },
   units: {},
   marked: {},
   status: { from: maybe(whole), key: maybe(whole) },

@@ -317,7 +317,12 @@ export type Question =
   /** Blocks with cells, from a number on. */
   | { readonly op: 'blocks'; readonly from: number; readonly count: number }
   /** The call that waits under this number gets its answer now. */
-  | { readonly op: 'stop'; readonly waiter: number }
+  | {
+      readonly op: 'stop';
+      /** Stops all calls from this number up to `waiter`, and gives their claims back untried. */
+      readonly since?: number | undefined;
+      readonly waiter: number;
+    }
   /** Where blocks are. */
   | { readonly op: 'units' }
   /** The mark of the storage. */

@@ -65,6 +65,7 @@ export interface ClusterParts {
   readonly actors: ClusterActors;
   readonly wakeUps: WakeUps;
   readonly queues: Queues;
+  readonly children: Children;
 }
 
 /** What the parts need of their cluster. */
@@ -129,5 +130,5 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
     unpack: (bytes) => coordinator.codec.unpack(bytes),
   });
   observeCluster(coordinator);
-  return { coordinator, operations, actors, wakeUps, queues };
+  return { coordinator, operations, actors, wakeUps, queues, children };
 }

@@ -92,6 +92,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   readonly #operations: Operations;
   readonly #actors: ClusterActors;
   readonly #wakeUps: WakeUps;
+  readonly #children: ClusterParts['children'];
   readonly #queues: Queues;
   #closing: Promise<void> | undefined;
   #shutdown: Promise<boolean> | undefined;
@@ -106,6 +107,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     this.#operations = parts.operations;
     this.#actors = parts.actors;
     this.#wakeUps = parts.wakeUps;
+    this.#children = parts.children;
     this.#queues = parts.queues;
     this.jobs = verbsOf(this) as ClusterJobs<Jobs>;
   }
@@ -473,14 +475,15 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
 
   /**
    * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end,
-   * and running background jobs of `Cluster.local` get 5 s. May be called twice.
+   * and running background jobs of `Cluster.local` get 5 s. The rows that its jobs have claimed go back untried, within 5 s. May be called twice.
    */
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     this.#coordinator.willClose();
     const [coordinator, reminders] = [this.#coordinator, this.#wakeUps.stop()];
-    const later = async (): Promise<void> => reminders?.then(() => coordinator.close());
-    return (this.#closing = reminders === undefined ? coordinator.close() : coordinator.keepAlive(later));
+    const first = reminders === undefined ? this.#children.close() : reminders.then(() => this.#children.close());
+    const later = async (): Promise<void> => first?.then(() => coordinator.close());
+    return (this.#closing = first === undefined ? coordinator.close() : coordinator.keepAlive(later));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -42,6 +42,11 @@ const cycleCheckMs = 250;
 /** Bytes of an `answer` beside its head and body, at most. */
 const answerBytes = 32;
 
+/** How long a coordinator that closes waits for the answers to last messages, in ms. */
+const lastMessagesMs = 5_000;
+/** Last messages that are kept for one job, the newest ones. */
+const maxLastMessages = 64;
+
 const nothing = new Uint8Array(0);
 
 /**
@@ -55,6 +60,9 @@ export class Children {
   readonly #gathered: ValueCodec;
   readonly #marking: ValueCodec;
   readonly #parents: Parents;
+  /** The `atClose` messages of running jobs, by their ids. */
+  readonly #lastMessages: Map<Parent, Map<number, () => Promise<unknown>>> = new Map();
+  #isClosing = false;
   #waits = 0;
 
   constructor(options: ChildrenOptions) {
@@ -75,11 +83,37 @@ export class Children {
     if (!this.#parents.listens(node, counter)) return;
     const parent = this.#parents.of(node, counter);
     const ask = sent.do === 'begin-pieces' ? checked(this.#gathered.unpack(parent.pieces.take(sent.request))) : sent;
+    if (ask.do === 'begin' && ask.atClose !== undefined) this.#keepLastMessage(parent, ask);
+    // Nothing may follow a job's last message. The job waits for its kill.
+    if (this.#isClosing && this.#lastMessages.has(parent)) return;
     if (ask.do === 'piece') parent.pieces.add(ask.request, this.#single.unpack(body), this.#gathered.limits.bytes);
     void this.#answer(parent, ask, body).then((reply) => {
       if (this.#parents.listens(node, counter))
         node.session.send({ type: 'answer', counter, id, ...this.#packed(parent, ask.request, reply) });
     });
+  }
+
+  /** Sends the messages that running jobs have left for this moment. Never rejects. Undefined: there are none. */
+  close(): Promise<unknown> | undefined {
+    this.#isClosing = true;
+    const sent = [...this.#lastMessages.values()].flatMap((own) => [...own.values()].map((send) => send()));
+    if (sent.length === 0) return undefined;
+    return within(Promise.allSettled(sent), { ms: lastMessagesMs, clock: this.#options.clock });
+  }
+
+  #keepLastMessage(parent: Parent, { atClose, ...begin }: ChildBegin): void {
+    if (!isObject(atClose)) return;
+    let own = this.#lastMessages.get(parent);
+    if (own === undefined) {
+      this.#lastMessages.set(parent, (own = new Map()));
+      void parent.node.session.casts.whenOver(parent.counter).then(() => this.#lastMessages.delete(parent));
+    }
+    const last = { ...begin, job: atClose.job, options: {} };
+    own.delete(atClose.id);
+    own.set(atClose.id, async () =>
+      new ChildRequest(last, this.#single).begin(last, this.#single.pack(atClose.args), this.#run.bind(this, parent)),
+    );
+    if (own.size > maxLastMessages) own.delete(own.keys().next().value as number);
   }
 
   async #answer(parent: Parent, ask: ChildAsk, body: Uint8Array): Promise<ChildReply> {

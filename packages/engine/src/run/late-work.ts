@@ -14,7 +14,7 @@ type OpenWork = () => Promise<string>;
 export const lateMs = 3_000;
 
 /** Open work that is surely not idle, unlike a timer, a server or a write that may need no answer. */
-const active = /Req|ProcessWrap|in flight|document/;
+const active = /Req|busy child|in flight|document/;
 
 /** Waits for work that was not awaited, and resolves with what is left idle. @throws EngineError `failed` if it still goes on */
 export async function awaitLateWork(open: OpenWork, ms: number): Promise<string> {

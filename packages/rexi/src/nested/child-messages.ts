@@ -65,6 +65,8 @@ export interface ChildBegin {
   readonly holds?: HeldActor | undefined;
   /** The texts of the owned and borrowed objects in the arguments. Absent: they have none, or an older build. */
   readonly carries?: readonly string[] | undefined;
+  /** A message that the actor gets if the coordinator closes while the job runs. It replaces the job's earlier one with this `id`. */
+  readonly atClose?: { readonly id: number; readonly job: string; readonly args: unknown } | undefined;
 }
 
 export type ChildAsk =

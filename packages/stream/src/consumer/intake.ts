@@ -38,6 +38,8 @@ export interface IntakeOptions<T> {
 
 /** Milliseconds for which a careful consumer keeps a user waiting who asks for a further event. */
 const carefulPatience = 5_000;
+/** A retried event that is overdue by so many milliseconds has gone to another member. */
+const placeMs = 600_000;
 
 /** A user who waits for nothing else would starve timers and sockets. They get a turn after so many events, if so many ms have passed. */
 const turn = { events: 16, ms: 20 };
@@ -78,6 +80,10 @@ export class Intake<T> {
   #tick: Timer | undefined;
   /** While it runs, the user gets no event. */
   #rest: Timer | undefined;
+  /** When the backoff of each event ends that went back at once to keep its place, by its id. */
+  readonly #due: Map<string, number> = new Map();
+  /** Events whose backoff has passed in this consumer. */
+  readonly waited: WeakSet<StreamEvent<T>> = new WeakSet();
   #taken = 0;
   /** When the rest of the process has last got a turn. Undefined while it gets one. */
   #turned: number | undefined = 0;
@@ -104,6 +110,7 @@ export class Intake<T> {
   next(): StreamEvent<T> | undefined {
     const event = this.#ready[this.#at];
     if (event === undefined || this.#stop || this.#rest || this.#turned === undefined) return undefined;
+    if (this.#due.size > 0 && this.#restsBefore(event)) return undefined;
     if (!this.#suspects.admits(event, this.#handed)) return undefined;
     if ((this.#taken += 1) % turn.events === 0) this.#giveTurn(this.#turned);
     this.#at += 1;
@@ -203,6 +210,30 @@ export class Intake<T> {
       this.#rest = undefined;
       this.#wake();
     });
+  }
+
+  /**
+   * Lets a retried event wait here when it has come again, so that its backoff changes no order. Returns false where there is no order
+   * to keep: under `dispatch`, and if another member has tried it, who could get it again too soon.
+   */
+  keepPlace(event: StreamEvent<T>, ms: number): boolean {
+    if (ms <= 0 || this.dispatches > 0 || (event.cameWith > 1 && !this.waited.has(event))) return false;
+    const now = this.#options.clock.now();
+    for (const [id, due] of this.#due) {
+      if (due > now - placeMs) break;
+      this.#due.delete(id);
+    }
+    this.#due.set(event.id, now + ms);
+    return true;
+  }
+
+  #restsBefore(event: StreamEvent<T>): boolean {
+    const due = this.#due.get(event.id);
+    if (due === undefined) return false;
+    this.#due.delete(event.id);
+    this.waited.add(event);
+    this.rest(Math.ceil(due - this.#options.clock.now()));
+    return this.#rest !== undefined;
   }
 
   /** Offers a settled event again after `ms`, since its event system has forgotten it. */

@@ -85,8 +85,8 @@ export interface StreamConsumerOptions {
   /** How often an event is tried before it goes to the dead letters. Default 5. */
   readonly attempts?: number | undefined;
   /**
-   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. Later events wait too after a
-   * loop was left, with a `window` of 1, and where events are only broadcast. Default 1,000.
+   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. The events behind it wait
+   * too, except under `dispatch`. Default 1,000.
    */
   readonly backoff?: number | undefined;
   /**
@@ -550,6 +550,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (owed) this.#owe(event, owed.error);
     await pause(delayAfter(event.attempt - 1, backoff), { clock: this.#clock, signal, holdsProcess: true });
     this.#owed.delete(event);
+    this.#intake.waited.add(event);
     return !signal.aborted;
   }
 
@@ -628,7 +629,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const delay = after ?? delayAfter(event.cameWith, this.#options.backoff);
     const staysFirst = after === undefined && (this.#isBroadcast || this.window === 1);
     if (staysFirst) this.#intake.rest(delay);
-    const ms = delay > 0 && !staysFirst ? delay : 0;
+    const waitsHere = staysFirst || (after === undefined && this.#intake.keepPlace(event, delay));
+    const ms = delay > 0 && !waitsHere ? delay : 0;
     const stored = this.#decisions.tell(() =>
       counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms),
     );

@@ -96,6 +96,7 @@ export class ChildCall {
       // The answer of a quorum may have one reference twice.
       ...(this.#port.readsSole === true && 'result' in said && this.#target.verb !== 'quorum' && { sole: true }),
       holds: this.#port.holds,
+      ...(atClose in options && { atClose: options[atClose] as ChildBegin['atClose'] }),
     };
     const body = handOver(() => withConversion(true, () => this.#port.argsCodec.pack(args, 'args')));
     this.#endWith(signal, this.#port.ending());
@@ -248,6 +249,8 @@ export class ChildCall {
   }
 }
 
+/** An option for the client of a catalog, which may be of another build. */
+const atClose = Symbol.for('muster.atClose');
 const empty = new Uint8Array(0);
 const nothing = (): void => undefined;
 const verbsOfOneJob: ReadonlySet<string> = new Set(['call', 'hedged', 'stream', 'actor.call', 'actor.stream']);

@@ -182,7 +182,10 @@ export class NodeTree {
   }
 
   async leaveQueues(ms: number = 0): Promise<void> {
-    if (ms > 0) await this.#runner.finish(ms, 1);
+    if (ms > 0) {
+      this.agent.jobs.termination.forewarn(ms, 'queued');
+      await this.#runner.finish(ms, 1);
+    }
     this.agent.jobs.termination.isLenient = this.#options.savesAtClose === true;
     await this.#runner.close();
   }

@@ -223,6 +223,7 @@ export class LeftoverCheck {
   watchWork(allowsPools: boolean): (ownThreads?: number) => Promise<string> {
     const [before, holder] = [this.#open(), this.#holder()];
     const began = this.#options.clock.now();
+    const hasChildWorked = this.#programs.watchUse();
     const left = (ownThreads: number, since: number, received: number): string => {
       const open = new Map(this.#open()).set('Worker', this.#workers.size - ownThreads);
       if (ownThreads > 0) open.delete('MessagePort');
@@ -247,7 +248,8 @@ export class LeftoverCheck {
         if (left(ownThreads, since, received) === '') return '';
         await pause(wait);
       }
-      return left(ownThreads, since, received);
+      const open = left(ownThreads, since, received);
+      return open.includes('ProcessWrap') && hasChildWorked() ? `${open}, a busy child process` : open;
     };
   }
 

@@ -1,17 +1,21 @@
 import type { ChildProcess } from 'node:child_process';
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
+import { existsSync, readFileSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
 import { orUndefined } from '@muster/base';
 import { isObject } from '@muster/rexi';
 import { markerName } from '../../reaper/markers.ts';
 import type { ProcessView } from '../../reaper/processes.ts';
-import { processes } from '../../reaper/processes.ts';
+import { processes, statOf } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 
 /** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
 const starterName = 'MUSTER_STARTED_BY';
+
+/** Seconds of processor time that the timers of an idle server may take while a job's work is watched. */
+const idleCpu = 0.05;
 
 /** The method of Node that starts a child. Its types do not contain it. */
 type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?: boolean }): unknown };
@@ -64,6 +68,21 @@ export class Programs {
   /** Whether children are running, and all of them may stay. */
   get areAllKept(): boolean {
     return this.#children.size > 0 && [...this.#children.values()].every(mayStay);
+  }
+
+  /** Returns a function that says whether programs of jobs have computed, read or written since its last call. Without /proc it says yes. */
+  watchUse(): () => boolean {
+    let last = { io: '', cpu: 0 };
+    const hasWorked = (): boolean => {
+      const own = [...this.#children.keys()].filter((pid) => !this.isKept(pid));
+      const pids = own.flatMap((pid) => [pid, ...processes.view().descendantsOf(pid)]);
+      const io = pids.map((pid) => pid + readFileSync(`/proc/${pid}/io`, 'latin1')).join();
+      const cpu = pids.reduce((sum, pid) => sum + (statOf(pid)?.cpuSeconds ?? 0), 0);
+      if (pids.length > 0 && io === last.io && cpu - last.cpu < idleCpu) return false;
+      last = { io, cpu };
+      return true;
+    };
+    return () => !existsSync('/proc/self/io') || (orUndefined(hasWorked) ?? true);
   }
 
   isKept(pid: number): boolean {
