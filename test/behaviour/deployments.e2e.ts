@@ -10,7 +10,7 @@ import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/deployments.mjs', import.meta.url));
-const keys = [...'abcdefgh', 'large'];
+const keys = [...'abcdefgh'.split(''), 'large'];
 let lab: Lab;
 beforeEach(() => void (lab = new Lab({ spares: 0, timeouts: 'real' })));
 afterEach(() => lab.close());
@@ -140,11 +140,13 @@ it('A drain waits for a result by key, and the node takes its share of the waiti
   await again(a, '--executors', '1');
   await Promise.all(free.slice(2));
   writeFileSync(args.file, '');
-  expect(await Promise.all([...free, named])).toEqual([...'bbaaab']);
+  expect(await Promise.all([...free, named])).toEqual('bbaaab'.split(''));
 }, 120_000);
 
 it('Simultaneous messages to more actors than executors wait for their turn', async () => {
   const node = await lab.node('a', { jobs, args: ['--executors', '1'] });
   const cluster = await lab.cluster([node.address]);
-  expect(await Promise.all([...'abcd'].map((key) => cluster.actor('loner', key).call('add', 1)))).toEqual([1, 1, 1, 1]);
+  expect(await Promise.all('abcd'.split('').map((key) => cluster.actor('loner', key).call('add', 1)))).toEqual([
+    1, 1, 1, 1,
+  ]);
 }, 120_000);

@@ -43,7 +43,10 @@ export class Scheduler {
   set(name: string, spec: ScheduleSpec | undefined, now: number): string | undefined {
     const core = this.#core;
     if (core.settings.schedules.has(name)) return `The jobs module declares the schedule "${name}"; change it there.`;
-    if (spec === undefined) return void this.#remove(name);
+    if (spec === undefined) {
+      this.#remove(name);
+      return undefined;
+    }
     if (!this.all.has(name) && core.table.specs.size >= maxSpecs)
       return `The queue has ${maxSpecs} schedules; remove some, or use a further queue.`;
     if (spec.job.args.length > maxArgsBytes)
@@ -51,7 +54,8 @@ export class Scheduler {
     try {
       const schedule = scheduleOf(name, spec);
       core.record(['spec', name, spec]);
-      return void this.#begin(name, { ...schedule, ...core.table.specs.get(name) }, now);
+      this.#begin(name, { ...schedule, ...core.table.specs.get(name) }, now);
+      return undefined;
     } catch (error) {
       if (error instanceof ClusterError) return error.text;
       throw error;

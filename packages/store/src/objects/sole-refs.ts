@@ -20,7 +20,7 @@ const made = new WeakSet<object>();
 export function passingSole(refs: RefHook): RefHook {
   return {
     ...refs,
-    encode: (value) => (made.has(value as object) ? soleMark + (value as ObjectRef).key : refs.encode(value)),
+    encode: (value) => (made.has(value) ? soleMark + (value as ObjectRef).key : refs.encode(value)),
   };
 }
 
