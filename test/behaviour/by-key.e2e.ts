@@ -15,7 +15,7 @@ type Ref = ObjectRef<Buffer>;
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 const jobs = fileURLToPath(new URL('../fixtures/jobs/by-key.mjs', import.meta.url));
-const lab = new Lab({ spares: 0, timeouts: 'real' });
+const lab = new Lab({ spares: 0 });
 let cluster: Cluster;
 beforeAll(async () => void (cluster = await lab.cluster([(await lab.node('a', { jobs })).address])));
 afterAll(() => lab.close());
