@@ -128,7 +128,8 @@ export class SnapshotMoves {
   }
 
   async #carryAll(from: ActorHost): Promise<void> {
-    const staying = (): ActorHost[] => this.#others(from).filter(({ state }) => state === 'up' || state === 'resting');
+    // On a busy machine a healthy node is suspect for moments, which must not end the move.
+    const staying = (): ActorHost[] => this.#others(from).filter(({ state }) => state !== 'draining');
     const mayCome = (): boolean =>
       from.state === 'draining' && this.#options.nodes().some(({ state }) => !reachable.has(state));
     for (let ms = 0; ms < returnMs && staying().length === 0 && mayCome(); ms += 100) await pause(100, this.#options);
