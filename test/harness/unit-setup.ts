@@ -57,3 +57,6 @@ afterAll(() => {
   asyncHooks.createHook = createHook;
   syncBuiltinESMExports();
 });
+
+// A dial that a test abandons may still load its code. If the file ended first, that module would stay broken for the next files.
+afterAll(async () => (await import('@muster/rexi')).loadDialling());
