@@ -29,6 +29,7 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
   ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],
   ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],
   ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
+  ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
   ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
   ['actor-said', ['warn', 'an actor reported a problem']],
   ['queue-said', ['warn', 'a queue reported a problem']],

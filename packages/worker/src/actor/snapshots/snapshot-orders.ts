@@ -19,7 +19,7 @@ const patienceMs = 5_000;
 /** The node's side of moving snapshots. One is marked as given before it leaves, so at most one node starts its actor from it. */
 export class SnapshotOrders {
   readonly #copies: Copies;
-  readonly #options: Pick<ActorsOptions, 'clock' | 'sessions'>;
+  readonly #options: Pick<ActorsOptions, 'clock' | 'sessions' | 'note'>;
   readonly #turns: Turns = new Turns();
   /** Ends each actor that runs here, by its id. */
   readonly #live: Map<string, () => Promise<void>> = new Map();
@@ -31,8 +31,10 @@ export class SnapshotOrders {
   /** The snapshots that each coordinator is reading or bringing in pieces. */
   readonly #large: WeakMap<SessionView, Map<string, Omit<Copy, 'state'>>> = new WeakMap();
   #isDraining = false;
+  /** Whether a coordinator has come for snapshots during the drain. */
+  #wasAsked = false;
 
-  constructor(copies: Copies, options: Pick<ActorsOptions, 'clock' | 'sessions'>) {
+  constructor(copies: Copies, options: Pick<ActorsOptions, 'clock' | 'sessions' | 'note'>) {
     this.#copies = copies;
     this.#options = options;
   }
@@ -84,11 +86,14 @@ export class SnapshotOrders {
       session.lostBy === undefined &&
       (this.#lists.has(session) || (!this.#finished.has(session) && clock.now() < until));
     await ended;
-    if (this.#arriving.size + (await this.#copies.ids()).length === 0) return;
+    const count = this.#arriving.size + (await this.#copies.ids()).length;
+    if (count === 0) return;
     while (!deadline.aborted && sessions().some(isAwaited)) await pause(20, { clock, signal: deadline });
     const left = Math.max(0, ...sessions().map((session) => this.#lists.get(session)?.size ?? 0));
     if (left > 0)
       throw new ClusterError('unavailable', `The snapshots of up to ${left} actors stay on this node. Keep its data.`);
+    // This is no failure: the node may be the only one, or the last to stop.
+    if (!this.#wasAsked) this.#options.note('snapshots-stay', { count });
   }
 
   async #where(id: string, name: string): Promise<SnapshotAnswer> {
@@ -123,6 +128,7 @@ export class SnapshotOrders {
 
   /** Gives some snapshots away. Those of actors that still run come last. No `pieces`: none is left. */
   async #next(session: SessionView): Promise<SnapshotAnswer> {
+    this.#wasAsked ||= this.#isDraining;
     if (!this.#lists.has(session)) {
       if (!this.#isDraining) for (const id of this.#live.keys()) void this.#end(id);
       this.#lists.set(session, new Set([...this.#live.keys(), ...this.#arriving, ...(await this.#copies.ids())]));
