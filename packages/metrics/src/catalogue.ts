@@ -25,7 +25,7 @@ export const catalogue = {
     of: 'node',
     type: 'gauge',
     labels: ['queue'],
-    help: 'For how long the node has not reached a queue of its jobs module or that queue its inbox, or has seen that two nodes each keep one of that name. 0: neither.',
+    help: 'How long a queue has been in trouble: the node cannot reach it, it cannot read its inbox, or it exists twice. It is 0 for a healthy queue.',
   },
   muster_jobs: {
     of: 'node',
@@ -283,7 +283,7 @@ export const catalogue = {
     of: 'shared',
     type: 'histogram',
     labels: ['store', 'operation'],
-    help: 'Time of a put, get, exists or drop at a store. A get from the cache is none.',
+    help: 'Time of a put, get, exists or drop at a store. A get from the cache is not counted.',
   },
   muster_store_errors_total: {
     of: 'shared',
@@ -484,7 +484,7 @@ export const catalogue = {
     of: 'process',
     type: 'gauge',
     labels: [],
-    help: 'How late timers were, except for the latest hundredth, since the last scrape.',
+    help: 'The 99th percentile of how late timers were since the last scrape.',
   },
 } as const;
 

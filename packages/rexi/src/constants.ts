@@ -14,7 +14,7 @@ export const defaults = {
   killGrace: 250,
   /** Time within which a kill must be done. */
   kill: 500,
-  /** Time for each step of a connection; also how long a request waits for a lost node, twice if it was lost before. */
+  /** Time for each step of connecting. A request waits as long for a lost node, or twice as long if it was lost before. */
   connect: 5_000,
   /** Time without a byte written, after which a link is given up. */
   write: 10_000,
@@ -32,11 +32,11 @@ export const defaults = {
   windowBudget: 67_108_864,
   /** Largest frame. */
   frame: 65_536,
-  /** Bytes of body frames without a session-ack, at first. An eighth of it if the peer acks when it is asked to. */
+  /** The initial limit on bytes that are sent but not acknowledged. With a peer that acknowledges on request, an eighth of it applies. */
   inFlight: 262_144,
-  /** The same, at most. */
+  /** The largest value to which that limit grows. */
   inFlightMax: 4_194_304,
-  /** How long body in flight may take beyond the way there and back. */
+  /** The delay that unacknowledged bytes may add to a round trip. */
   inFlightTime: 25,
   /** Largest message, the sum of its frames. */
   message: 16_777_216,
@@ -60,7 +60,7 @@ export const defaults = {
   keyBytes: 256,
   /** Time for running jobs when a node drains. */
   drain: 30_000,
-  /** How long a node remembers a fence. */
+  /** How long a node remembers that a coordinator was declared dead, and refuses its jobs. */
   fence: 3_600_000,
   /** Time after which a session ends if the links of both coordinator and guardian were closed. */
   closedGrace: 1_000,

@@ -48,7 +48,7 @@ export function usage(columns?: number): string {
   const rowsOf = (some: typeof commands): Record<string, string> =>
     Object.fromEntries(Object.entries(some).map(([name, { says }]) => [name, says]));
   const help: Help = {
-    about: 'muster: shows what a running cluster does, and stops it.',
+    about: 'muster: inspects and manages a running cluster.',
     forms: { 'muster COMMAND [options]': '', 'muster COMMAND --help': 'shows the options of a command' },
     terms: Object.fromEntries(Object.entries(groups).map(([title, some]) => [title, rowsOf(some)])),
     flags: { version: toggle('prints the version') },

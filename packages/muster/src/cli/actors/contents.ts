@@ -45,7 +45,7 @@ export const list: Action = {
 
 export const show: Action = {
   words: 'KIND/KEY',
-  says: "prints an actor's log: its lives, events, snapshots and reminders",
+  says: "prints an actor's log: its starts, events, snapshots and reminders",
   flags: ofSources,
   async run(args, terminal) {
     const [actor = ''] = args.words;

@@ -49,7 +49,7 @@ const verbs = new Verbs<Action>('muster runs', {
   cancel: { words: 'NAME', says: 'kills what runs; nothing of it is kept', run: (run) => run.cancel().then(() => 0) },
   resume: { words: 'NAME', says: 'continues it, as muster run has started it' },
   log: { words: 'NAME', says: 'prints what its checkpoints wrote', run: (run, asked) => print(run, undefined, asked) },
-  errors: { words: 'NAME', says: 'says who failed, and what to do', run: (run, asked) => print(run, 'error', asked) },
+  errors: { words: 'NAME', says: 'says what failed, and what to do', run: (run, asked) => print(run, 'error', asked) },
   remove: { words: '[NAME]', says: 'removes its document, its log and its snapshots; nothing is undone' },
   level: {
     words: 'NAME LEVEL [CHECKPOINT]',
