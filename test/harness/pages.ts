@@ -89,9 +89,9 @@ export function isSlow({ page, file }: Shown): boolean {
   );
 }
 
-/** The first program of each page that shows what it prints. */
-export function firstPrograms(): Shown[] {
-  return pages.flatMap((page) => shownIn(page).slice(0, 1));
+/** The programs whose pages show what they print. */
+export function shownPrograms(): Shown[] {
+  return pages.flatMap(shownIn);
 }
 
 /** Writes the programs of a page into a folder, as a reader does. */

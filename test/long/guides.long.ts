@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import { freePort } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';
-import { firstPrograms, isSlow, Printed, root } from '../harness/pages.ts';
+import { shownPrograms, isSlow, Printed, root } from '../harness/pages.ts';
 import { expectPrints, readerIn } from '../harness/prints.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
@@ -16,8 +16,8 @@ beforeAll(() => void printed.compile(), 300_000);
 afterAll(() => lab.close());
 const { start, outputOf } = readerIn(lab, printed);
 
-describe('The first program of a guide prints what the guide says', () => {
-  for (const shown of firstPrograms().filter(isSlow))
+describe('A program of a guide prints what the guide says', () => {
+  for (const shown of shownPrograms().filter(isSlow))
     it(`${shown.page}: ${shown.file}`, () => expectPrints(lab, printed, shown));
 });
 

@@ -11,7 +11,7 @@ import type { Block } from '../harness/pages.ts';
 import {
   blocksOf,
   brokenLinks,
-  firstPrograms,
+  shownPrograms,
   isCode,
   isNamed,
   isSlow,
@@ -19,7 +19,6 @@ import {
   Printed,
   readPage,
   root,
-  shownIn,
 } from '../harness/pages.ts';
 import { expectPrints, readerIn } from '../harness/prints.ts';
 import { until, within } from '../harness/wait.ts';
@@ -68,7 +67,7 @@ describe('The code in the pages', () => {
   });
 
   it('is a program that a test runs, or a module that others load', () => {
-    const shown = new Set(pages.flatMap(shownIn).map(({ page, file }) => `${page}: ${file}`));
+    const shown = new Set(shownPrograms().map(({ page, file }) => `${page}: ${file}`));
     const blocks = pages.flatMap(blocksOf).filter(isCode);
     const isLoaded = ({ page, file }: Block): boolean =>
       blocks.some(
@@ -110,8 +109,8 @@ it('Each package imports only those that the table in ARCHITECTURE.md allows', (
 });
 
 describe('A program prints what its page says', () => {
-  // guides.long.ts and pages.long.ts in test/long run the others.
-  for (const shown of firstPrograms().filter((one) => !isSlow(one)))
+  // test/long/guides.long.ts runs the others.
+  for (const shown of shownPrograms().filter((one) => !isSlow(one)))
     it(`${shown.page}: ${shown.file}`, () => expectPrints(lab, printed, shown));
 });
 
