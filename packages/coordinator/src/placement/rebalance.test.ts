@@ -1,7 +1,7 @@
 import { rounds } from '@muster/rexi/testing';
 import fc from 'fast-check';
 import assert from 'node:assert/strict';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { splitShard } from './change-ring.ts';
 import { rebalance } from './rebalance.ts';
 import { ring, sharesOf } from './ring.ts';
@@ -54,14 +54,19 @@ describe('rebalance', () => {
     expect(sharesOf(map).map(({ copies }) => copies)).toEqual(names.map(() => 128));
   });
 
-  it('keeps to the label by which the ring was spread, and warns of nodes that are only names', () => {
+  it('keeps to the label by which the ring was spread, and refuses to join nodes that are only names', () => {
     const nodes = names.map((name, i) => ({ name, labels: { rack: i === 0 ? 'x' : 'y' } }));
     const map = ring({ shards: 8, replicas: 2, nodes: nodes.slice(0, 2), spread: 'rack' });
     const next = rebalance(map, nodes).map;
     expect(sharesOf(next)[0]).toMatchObject({ node: 'a', copies: 8 });
-    using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    rebalance(next, names);
-    expect(String(warned.mock.calls)).toMatch(/"rack", but node a is only a name/);
+    expect(() => rebalance(next, names)).toThrow(/"rack", but node \w is only a name/);
+  });
+
+  it('needs no labels for nodes that the ring has put together already, or for single replicas', () => {
+    const nodes = ['a', 'b', 'c'].map((name) => ({ name, labels: { rack: name } }));
+    const spread = (replicas: number) => ring({ shards: 12, replicas, nodes, spread: 'rack' });
+    expect(rebalance(spread(2), ['a', 'b']).moves).toHaveLength(8);
+    expect(rebalance(spread(1), ['a', 'b', 'c', 'd']).moves).toHaveLength(3);
   });
 
   it('names a shard whose replicas are all lost', () => {

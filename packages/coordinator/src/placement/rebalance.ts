@@ -1,5 +1,5 @@
 import type { Rules } from '@muster/base';
-import { aText, badOptions, checkOptions, ClusterError, warn } from '@muster/base';
+import { aText, badOptions, checkOptions, ClusterError } from '@muster/base';
 import { evenOut } from './even-out.ts';
 import type { Ring, RingNode } from './ring.ts';
 import { checkedMapOf, checkSpread, overlaps, someNodes } from './ring.ts';
@@ -43,17 +43,13 @@ export function rebalance<Given extends ShardMap>(
   checkOptions({ nodes: nodes ?? null }, { nodes: someNodes }, { of: 'rebalance' });
   const from = movable(map) as Given;
   const { spread = from.spread, lost = [] } = options;
-  const bare = nodes.find((node) => typeof node === 'string' && !lost.includes(node));
-  if (spread !== options.spread && typeof bare === 'string' && from.shards.some((shard) => shard.nodes.length > 1))
-    warn(
-      `The map spreads its replicas by the label "${spread}", but node ${bare} is only a name; pass nodes with their labels, as cluster.nodes() lists them.`,
-    );
+  const bare = nodes.filter((node) => typeof node === 'string').filter((name) => !lost.includes(name));
   const staying = nodes
     .map((node) => (typeof node === 'string' ? { name: node } : node))
     .filter(({ name }) => !lost.includes(name))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const names = staying.map(({ name }) => name);
-  if (spread !== undefined && (options.spread !== undefined || bare === undefined)) checkSpread(spread, staying);
+  if (spread !== undefined && (options.spread !== undefined || bare.length === 0)) checkSpread(spread, staying);
   check(from, names, lost);
   const places = new Map(names.map((name, i) => [name, i]));
   const chosen = evenOut(
@@ -69,6 +65,7 @@ export function rebalance<Given extends ShardMap>(
       names.filter((_, node) => chosen[i]?.includes(node)),
     ),
   );
+  if (spread !== options.spread) checkApart(from, shards, bare);
   const moves = from.shards.flatMap(({ id, nodes: before }, i) =>
     before.flatMap((name, k) => {
       const to = shards[i]?.nodes[k] ?? name;
@@ -94,6 +91,19 @@ export function movable(given: ShardMap): ShardMap {
 function placed(shard: Shard, chosen: readonly string[]): Shard {
   const fresh = chosen.filter((name) => !shard.nodes.includes(name));
   return { ...shard, nodes: shard.nodes.map((name) => (chosen.includes(name) ? name : (fresh.shift() as string))) };
+}
+
+/** Nodes without labels are known to be apart only if the map has put them together before. */
+function checkApart(from: ShardMap, planned: readonly Shard[], bare: readonly string[]): void {
+  const groupOf = ({ nodes }: Shard): string => nodes.toSorted().join();
+  const known = new Set(from.shards.map(groupOf));
+  for (const shard of planned) {
+    const name = shard.nodes.find((node) => bare.includes(node));
+    if (name === undefined || shard.nodes.length === 1 || known.has(groupOf(shard))) continue;
+    throw badOptions(
+      `The map spreads its replicas by the label "${from.spread}", but node ${name} is only a name; pass nodes with their labels, as cluster.nodes() lists them.`,
+    );
+  }
 }
 
 function check({ shards }: ShardMap, names: readonly string[], lost: readonly string[]): void {
