@@ -21,10 +21,10 @@ good, whether more is better or less.
 
 Many results are not for default jobs, but for another [isolation](../../docs/guides/isolation.md):
 
-- \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, and by \`scatter\` and
-  \`gather/fan-out\` without \`processes\` or \`exclusive\`, and in parts of \`metrics\`.
+- \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, by \`scatter\`
+  without \`processes\` or \`exclusive\`, and in parts of \`metrics\`.
 - \`shared\` is the default only of generators. Functions with it are used by results with \`shared\` in their name, \`scatter/…/processes\`,
-  \`call/64-in-flight\`, the other calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
+  \`call/64-in-flight\`, the calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
 
 A rival "from a process behind" or "and processes" hands its work to another process, as Muster does. The bare loops have no flow control, checks or resume.
 
@@ -128,7 +128,7 @@ ${tableOf(further)}
   hits both sides alike.
 - A job runs in a process of its own, so that it can be killed. Each call pays for that hop, and its cost depends on how fast the machine wakes a process.
 - Short jobs that come together share that cost, since they [wait inside a few processes](../guides/isolation.md#short-jobs).
-- Ending a process is mostly the kernel freeing its memory, as the bare processes show.
+- Most of the time of a kill goes to the kernel, which frees the memory of the process. That is why kills are compared with those of plain processes.
 - Jobs have their default priority. Some benchmarks set how many jobs may run at a time, and that of kills keeps three spare executors.
 - Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
 `;
@@ -150,8 +150,9 @@ function sections() {
 
 /** Two rounds of these say too little, since their processes compete for the processors. */
 const noisy = ['queue', 'rows', 'call', 'scatter', 'kill', 'executors', 'start'];
-/** `--quick` would make the data of queries smaller. */
-const flagsOf = (name) => (name === 'queries' ? ['--rounds', '3'] : noisy.includes(name) ? [] : ['--quick']);
+/** `--quick` would make the data of these smaller. */
+const large = ['queries', 'actors'];
+const flagsOf = (name) => (large.includes(name) ? ['--rounds', '2'] : noisy.includes(name) ? [] : ['--quick']);
 
 function measure(asked) {
   const [name] = asked.split('/');

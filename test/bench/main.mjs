@@ -35,7 +35,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   rows      rows from nodes to a for await, beside a bare ws loop and grpc-js
   call      one value there and back, beside a bare ws echo and moleculer
   scatter   one small reply of each of many parts, beside grpc-js, a bare ws floor and NATS
-  gather    fan-outs, merges of 64 streams, hedging, many streams, small requests beside a huge one
+  gather    merges of 64 streams, hedging, many streams, small requests beside a huge one
   kill      a coordinator is killed: how long its jobs outlive it
   executors a dispatch, a kill and what is idle, beside piscina and tinypool
   start     from the start of a program to its first result on a local node, beside as many empty processes

@@ -15,6 +15,7 @@ const warmUp = 5;
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
   const muster = await startMuster({ bench: 'call', servers: 1 });
+  const withInline = await startMuster({ bench: 'call', servers: 1, inline: true });
   const echo = await startSide({ name: 'ws echo', module: yardstick('ws-echo.mjs'), servers: 1 });
   const behind = await startSide({
     name: 'ws echo from a process behind',
@@ -37,7 +38,7 @@ export async function run({ rounds }) {
       ...(await compare({
         label: `call/${job}`,
         sides: [
-          [muster, order],
+          [job === 'inline' ? withInline : muster, order],
           [echo, order],
           [behind, order],
           [moleculer, order],
@@ -67,7 +68,7 @@ export async function run({ rounds }) {
       warmUp,
     })),
   );
-  for (const side of [muster, echo, behind, moleculer, alike]) await side.close();
+  for (const side of [muster, withInline, echo, behind, moleculer, alike]) await side.close();
   return results;
 }
 

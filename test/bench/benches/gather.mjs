@@ -3,10 +3,9 @@ import { compare, isMeasured } from '../harness/compare.mjs';
 import { progress } from '../harness/report.mjs';
 import { startMuster } from '../muster/cluster.mjs';
 import { nameOf } from '../muster/node.mjs';
-import { fanOut } from './scatter.mjs';
 
 export const about =
-  'fan-outs, merges of 64 streams, hedging around a slow node, what many streams take, small requests beside a huge one';
+  'merges of 64 streams, hedging around a slow node, what many streams take, small requests beside a huge one';
 
 const servers = 4;
 
@@ -14,9 +13,8 @@ const servers = 4;
 
 /** @param {{ rounds: number, quick: boolean }} options */
 export async function run({ rounds, quick }) {
-  const results = await fanOut('gather/fan-out', rounds);
   const muster = await startMuster({ bench: 'gather', servers, lane: 2_048 });
-  results.push(...(await merges(muster, rounds)));
+  const results = await merges(muster, rounds);
   results.push(...(await hedging(muster, rounds, quick ? 600 : 2_000)));
   results.push(...(await besides(rounds)));
   await muster.close();

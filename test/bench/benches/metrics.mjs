@@ -28,7 +28,7 @@ export async function run({ rounds }) {
     service: measured('metrics/call/service', rounds, serviceSide()),
   };
   results.push(perCall.node, perCall.service);
-  const muster = await startMuster({ bench: 'metrics', jobs: 'call', servers: 1 });
+  const muster = await startMuster({ bench: 'metrics', jobs: 'call', servers: 1, inline: true });
   for (const job of ['inline', 'shared', 'exclusive']) {
     if (!isMeasured(`metrics/share/${job}`)) continue;
     progress(`metrics/share/${job}`);
@@ -50,7 +50,7 @@ export async function run({ rounds }) {
 /** Processor time of a call, beside processes that count nothing. @param {import('../harness/side.mjs').Side} muster @param {number} rounds */
 async function beside(muster, rounds) {
   flags.push('--import', new URL('../muster/uncounted.mjs', import.meta.url).href);
-  const uncounted = await startMuster({ bench: 'metrics', jobs: 'call', servers: 1 });
+  const uncounted = await startMuster({ bench: 'metrics', jobs: 'call', servers: 1, inline: true });
   flags.splice(-2);
   const order = { job: 'inline', ms: 300, inFlight: 64, args };
   const results = await compare({

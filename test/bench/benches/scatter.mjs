@@ -23,7 +23,7 @@ const processes = availableParallelism();
 
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
-  return [...(await fanOut('scatter', rounds)), ...(await defaultJobs(rounds)), ...(await coldStart(rounds))];
+  return [...(await fanOut(rounds)), ...(await defaultJobs(rounds)), ...(await coldStart(rounds))];
 }
 
 function startAlike() {
@@ -91,16 +91,16 @@ function coldStart(rounds) {
   });
 }
 
-/** One small reply of each of many parts, beside what else can ask for them; `name` is that of the benchmark. @param {string} of @param {number} rounds */
-export async function fanOut(of, rounds) {
-  const muster = await startMuster({ bench: 'scatter', jobs: 'call', servers, lane: 128 });
+/** One small reply of each of many parts, beside what else can ask for them. @param {number} rounds */
+async function fanOut(rounds) {
+  const muster = await startMuster({ bench: 'scatter', jobs: 'call', servers, lane: 128, inline: true });
   const grpc = await startSide({ name: 'grpc-js', module: yardstick('grpc-scatter.mjs'), servers });
   const alike = await startAlike();
   const floor = await startSide({ name: 'corked ws floor', module: yardstick('ws-scatter.mjs'), servers });
   const nats = await startNats();
   const results = [];
   for (const width of widths) {
-    const name = `${of}/${width}`;
+    const name = `scatter/${width}`;
     const order = { width, ms, args };
     // Who answers in the process that has the link is beside others that do, and who hands on to processes beside one that does.
     results.push(

@@ -33,16 +33,16 @@ export function newSecret() {
 
 /**
  * Nodes with the jobs of `jobs/NAME.mjs`, and a coordinator with the verbs of `muster/NAME.mjs`.
- * @param {{ bench: string, jobs?: string, servers: number, lane?: number, executors?: number, logs?: object, host?: string, certs?: string, places?: import('../harness/side.mjs').SideOptions['places'] }} options
+ * @param {{ bench: string, jobs?: string, servers: number, lane?: number, inline?: boolean, executors?: number, logs?: object, host?: string, certs?: string, places?: import('../harness/side.mjs').SideOptions['places'] }} options
  */
-export function startMuster({ bench, jobs = bench, servers, lane = 64, executors, logs, host, certs, places }) {
+export function startMuster({ bench, jobs = bench, servers, certs, places, ...settings }) {
   const secret = newSecret();
   const module = new URL(`${bench}.mjs`, import.meta.url).href;
   return startSide({
     name: certs === undefined ? 'Muster' : 'Muster over TLS',
     module,
     servers,
-    serving: { jobs, dir: scratch(), secret, lane, executors, logs, host, certs },
+    serving: { jobs, dir: scratch(), secret, certs, ...settings },
     client: { secret, ...(certs !== undefined && { tls: certificateOf(certs, coordinator) }) },
     ...(places !== undefined && { places }),
   });

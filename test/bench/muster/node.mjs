@@ -3,7 +3,7 @@ import { startNode } from '@muster/worker';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, executors?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
+/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, inline?: boolean, executors?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
 
 /**
  * A worker node with the jobs of `jobs/NAME.mjs`. Its executors get the flags that it was started with itself.
@@ -16,6 +16,7 @@ export async function serve({
   dir,
   secret,
   lane = 64,
+  inline = false,
   executors,
   advertise,
   logs,
@@ -31,7 +32,7 @@ export async function serve({
     secret: Buffer.from(secret),
     jobs: fileURLToPath(new URL(`../jobs/${jobs}.mjs`, import.meta.url)),
     dataDir: join(dir, nameOf(index)),
-    inline: true,
+    inline,
     ...(logs !== undefined && { logs }),
     lanes: { default: { concurrency: lane } },
     pool: {
