@@ -15,9 +15,10 @@ it.each([
     mayHaveLeft: () => false,
   };
   const note = (...said: unknown[]) => notes.push(said);
-  const orders = new SnapshotOrders(copies, { clock: systemClock, sessions: () => [], note });
+  const orders = new SnapshotOrders(copies as never, { clock: systemClock, sessions: () => [], note });
   const drained = orders.givenAway(new AbortController().signal, Promise.resolve());
-  if (isAsked) await orders.perform('', { task: { args: new ValueCodec().pack({ do: 'next' }) }, session: {} });
+  if (isAsked)
+    await orders.perform('', { task: { args: new ValueCodec().pack({ do: 'next' }) }, session: {} } as never);
   await drained;
   expect(notes).toEqual(expected);
 });
