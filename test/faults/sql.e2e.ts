@@ -138,7 +138,11 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
           least: value['least'],
           most: value['most'],
         }));
-        expect(new Set(found)).toEqual(new Set(await plain(text)));
+        // SQLite keeps whole prices as integers and others as floats. A whole sum of both may have either type.
+        const isMixed = kind === 'sqlite' && total === 'price';
+        const byValue = (row: Row): Row =>
+          isMixed && row['total'] !== null ? { ...row, total: Number(row['total']) } : row;
+        expect(new Set(found.map(byValue))).toEqual(new Set((await plain(text)).map(byValue)));
         const first = 'SELECT * FROM items ORDER BY id DESC LIMIT 5';
         expect(await cluster.reduce('greatest', { text: first }, { over } as never)).toEqual([
           { key: [], value: { rows: await plain(first) } },

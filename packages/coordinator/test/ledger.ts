@@ -66,11 +66,11 @@ function giveUp(entry: CastRecord | undefined): void {
 function watch(handler: CastHandler, ended: (end: string) => void): CastHandler {
   return new Proxy(handler, {
     get(target, name: keyof CastHandler) {
-      const method = target[name] as ((...all: unknown[]) => void) | undefined;
-      if (method === undefined) return undefined;
+      const member: unknown = target[name];
+      if (typeof member !== 'function') return member;
       return (...all: unknown[]) => {
         if (['value', 'last', 'exit', 'down'].includes(name)) ended(name);
-        method.apply(target, all);
+        Reflect.apply(member, target, all);
       };
     },
   });
