@@ -1,8 +1,24 @@
+import { virtualClock } from '@muster/base/testing';
 import type { StreamInfo } from '@nats-io/jetstream';
-import { expect, it } from 'vitest';
-import { riskOf } from './streams.ts';
+import { expect, it, vi } from 'vitest';
+import { haveStream, riskOf } from './streams.ts';
 
 it('The warning about replicas on nats-server 2.9 says that a full account loses messages, and what prevents that', () => {
   const stream = { config: { name: 'one', storage: 'file', discard: 'new', num_replicas: 3 } } as StreamInfo;
   expect(riskOf(stream, '2.9.10')).toMatch(/lose acknowledged messages .* account is full.* "budget"/);
+});
+
+it('A new stream is found if its cluster creates it, but never says so', async () => {
+  const config = { name: 'one', subjects: ['one'], num_replicas: 3 };
+  const stream = { config, cluster: { leader: 'a' } };
+  const streams = {
+    info: vi.fn<() => Promise<unknown>>().mockRejectedValueOnce({ code: 10_059 }).mockResolvedValue(stream),
+    add: vi.fn<() => Promise<never>>(() => new Promise(() => {})),
+  };
+  const clock = virtualClock();
+  const nats = { clock, timeout: 10_000, isInCluster: true, ask: (use: (api: object) => unknown) => use({ streams }) };
+  const found = haveStream(nats as never, { config, replicas: 3, padding: { fit() {} } } as never);
+  await clock.pass(2_000);
+  expect(await Promise.race([found, Promise.resolve('waiting')])).toBe(stream);
+  expect(streams.add).toHaveBeenCalledOnce();
 });

@@ -26,11 +26,13 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
   const { name, subjects } = config;
   // Nothing goes to make room for something else.
   const whole = { ...config, num_replicas: replicas, max_bytes: budget, discard: 'new' } as const;
-  const find = (): Promise<StreamInfo> => new Leader(nats, name).ask(({ streams }) => streams.info(name));
+  const leader = new Leader(nats, name);
+  const find = (): Promise<StreamInfo> => leader.ask(({ streams }) => streams.info(name));
+  // The answer comes from the stream's first leader, and may get lost in its election.
+  const make = (): Promise<StreamInfo> =>
+    leader.resending((copy) => nats.ask(({ streams }) => (copy === 0 ? streams.add(whole) : streams.info(name))));
   const stream = await find()
-    .catch((error: unknown) =>
-      isAnswer(error, 'noStream') ? nats.ask(({ streams }) => streams.add(whole)) : Promise.reject(error),
-    )
+    .catch((error: unknown) => (isAnswer(error, 'noStream') ? make() : Promise.reject(error)))
     // Another process has made it meanwhile, with other settings.
     .catch((error: unknown) => (isAnswer(error, 'nameInUse') ? find() : Promise.reject(error)));
   if (!stream.config.subjects?.includes(subjects[0]) || fits?.(stream.config) === false)
