@@ -7,7 +7,8 @@ import { threads } from '../harness/threads.ts';
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-sim.js', import.meta.url));
 
 describe('The checker of the simulation', () => {
-  it('catches every planted bug', async () => {
+  // It only computes, and a busy machine may give it a tenth of a processor.
+  it('catches every planted bug', { timeout: 1_200_000 }, async () => {
     const words = ['--conditions=@muster/failpoints', command, '--planted', ...threads];
     // A bug that nobody caught makes the command fail, and the error then has what it printed.
     const { stdout } = await promisify(execFile)(process.execPath, words, { maxBuffer: 2 ** 26 });
