@@ -5,6 +5,10 @@ const maxNames = 10_000;
 export class Recent<T> {
   readonly #values: Map<string, T> = new Map();
 
+  get isFull(): boolean {
+    return this.#values.size >= maxNames;
+  }
+
   get(name: string): T | undefined {
     return this.#values.get(name);
   }
@@ -13,7 +17,7 @@ export class Recent<T> {
   set(name: string, value: T | undefined): void {
     this.#values.delete(name);
     if (value === undefined) return;
-    if (this.#values.size >= maxNames) this.#values.delete(this.#values.keys().next().value as string);
+    if (this.isFull) this.#values.delete(this.#values.keys().next().value as string);
     this.#values.set(name, value);
   }
 }

@@ -3,6 +3,8 @@ import { Recent } from './recent.ts';
 
 /** Idle actors with stored state that a node keeps in memory, at about 50 KB each. Passers-by must not push out those in regular use. */
 const maxIdle = { passing: 1_000, regular: 10_000 };
+/** The limit on passers-by once a node has seen very many. V8 lets their garbage grow to several times the size of those that live. */
+const maxInCrowd = 100;
 /** Actors of a node that would lose their state if they ended. */
 const maxUnstored = 10_000;
 /** All actors of a node. Only those that cannot end, such as linked ones, get near it. */
@@ -46,11 +48,14 @@ export class Room {
   /** An actor is idle, and ends when `give` is called. */
   offer(name: string, group: keyof typeof maxIdle, give: () => void): void {
     const idle = this.#idle[group].set(name, give);
-    if (idle.size <= maxIdle[group]) return;
-    const [[oldest, end] = [name, give]] = idle;
-    idle.delete(oldest);
-    this.#ended.set(oldest, true);
-    end();
+    const max = group === 'passing' && this.#ended.isFull ? maxInCrowd : maxIdle[group];
+    // Two leave for one that comes, so that a lower limit is reached without a pause.
+    for (let left = 2; left > 0 && idle.size > max; left -= 1) {
+      const [[oldest, end] = [name, give]] = idle;
+      idle.delete(oldest);
+      this.#ended.set(oldest, true);
+      end();
+    }
   }
 
   withdraw(name: string): void {
