@@ -1,7 +1,7 @@
 // @ts-check
 import { compare, isMeasured } from '../harness/compare.mjs';
 import { summary } from '../harness/figures.mjs';
-import { familyOf, proportionOf } from '../harness/processes.mjs';
+import { cachedLogsOf, familyOf, proportionOf } from '../harness/processes.mjs';
 import { startMuster } from '../muster/cluster.mjs';
 import { progress } from '../harness/report.mjs';
 import { startChild } from '../harness/child.mjs';
@@ -11,6 +11,7 @@ import { freePorts } from '../yardsticks/moleculer-call.mjs';
 export const about = 'acknowledged messages of durable actors, next to plain ones';
 
 const ms = 1_000;
+const mbInMiB = 1.048576;
 /** Actors begin, and code is compiled as it runs. */
 const warmUp = 3;
 
@@ -72,17 +73,13 @@ async function beside({ log, plain, rounds, logs }) {
 /** Uses each actor, and then each again. A tenth is measured by both of its visits. @param {number} count */
 async function many(count) {
   const muster = await startMuster({ bench: 'actors', servers: 1 });
-  const memory = () =>
-    muster.servers.flatMap(({ pid }) => familyOf(pid)).map(({ pid }) => proportionOf(pid) * 1.048576);
-  let peak = 0;
-  const watch = setInterval(
-    () =>
-      (peak = Math.max(
-        peak,
-        memory().reduce((sum, one) => sum + one, 0),
-      )),
-    1_000,
-  );
+  const memory = () => muster.servers.flatMap(({ pid }) => familyOf(pid)).map(({ pid }) => proportionOf(pid) * mbInMiB);
+  const peak = { all: 0, own: 0 };
+  const watch = setInterval(() => {
+    const all = memory().reduce((sum, one) => sum + one, 0);
+    const cached = muster.servers.reduce((sum, { pid }) => sum + cachedLogsOf(pid) * mbInMiB, 0);
+    [peak.all, peak.own] = [Math.max(peak.all, all), Math.max(peak.own, all - cached)];
+  }, 1_000);
   const seconds = Array.from({ length: 10 }, () => 0);
   for (const sum of [1, 2]) {
     for (const [tenth, before] of seconds.entries()) {
@@ -102,6 +99,7 @@ async function many(count) {
   return [
     { name: 'actors/many', unit: 'messages/s', ...summary(seconds.map((each) => count / 5 / each)) },
     { name: 'actors/many/last-tenth', unit: 'of the first', ...summary([(seconds[0] ?? 0) / (seconds[9] ?? 0)]) },
-    { name: 'actors/many/memory', unit: 'MB peak', ...summary([peak]) },
+    { name: 'actors/many/memory', unit: 'MB peak', ...summary([peak.all]) },
+    { name: 'actors/many/memory/without-file-cache', unit: 'MB peak', ...summary([peak.own]) },
   ];
 }

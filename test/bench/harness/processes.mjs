@@ -63,6 +63,12 @@ export function proportionOf(pid) {
   return Number(/^Pss:\s+(\d+)/m.exec(read(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0) / 1024;
 }
 
+/** The part of that which is the kernel's cache of LMDB files, in MiB. The kernel frees it when memory is short. @param {number} pid */
+export function cachedLogsOf(pid) {
+  const maps = read(`/proc/${pid}/smaps`).matchAll(/\.mdb\n[^]*?^Pss:\s+(\d+)/gm);
+  return Array.from(maps).reduce((sum, [, size]) => sum + Number(size), 0) / 1024;
+}
+
 /** @param {string} path */
 function read(path) {
   try {
