@@ -225,7 +225,10 @@ describe('A peer that kills before it casts', () => {
     peer.cast('where');
     peer.say(samples.request);
     await peer.answer('response');
-    expect(node.lines('start').length - starts).toBe(1);
+    // The node's history arrives through a pipe, maybe after its answers. A later job marks how far to read.
+    await other.call('add', { a: 1, b: 2 });
+    const started = (): unknown[] => node.lines('start').map((line) => line['job']);
+    await expect.poll(() => started().slice(starts).join()).toMatch(/^(add,)*where,add$/);
   });
 
   it("cannot name another's job: a foreign reference is not there", async () => {
