@@ -1,4 +1,4 @@
-import { connect, type OnReadOpts, type Socket } from 'node:net';
+import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
 import { authority, hostAndPort } from '@muster/base';
 
 /** The names that a machine has for itself. A listener at one of them is reached by all. */
@@ -13,6 +13,11 @@ const perAddress = 2_000;
 /** The authorities under which a listener at `host` is dialled. */
 export function equivalent(host: string, port: number): string[] {
   return (loopback.includes(host) ? loopback : [host]).map((name) => authority(name, port));
+}
+
+/** Spares the first `connectTcp` about 15 ms. Node compiles its large pattern for IPv6 addresses at the first use, and again at the second. */
+export function prepareTcp(): void {
+  for (const name of loopback) isIP(name);
 }
 
 /**

@@ -3,6 +3,7 @@ import { withRequire } from '@muster/base/files';
 import { unixName } from '../handshake/authority.ts';
 import type { Clock, Entropy, Role, Transport } from '../seams.ts';
 import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
+import { prepareTcp } from './connect-tcp.ts';
 import { Reached } from './open-tcp.ts';
 import type { TlsOptions, TlsSource } from './tls-source.ts';
 import type { WsTools } from './ws-dial.ts';
@@ -45,7 +46,7 @@ export async function loadDialling(): Promise<void> {
 
 /** Loads the code for this now, while a process waits for something else. If that fails, the transport says so when it is used. */
 export function prepareTransport(verb: 'dial' | 'listen'): void {
-  (verb === 'dial' ? import('./ws-dial.ts') : import('./ws-listen.ts')).catch(() => undefined);
+  (verb === 'dial' ? import('./ws-dial.ts').then(prepareTcp) : import('./ws-listen.ts')).catch(() => undefined);
 }
 
 /** All links of a transport share one source of certificates. It is created with the first one. */

@@ -21,7 +21,6 @@ import { startPool } from '../pool/pool.ts';
 import { capacity } from '../pool/capacity.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import type { OpenInlineOptions } from '../inline/open-inline.ts';
-import { openInline } from '../inline/open-inline.ts';
 import type { Log } from '../log/log.ts';
 import { plainLog } from '../log/log.ts';
 import { parentOfGroups, parentOfMemoryGroups } from '../reaper/group-parents.ts';
@@ -321,6 +320,8 @@ export class NodeTree {
       failures: { add: (...end) => this.agent.jobs.exits.add(...end) },
     });
     const heldSeconds = this.#registry.counter('muster_agent_held_seconds_total').of();
+    // No other agent needs the code that runs jobs.
+    const { openInline } = await import('../inline/open-inline.ts');
     return openInline(executors, {
       ...pool,
       held: (hold) => {
