@@ -39,7 +39,9 @@ describe('the log of a node', () => {
     expect(node.errors).not.toMatch(/[\u001b\u2028]/);
     expect(node.output).not.toContain('"msg"');
     expect(linesOf(node.errors, 'a coordinator has opened a session')).toHaveLength(1);
-    expect(node.lines('start')).toMatchObject([{ job: 'says', trace: { correlationId: 'order 4711' } }]);
+    await expect
+      .poll(() => node.lines('start'))
+      .toMatchObject([{ job: 'says', trace: { correlationId: 'order 4711' } }]);
   });
 
   it('is for people without --json, and as much as is asked for', async () => {

@@ -52,7 +52,7 @@ describe('A link that is reset in mid-frame', () => {
   it.each(cuts)('%s after %i bytes is replaced: the stream is whole, and the session the same', async (way, bytes) => {
     const cluster = await lab.cluster([proxy.address]);
     await readAll(cluster, 60_000, (i) => i === 1_000 && lastWire(proxy).cutAfter(way, bytes));
-    expect(sessionsOf(node, cluster)).toEqual({ opened: 1, resumed: 1 });
+    await expect.poll(() => sessionsOf(node, cluster)).toEqual({ opened: 1, resumed: 1 });
     await cluster.close();
   });
 
