@@ -34,13 +34,8 @@ writeFileSync(
 );
 writeFileSync(
   join(project, 'service.mjs'),
-  `import { readFileSync } from 'node:fs';
-  import { setTimeout } from 'node:timers/promises';
-  import { connect } from 'muster';
-  const [certificate, ...nodes] = process.argv.slice(2);
-  const tls = { ca: 'certs/ca.pem', cert: \`certs/\${certificate}.pem\`, key: \`certs/\${certificate}.key\` };
-  const secret = readFileSync('secret', 'utf8');
-  const cluster = await connect({ nodes, minNodes: 3, secret, ...(certificate && { tls }) });
+  `import { setTimeout } from 'node:timers/promises';
+  import { cluster } from './cluster.mjs';
   await cluster.actor('cart', 'ada').call('add', 'tea');
   const queue = cluster.queue('later');
   while ((await queue.stats()).nodes.length < 3) await setTimeout(200);
@@ -70,9 +65,10 @@ const listName = '_muster._tcp.muster.muster.svc.cluster.local';
 
 /**
  * Runs containers as processes, each in a network of its own, and then the service beside the first one. Returns what that prints.
- * Their state must be in PostgreSQL afterwards, whose host is `database`.
+ * Their state must be in PostgreSQL afterwards, whose host is `database`. `connecting` is the code that exports the service's `cluster`.
  */
-async function serve(containers: readonly Container[], ...args: readonly string[]): Promise<string> {
+async function serve(containers: readonly Container[], connecting: string): Promise<string> {
+  writeFileSync(join(project, 'cluster.mjs'), connecting);
   const database = await startPostgres();
   onTestFinished(() => database.stop());
   // Only a socket in the file system leads out of their networks.
@@ -116,7 +112,7 @@ async function serve(containers: readonly Container[], ...args: readonly string[
       await until('the node is ready', () => / is ready at /.test(node.output) || node.ending !== undefined, 40_000);
       expect([node.errors, node.ending]).toEqual([expect.not.stringMatching(/muster-worker:| warn /), undefined]);
     }
-    const service = run(containers[0]?.name ?? '', ['service.mjs', ...args]);
+    const service = run(containers[0]?.name ?? '', ['service.mjs']);
     children.push(service);
     await service.gone('the service', 60_000);
     expect(service.errors).toBe('');
@@ -173,6 +169,12 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     return kubernetes.list<Pod>('pods', namespace);
   }
 
+  function filesOf(secret: string, namespace: string): Record<string, Buffer> {
+    const found = kubernetes.run(`kubectl get secret ${secret} -n ${namespace} -o json`);
+    const { data } = JSON.parse(found.output) as { readonly data: Readonly<Record<string, string>> };
+    return Object.fromEntries(Object.entries(data).map(([key, text]) => [key, Buffer.from(text, 'base64')]));
+  }
+
   /** What a machine of Kubernetes would run for a pod. */
   function containerOf({ metadata, spec }: Pod): Container {
     const { name, namespace } = metadata;
@@ -182,10 +184,9 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     const contentOf = (mounted: string): string => {
       const { secret } = spec.volumes.find((one) => one.name === mounted) ?? {};
       if (secret === undefined) return volume(`${name}-${mounted}`);
-      const found = kubernetes.run(`kubectl get secret ${secret.secretName} -n ${namespace} -o json`);
-      const { data } = JSON.parse(found.output) as { readonly data: Readonly<Record<string, string>> };
+      const data = filesOf(secret.secretName, namespace);
       const items = secret.items ?? Object.keys(data).map((key) => ({ key, path: key }));
-      const files = items.map(({ key, path }) => [path, Buffer.from(data[key] ?? '', 'base64')] as const);
+      const files = items.map(({ key, path }) => [path, data[key] ?? ''] as const);
       return volume(`${name}-${mounted}`, Object.fromEntries(files));
     };
     return {
@@ -207,9 +208,11 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     }
     const pods = await podsIn('muster', 3);
     if (lacksMachines) return;
-    const containers = pods.map(containerOf);
-    const nodes = containers.flatMap(({ hosts }) => hosts.map((host) => `wss://${host}:7101`));
-    expect(await serve(containers, 'coordinator', ...nodes)).toBe('muster-0,muster-1,muster-2\n');
+    const connecting = (guide.find(({ file }) => file === 'cluster.ts')?.code ?? [])
+      .join('\n')
+      .replaceAll("'/secrets", `'${volume('service-secret', filesOf('muster', 'muster'))}`)
+      .replaceAll("'/tls", `'${volume('service-tls', filesOf('service-tls', 'muster'))}`);
+    expect(await serve(pods.map(containerOf), connecting)).toBe('muster-0,muster-1,muster-2\n');
   });
 
   it('accepts the service of the guide', () => {
@@ -280,6 +283,8 @@ it.skipIf(lacksCompose || lacksMachines || lacksPostgres())(
         return { name, hosts: [name], args: command, mounts };
       });
     const nodes = containers.map(({ name }) => `ws://${name}:7101`);
-    expect(await serve(containers, '', ...nodes)).toBe('a,b,c\n');
+    const options = JSON.stringify({ nodes, minNodes: 3, secret: readFileSync(secrets.muster.file, 'utf8') });
+    const connecting = `import { connect } from 'muster'; export const cluster = await connect(${options});`;
+    expect(await serve(containers, connecting)).toBe('a,b,c\n');
   },
 );

@@ -31,12 +31,13 @@ beforeAll(() => void (said = printed.compile()), 300_000);
 afterAll(() => lab.close());
 const { start, outputOf } = readerIn(lab, printed);
 
-/** Programs that need something from outside, which tests below or in test/long/guides.long.ts give them; and modules that nothing in their page loads. */
+/** Programs that need something from outside, which tests below or in test/long give them; and modules that nothing in their page loads. */
 const runApart = [
   'README.md: server.mjs',
   'docs/guides/beyond-one-machine.md: main.ts',
   'docs/guides/dashboard.md: service.ts',
   'docs/guides/http.md: service.ts',
+  'docs/guides/kubernetes.md: cluster.ts',
   'docs/guides/look-into-a-cluster.md: look.ts',
   'docs/guides/monitor-a-cluster.md: telemetry.ts',
   'docs/guides/nodes-that-dial.md: service.ts',
@@ -44,6 +45,7 @@ const runApart = [
   'docs/guides/queue-transactions.md: service.ts',
   'docs/guides/test-your-jobs.md: jobs.test.ts',
   'docs/guides/run-from-a-terminal.md: backup.ts',
+  'docs/guides/run-nodes.md: main.ts',
   'docs/guides/stream-brokers.md: archive.ts',
   'docs/guides/stream-brokers.md: camera.ts',
   'docs/reference/extending.md: bucket.test.mjs',
@@ -135,8 +137,11 @@ describe('The program in', () => {
     expect((await within('the server has exited', 60_000, server.ended)).code, server.errors).toBe(0);
   });
 
-  it('the README of packages/muster prints the sum of two nodes that somebody has started', async () => {
-    expect(await outputOf('packages/muster/README.md', 'main.mjs', ...addresses)).toEqual(['3']);
+  it.each([
+    ['packages/muster/README.md', 'main.mjs'],
+    ['docs/guides/run-nodes.md', 'main.ts'],
+  ])('%s calls a job on nodes that somebody has started', async (page, file) => {
+    expect(await outputOf(page, file, ...addresses)).toEqual(['3']);
   });
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
