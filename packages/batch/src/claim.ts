@@ -58,7 +58,7 @@ export interface ClaimParts {
 
 /** Rows that this consumer has until it says how they ended, or until the lease is over. */
 export class Claim {
-  /** Where the cells are. It can travel to a job, which reads them there. */
+  /** Where the cells are. You can pass it to a job, which reads them there. */
   readonly meta: BatchMeta;
   /** Its number in the catalog. */
   readonly id: number;

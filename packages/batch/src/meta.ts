@@ -6,7 +6,7 @@ import { namesFrom } from './options.ts';
 import { counted, handedOut, isUncounted, numbersFor, originOf, runsFrom } from './some-rows.ts';
 
 /**
- * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
+ * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so you can pass it to a
  * job, which reads the columns that it needs. The functions of the same name cut and join it.
  */
 export interface BatchMeta extends Located {

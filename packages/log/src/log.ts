@@ -55,12 +55,12 @@ export interface Log {
   /** Lets the store remove entries up to this position. Those appended together go together, and the newest stay. @throws LogError */
   trim(upTo: number): Promise<void>;
   /**
-   * Positions begin anew in a log that was removed, so an old writer's `after` can fit again. This call prevents that: once the writer has
+   * Positions restart in a log that was removed, so an old writer's `after` can fit again. This call prevents that: once the writer has
    * appended after it, `append` with `after` and `end` fail with `conflict` if the newest entry is another writer's, and `trim` and `removeAt`
    * do nothing then. Absent or undefined: the store cannot do that.
    */
   fence?(): LogFence | undefined;
-  /** Finishes the appends under way and ends followers. The entries stay. May be called twice. */
+  /** Finishes the appends in flight and ends followers. The entries stay. May be called twice. */
   close(): Promise<void>;
 }
 
@@ -74,7 +74,7 @@ export interface LogStore {
   readonly maxBytes: number;
   /** Opens a log by its name; one that nobody has written to is empty. Names have 1 to 700 bytes. */
   open(name: string): Log;
-  /** Removes a log with all of its entries: its positions begin anew. @throws LogError */
+  /** Removes a log with all of its entries: its positions restart. @throws LogError */
   remove(name: string): Promise<void>;
   /**
    * The names of the logs that begin with `prefix`, in no order, each once. It has all that exist from its start to its end, or fails.

@@ -144,7 +144,7 @@ export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly oldest: number;
   /** Of arguments and results in the queue's memory. */
   readonly bytes: number;
-  /** The nodes that work off the queue now. Those of different copies of a service may have the same name. */
+  /** The nodes that process the queue now. Those of different copies of a service may have the same name. */
   readonly nodes: readonly { readonly node: string; readonly running: number }[];
   /** Names of jobs that are due, and that none of these nodes takes. */
   readonly unserved: readonly string[];

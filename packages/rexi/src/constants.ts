@@ -8,7 +8,7 @@ export const defaults = {
   suspectAfter: 3,
   /** The lease of a session. It counts from the newest timestamp that was echoed to the node. */
   lease: 5_000,
-  /** How long the guardian renews leases for a coordinator that gives no sign of life. */
+  /** How long the guardian renews leases for a coordinator that sends no heartbeat. */
   vouch: 30_000,
   /** Time between the abort signal and SIGKILL. */
   killGrace: 250,
@@ -48,7 +48,7 @@ export const defaults = {
   bodyQueue: 134_217_728,
   /** Open questions of one link: requests, and kills to be confirmed. */
   questions: 1_024,
-  /** Jobs of one session; one more ends with `overloaded`. */
+  /** Jobs of one session. A further job fails with `overloaded`. */
   jobs: 65_536,
   /** Bytes of progress and logs of one session that wait at the node; more waits in its executors. */
   noticeQueue: 8_388_608,

@@ -43,7 +43,7 @@ export interface RunnerSetup {
 
 export type ToRunner =
   | { readonly do: 'begin'; readonly setup: RunnerSetup }
-  /** Addresses, or a text as for `--nodes`. It comes once. */
+  /** Addresses, or a string as for `--nodes`. It comes once. */
   | { readonly do: 'peers'; readonly peers: string | readonly string[] }
   /** What the jobs module has now. */
   | {

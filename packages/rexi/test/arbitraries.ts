@@ -48,7 +48,7 @@ const binary = fc.oneof(
   fc.bigInt64Array({ maxLength: 3 }),
 );
 
-/** Any value that can travel, but for errors and refs, as it arrives. */
+/** Any serializable value, but for errors and refs, as it arrives. */
 export const anyValue: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
   value: fc.oneof(
     { maxDepth: 5, withCrossShrink: true },

@@ -76,7 +76,7 @@ export interface OpenOptions extends TopicSettings {
   readonly producer?: string | undefined;
   /**
    * The producer succeeds the last one with this name. Without a name, it succeeds one without a name that has left, and those that
-   * were last heard before it came and then stay silent for 30 s. The event system sends the signs of life.
+   * were last heard before it came and then stay silent for 30 s. The broker sends the heartbeats.
    */
   readonly name?: string | undefined;
 }
@@ -171,7 +171,7 @@ export interface Subscription {
   /**
    * Stops reading, and hands back what is not acknowledged. Without a group, nobody reads them any more: those that
    * no other reader needs are returned. The same holds with `removeGroup`, which forgets a group for good; none of its other members may
-   * run then. Ends within 5 s, also if the broker is away; it rejects if a group could not be removed.
+   * run then. Ends within 5 s, also if the broker is unavailable; it rejects if a group could not be removed.
    */
   close(options?: CloseOptions): Promise<readonly Delivery[]>;
 }

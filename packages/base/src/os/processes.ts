@@ -33,7 +33,7 @@ export interface TreeUsage {
    * read it takes milliseconds. Absent: it is not known.
    */
   readonly ownMemory?: number | undefined;
-  /** Processor time in seconds since its start. */
+  /** CPU time in seconds since its start. */
   readonly cpu: number;
   /** The part of `cpu` that the main thread of the first process has used. Absent: it is not known. */
   readonly mainCpu?: number | undefined;

@@ -36,7 +36,7 @@ const arrays: { readonly [Name in keyof Arrays]: new (length: number) => Arrays[
 export type ArrayName = keyof Arrays;
 export type TypedArray = Arrays[ArrayName];
 
-/** The cells of one column: a number, a text, an array of numbers, or any value that can travel, for each row. */
+/** The cells of one column: a number, a string, an array of numbers, or any serializable value, for each row. */
 export type Column = TypedArray | readonly string[] | readonly TypedArray[] | readonly unknown[];
 
 /** The type of a column: a typed array for a number in each cell, with `[]` for such an array in each. */

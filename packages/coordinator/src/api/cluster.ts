@@ -66,10 +66,10 @@ export function assembleWith(loaded: Assemble): void {
 
 /** What a coordinator has to do, and holds. */
 export interface ClusterLoad {
-  /** Requests under way, and requests that wait for one of them to end. */
+  /** Requests in flight, and requests that wait for one of them to end. */
   readonly running: number;
   readonly waiting: number;
-  /** Streams under way, of all requests. */
+  /** Open streams, of all requests. */
   readonly streams: number;
   /** Bytes that nodes may send beyond what was read: the windows of all streams. */
   readonly granted: number;
@@ -83,7 +83,7 @@ export interface ClusterLoad {
 /**
  * A coordinator's handle on its cluster. The end of its `await using` scope, or `close()`, kills what is left and waits
  * until that is confirmed; what does not answer is left to the guardian, which outlives the process if it must. Requests
- * under way keep the process alive, the handle alone does not.
+ * in flight keep the process alive, the handle alone does not.
  */
 export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterEvents> implements AsyncDisposable {
   /** The jobs of `typeof jobs`, by name: call, stream, scatter, reduce. */
@@ -131,7 +131,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * What the requests under way have done so far, the oldest first. Attempts that have failed are only there if the request has `explain`,
+   * What the requests in flight have done so far, the oldest first. Attempts that have failed are only there if the request has `explain`,
    * or somebody listened for `request` when it began.
    * @example
    * for (const plan of cluster.requests({ limit: 10 })) console.log(String(plan));
@@ -163,7 +163,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Goes over to a newer shard map. A request that is under way keeps the map that it was laid out with, whole, and what
+   * Goes over to a newer shard map. A request in flight keeps the map that it was laid out with, whole, and what
    * is asked from now on has the new one: nothing is answered from a mixture of both.
    * @throws ClusterError `bad_options` for a map that is none, or is not newer than the one there is.
    */
@@ -451,7 +451,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Keeps the process alive until the handle is closed, for a program that only works off queues or delivers reminders.
+   * Keeps the process alive until the handle is closed, for a program that only processes queues or delivers reminders.
    * @example
    * cluster.keepAlive();
    */

@@ -171,7 +171,7 @@ export type CallOptions = RequestOptions &
 export interface MapOptions<Item = unknown> extends MapManner, Omit<RequestOptions, 'explain'>, Preferring {
   /** Runs all items on this node. Default: each on the node that is expected to finish it first. */
   readonly node?: string;
-  /** Gives each item a key, which places it as it would a call: at one replica of its shard. Such items travel without batches. */
+  /** Gives each item a key, which places it as it would a call: at one replica of its shard. Such items are sent without batches. */
   key?(this: void, item: Item): string | Uint8Array;
 }
 

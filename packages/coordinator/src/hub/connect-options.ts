@@ -75,7 +75,7 @@ export interface ConnectOptions {
   readonly rest?: number | false;
   /**
    * Gives up the durable actors of a node that has left the list of nodes, or has come back without its logs, once this service has
-   * missed it for so many milliseconds. They then begin anew, and their state is lost. Default: only `muster actors give-up` does that.
+   * missed it for so many milliseconds. They then restart with empty state. Default: only `muster actors give-up` does that.
    */
   readonly giveUpActorsAfter?: number;
   /** `false`: this handle delivers no reminders or messages of actors, and expires no actors. For scripts, whose end would cut a reminder off. Default: true. */

@@ -36,7 +36,7 @@ export interface ClusterEvents {
    * that has had none for 30 s, or a node that was refused where nodes dial this service: the `name` is `nodes`, and the `address` is empty.
    */
   trouble: [NodeInfo];
-  /** This coordinator was declared dead, for the reason given; what it did is over, and the next request begins anew. */
+  /** This coordinator was declared dead, for the reason given; its jobs were stopped, and the next request reconnects. */
   fenced: [string];
   /** A request is over, for logs: who was asked, who has answered, what was hedged or replaced. Kept only where somebody listens. */
   request: [RequestPlan];

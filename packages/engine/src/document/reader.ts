@@ -6,7 +6,7 @@ import type { DocumentNode, Filter, Question, TextOptions } from './queries.ts';
 import { page } from './queries.ts';
 import { rootId, volatileId } from './tree.ts';
 
-/** A node, or its id. An id is a small text that may travel anywhere, also into other nodes. */
+/** A node, or its id. An id is a short string that you can send anywhere, also to other nodes. */
 export type NodeRef = string | { readonly id: string };
 
 export function idOf(ref: NodeRef): string {
@@ -105,7 +105,7 @@ export abstract class Reader {
   }
 
   /**
-   * Replaces each `%{path}` in a text by the values of that path, as `String()` writes them. Objects and bytes are refused. The first `}`
+   * Replaces each `%{path}` in a string by the values of that path, as `String()` writes them. Objects and bytes are refused. The first `}`
    * after a dot ends the path. Values are not searched for paths, so put a `%{http_code}` that must stay into a field.
    * @example
    * await document.substitute('ping %{/machines/web-1.address}');

@@ -3,7 +3,7 @@ import type { Change, SortedMap } from './sorted-map.ts';
 import { changesBetween, getIn, lastIn, mapOf, putIn, rangeIn, removeIn, sizeOf } from './sorted-map.ts';
 import { keyBetween } from './order-key.ts';
 
-/** Values by name. Any value that can travel. */
+/** Values by name. Any serializable value. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** One node as the owner keeps it. */

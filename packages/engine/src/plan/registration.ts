@@ -7,7 +7,7 @@ import { storedFields } from '../document/values.ts';
 export interface CheckpointOptions {
   /** The name of the job. Default: the name of the checkpoint. */
   readonly job?: string | undefined;
-  /** The arguments of the job. Any value that can travel. */
+  /** The arguments of the job. Any serializable value. */
   readonly args?: unknown;
   /** The checkpoints that must be completed before. Default: the one registered before it. */
   readonly after?: readonly string[] | undefined;

@@ -39,7 +39,7 @@ export interface CheckpointContext extends Omit<
   readonly secrets: Readonly<Record<string, string>>;
   /** Writes a line to the log of the run. It is there even if the process is killed a moment later. */
   log(message: string, fields?: Readonly<Record<string, unknown>>, level?: Level): void;
-  /** Reports the progress in percent, and a text about the current work. */
+  /** Reports the progress in percent, and a description of the current work. */
   progress(percent: number, text?: string): void;
 }
 

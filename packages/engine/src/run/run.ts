@@ -28,7 +28,7 @@ export const listKey = '*';
 const lookMs = 100;
 const looks = 50;
 
-/** All runs of a cluster, the latest last. It misses executions while its node is away. @throws EngineError, ClusterError */
+/** All runs of a cluster, the latest last. It misses executions while its node is unavailable. @throws EngineError, ClusterError */
 export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
   return (await new OwnerClient(cluster, listKey).value('runs')) as ListedRun[];
 }

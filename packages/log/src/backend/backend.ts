@@ -41,7 +41,7 @@ export interface LogBackend {
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
   /** Counts the server's answers, if one call can need several. While it grows, calls that wait in line do not time out. */
   readonly answers?: { count: number };
-  /** Calls or followers are under way: only then should a connection keep the process alive. */
+  /** Calls or followers are active: only then should a connection keep the process alive. */
   busy?(is: boolean): void;
   close(): Promise<void>;
   /** What an error of this backend means. Undefined, and without this: `unavailable`. */

@@ -14,11 +14,11 @@ const flags = {
       'FILE',
       'a module whose default export is what redisStreams() or jetStream() returns; for logins, TLS, Sentinel, clusters',
     ),
-    prefix: option('TEXT', 'with --redis or --nats: the option "prefix" of the event system'),
+    prefix: option('TEXT', 'with --redis or --nats: the option "prefix" of the broker'),
   }),
   ...group('For resend', {
     group: option('NAME', 'only the dead letters of this group'),
-    limit: option('N', 'sends at most so many', whole(1, 2 ** 31 - 1)),
+    limit: option('N', 'sends at most N events', whole(1, 2 ** 31 - 1)),
     stores: option('FILE', 'a module that calls registerStore() for large values, such as your jobs module'),
   }),
   ...jsonFlag,

@@ -48,8 +48,8 @@ export interface QueueOptions extends Retrying {
    */
   readonly inbox?: PostgresOptions | undefined;
   /**
-   * Names of queues that the module no longer exports. Their unfinished and failed jobs move here with their ids, and get all attempts anew.
-   * Schedules that clients have set move too. That begins when no node works off the old queue any more, unless it is paused. Default: none.
+   * Names of queues that the module no longer exports. Their unfinished and failed jobs move here with their ids, and get all their attempts again.
+   * Schedules that clients have set move too. That begins when no node processes the old queue any more, unless it is paused. Default: none.
    * @example
    * renamedFrom: ['letters']
    */

@@ -147,7 +147,7 @@ const [maxPolls, shortWaitMs] = [64, 1_000];
 /** By then, a job that a node has claimed has begun, has gone back, or must ask the queue again. */
 const claimedMs = 300;
 
-/** A handle on a queue of background jobs, from `cluster.queue(name)`. Its calls wait for a queue that is away for a moment. */
+/** A handle on a queue of background jobs, from `cluster.queue(name)`. Its calls wait for a queue that is briefly unavailable. */
 export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   readonly name: string;
   /** The jobs of `typeof jobs`, by name. */

@@ -63,7 +63,7 @@ export interface ExecutorFacts {
   readonly age: number;
   /** Resident bytes of it and its descendants. Undefined: they cannot be measured. */
   readonly memory?: number | undefined;
-  /** Processor time in seconds since its start. */
+  /** CPU time in seconds since its start. */
   readonly cpu?: number | undefined;
 }
 

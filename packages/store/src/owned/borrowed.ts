@@ -17,7 +17,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
   }
 
   /**
-   * Passes on the borrow. The receiver uses `takeUp` with the returned ticket, a text under 180 bytes, before the
+   * Passes on the borrow. The receiver uses `takeUp` with the returned ticket, a string under 180 bytes, before the
    * borrow expires. It is no longer borrowed here.
    */
   async handOn(options: CallOptions = {}): Promise<string> {

@@ -73,7 +73,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
   }
 
   /**
-   * Moves the object to another owner. The receiver uses `takeOver` with the returned ticket, a text under 180 bytes,
+   * Moves the object to another owner. The receiver uses `takeOver` with the returned ticket, a string under 180 bytes,
    * within `ms` (default 60 s). When this promise resolves, the object is no longer owned here. If the ticket is never
    * used, the object is removed. @throws StoreError `borrowed` while it is lent
    */

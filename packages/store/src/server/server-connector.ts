@@ -33,7 +33,7 @@ export interface ServerConnectorOptions extends ConnectorSeams {
   readonly ports: ServerPorts;
   /** Maximum size of an object in bytes. */
   readonly largest: number;
-  /** Default timeout for calls in ms. Absent: they wait while the server sends signs of life. */
+  /** Default timeout for calls in ms. Absent: they wait while the server sends heartbeats. */
   readonly timeout?: number | undefined;
 }
 

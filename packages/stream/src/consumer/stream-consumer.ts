@@ -350,7 +350,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /**
    * The values themselves. The next ones are fetched meanwhile. Asking for a value acknowledges the one before, and `pipeline` and
    * `Readable.from` ask ahead: if a failed write must lose nothing, await each write in a loop.
-   * @throws StoreError if a value cannot be fetched. That counts as an attempt, unless the store is away or closed.
+   * @throws StoreError if a value cannot be fetched. That counts as an attempt, unless the store is unavailable or closed.
    */
   async *values(): AsyncGenerator<T, void, undefined> {
     const fetching = new WeakMap<StreamEvent<T>, Promise<T>>();

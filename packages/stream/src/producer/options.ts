@@ -14,11 +14,11 @@ export interface StreamProducerOptions extends TopicSettings {
    * that has left, or has been dead for 30 s.
    */
   readonly name?: string | undefined;
-  /** Keeps the values that are too large for an event. Without a store all values travel in events. */
+  /** Keeps the values that are too large for an event. Without a store all values are sent inside events. */
   readonly store?: Store | undefined;
   /** Stores of single topics, instead of `store`. */
   readonly stores?: Readonly<Record<string, Store>> | undefined;
-  /** Bytes up to which a value travels in its event; larger ones go to the store. Default 16,384. */
+  /** Bytes up to which a value is sent inside its event; larger ones go to the store. Default 16,384. */
   readonly inlineUpTo?: number | undefined;
   /** Events leave together: when there are `count` (1,000) or `bytes` (1 MiB) of them, or `ms` after the first (0, the end of the turn). */
   readonly batch?: Partial<Batch> | undefined;

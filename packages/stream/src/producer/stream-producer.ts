@@ -34,7 +34,7 @@ export interface SendOptions {
   readonly metadata?: unknown;
   /** The deduplication key that consumers see as `event.id`. Default: one that is unique. At most 255 bytes, sent as UTF-8. */
   readonly id?: string | undefined;
-  /** Ends the send at once with `cancelled`. An event that is under way by then may still arrive; the error says so. */
+  /** Ends the send at once with `cancelled`. An event that is in flight by then may still arrive; the error says so. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -81,7 +81,7 @@ interface Sending {
 }
 
 /**
- * Sends values to topics. Small values travel in events; large ones go to a store, and their key travels. An object is removed when
+ * Sends values to topics. Small values are sent inside events. Large ones go to a store, and the event carries their key. An object is removed when
  * its last reader has acknowledged it.
  */
 export class StreamProducer implements AsyncDisposable {

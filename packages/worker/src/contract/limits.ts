@@ -17,7 +17,7 @@ export interface JobLimits {
   readonly memory?: number;
   /** Size of V8's heap in bytes, without Buffers. It is an option of the executor's process. At least 16 MiB. */
   readonly heap?: number;
-  /** Processor time in seconds, checked every 100 ms. */
+  /** CPU time in seconds, checked every 100 ms. */
   readonly cpu?: number;
   /** Number of open files, sockets and pipes, checked every 100 ms. At least 64; the executor itself needs about 25. */
   readonly files?: number;

@@ -40,7 +40,7 @@ interface Manner {
   /** The queue in which the job waits. `muster-worker --lane images=4` runs four of a lane at a time. Default `default`. */
   readonly lane?: string;
   /**
-   * What one run may use. A job that exceeds a limit is killed and ends with `limit`. Default: none.
+   * What one run may use. A job that exceeds a limit is killed and fails with `limit`. Default: none.
    * @example
    * limits: { memory: 512 * 2 ** 20, wall: 60_000 }
    */

@@ -24,7 +24,7 @@ export interface NodeOptions {
    */
   readonly dial?: readonly string[];
   /**
-   * The nodes of the cluster, which a node needs if its jobs module has a queue: their addresses, a text as for `--nodes` such as
+   * The nodes of the cluster, which a node needs if its jobs module has a queue: their addresses, a string as for `--nodes` such as
    * `dns:nodes.example.org:7101` or `file:PATH`, or `none` for a single node. A promise is for addresses that are known only later. With them,
    * reminders and messages of actors need no connected service. Default:
    * a node with a queue does not start.

@@ -21,7 +21,7 @@ export interface ProcessStat {
   readonly threads: number;
   /** Whether it has waited for a child that ended. */
   readonly hasWaited: boolean;
-  /** Processor time in seconds, including children that it has waited for. */
+  /** CPU time in seconds, including children that it has waited for. */
   readonly cpuSeconds: number;
   /** Resident memory in bytes. */
   readonly resident: number;

@@ -39,7 +39,7 @@ export const rebalance: Action = {
 
 export const giveUp: Action = {
   words: 'NODE...',
-  says: 'lets the actors of lost nodes begin anew; their state is lost for good',
+  says: 'restarts the actors of lost nodes with empty state; their old state is lost',
   flags: ofNodes,
   async run(args, terminal) {
     await using cluster = await clusterOf(args);

@@ -43,10 +43,14 @@ const verbs = new Verbs<Action>('muster runs', {
   watch: { words: 'NAME', says: 'shows its checkpoints, until it ends or Ctrl-C', run: watch },
   pause: {
     words: 'NAME',
-    says: 'lets what runs complete, and starts no more',
+    says: 'lets running steps complete, and starts no more',
     run: (run) => run.pause().then(() => 0),
   },
-  cancel: { words: 'NAME', says: 'kills what runs; nothing of it is kept', run: (run) => run.cancel().then(() => 0) },
+  cancel: {
+    words: 'NAME',
+    says: 'kills running steps, and discards their changes',
+    run: (run) => run.cancel().then(() => 0),
+  },
   resume: { words: 'NAME', says: 'continues it, as muster run has started it' },
   log: { words: 'NAME', says: 'prints what its checkpoints wrote', run: (run, asked) => print(run, undefined, asked) },
   errors: { words: 'NAME', says: 'says what failed, and what to do', run: (run, asked) => print(run, 'error', asked) },

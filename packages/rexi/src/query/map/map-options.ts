@@ -14,7 +14,7 @@ export interface MapManner {
   /** False: results come as they are ready. Default: in the order of their items. */
   readonly ordered?: boolean;
   /**
-   * The most items that travel in one call. The job still gets one at a time. Default 1.
+   * The maximum number of items in one call. The job still gets one at a time. Default 1.
    *
    * A batch has at most 1 MiB of items. It returns after 250 ms or 1 MiB of results, and its remaining items are sent
    * again. Its items share one `ctx`, the job's `limits` and the `timeout`. If the whole batch fails, they run again
@@ -25,7 +25,7 @@ export interface MapManner {
   /** Milliseconds for which a batch that is not full waits for more items. Default 10. */
   readonly batchWait?: number;
   /**
-   * How many items may be taken beyond those that can be under way, while their results wait for the reader or for an earlier item.
+   * How many items may be taken beyond those that can be in flight, while their results wait for the reader or for an earlier item.
    * Default: three times `concurrency` times `batch`, and more while short calls wait at the nodes.
    */
   readonly buffer?: number;

@@ -242,7 +242,7 @@ export const summands: WeakMap<object, (row: never) => unknown> = new WeakMap();
 
 /**
  * Adds up `value` over all rows, without null and undefined. The sum is exact, so it does not depend on the order. Bigints give a bigint,
- * decimal texts such as '19.90' give a text, and no values give the number 0, or `empty`.
+ * decimal strings such as '19.90' give a string, and no values give the number 0, or `empty`.
  */
 export function sum<Row>(value: Column<Row, number>): Measure<Row, number>;
 export function sum<Row>(value: Column<Row, bigint>): Measure<Row, bigint | 0>;

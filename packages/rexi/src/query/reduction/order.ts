@@ -7,7 +7,7 @@ export type KeyPart = string | number | bigint | boolean | null | object;
 
 /**
  * Values that can be ordered, in this order of types: null, false, true, numbers and bigints, dates, strings by UTF-16 code unit, lists,
- * bytes, and the other objects that can travel.
+ * bytes, and the other serializable objects.
  */
 export type Ordered = KeyPart;
 
