@@ -23,8 +23,9 @@ export class Leader {
   /**
    * Calls `send` again when a leader has answered a later question, but not this request. So a slow line gets no second copy, and an
    * election none before its end. The first answer counts, and any copy can still arrive after it.
+   * `isLookup`: it is also an answer if a later question finds no stream.
    */
-  resending<T>(send: (copy: number) => Promise<T>, signal?: AbortSignal): Promise<T> {
+  resending<T>(send: (copy: number) => Promise<T>, signal?: AbortSignal, isLookup: boolean = false): Promise<T> {
     const { clock, timeout, isInCluster } = this.#nats;
     if (!isInCluster) return send(0);
     const until = clock.now() + timeout;
@@ -62,6 +63,7 @@ export class Leader {
             later(askMs * 2 ** (copy - 1), attempt);
           },
           (error: unknown) => {
+            if (isLookup && isAnswer(error, 'noStream')) return reject(error);
             const isElection = isAnswer(error, 'noLeader') || (error as BackendError).code === 'timeout';
             if (refusal !== undefined && !isElection) reject(refusal);
           },
@@ -77,6 +79,11 @@ export class Leader {
   /** Uses the API of JetStream, for what may happen twice. */
   ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T> {
     return this.resending(() => this.#nats.ask(question));
+  }
+
+  /** Looks for a stream that may not exist, and then has no leader to wait for. */
+  find(): Promise<StreamInfo> {
+    return this.resending(() => this.#nats.ask(({ streams }) => streams.info(this.#stream)), undefined, true);
   }
 
   /** For a request whose copies would refuse each other. It fails instead, so that its caller finds out what became of it. */

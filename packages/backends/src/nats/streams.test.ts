@@ -8,6 +8,14 @@ it('The warning about replicas on nats-server 2.9 says that a full account loses
   expect(riskOf(stream, '2.9.10')).toMatch(/lose acknowledged messages .* account is full.* "budget"/);
 });
 
+it('A missing stream is created although its cluster never answers the first lookup', async () => {
+  const config = { name: 'one', subjects: ['one'], num_replicas: 3 };
+  const stream = { config, cluster: { leader: 'a' } };
+  const info = vi.fn<() => Promise<never>>().mockRejectedValue({ code: 10_059 });
+  const streams = { info: info.mockReturnValueOnce(new Promise(() => {})), add: () => Promise.resolve(stream) };
+  expect(await afterTwoSeconds(streams, config)).toBe(stream);
+});
+
 it('A new stream is found if its cluster creates it, but never says so', async () => {
   const config = { name: 'one', subjects: ['one'], num_replicas: 3 };
   const stream = { config, cluster: { leader: 'a' } };
@@ -15,10 +23,14 @@ it('A new stream is found if its cluster creates it, but never says so', async (
     info: vi.fn<() => Promise<unknown>>().mockRejectedValueOnce({ code: 10_059 }).mockResolvedValue(stream),
     add: vi.fn<() => Promise<never>>(() => new Promise(() => {})),
   };
+  expect(await afterTwoSeconds(streams, config)).toBe(stream);
+  expect(streams.add).toHaveBeenCalledOnce();
+});
+
+async function afterTwoSeconds(streams: object, config: object): Promise<unknown> {
   const clock = virtualClock();
   const nats = { clock, timeout: 10_000, isInCluster: true, ask: (use: (api: object) => unknown) => use({ streams }) };
   const found = haveStream(nats as never, { config, replicas: 3, padding: { fit() {} } } as never);
   await clock.pass(2_000);
-  expect(await Promise.race([found, Promise.resolve('waiting')])).toBe(stream);
-  expect(streams.add).toHaveBeenCalledOnce();
-});
+  return Promise.race([found, Promise.resolve('waiting')]);
+}

@@ -27,14 +27,14 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
   // Nothing goes to make room for something else.
   const whole = { ...config, num_replicas: replicas, max_bytes: budget, discard: 'new' } as const;
   const leader = new Leader(nats, name);
-  const find = (): Promise<StreamInfo> => leader.ask(({ streams }) => streams.info(name));
   // The answer comes from the stream's first leader, and may get lost in its election.
   const make = (): Promise<StreamInfo> =>
     leader.resending((copy) => nats.ask(({ streams }) => (copy === 0 ? streams.add(whole) : streams.info(name))));
-  const stream = await find()
+  const stream = await leader
+    .find()
     .catch((error: unknown) => (isAnswer(error, 'noStream') ? make() : Promise.reject(error)))
     // Another process has made it meanwhile, with other settings.
-    .catch((error: unknown) => (isAnswer(error, 'nameInUse') ? find() : Promise.reject(error)));
+    .catch((error: unknown) => (isAnswer(error, 'nameInUse') ? leader.find() : Promise.reject(error)));
   if (!stream.config.subjects?.includes(subjects[0]) || fits?.(stream.config) === false)
     throw new BackendError('refused', `the stream ${name} exists and ${otherwise}`);
   wanted.padding.fit(stream);
