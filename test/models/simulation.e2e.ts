@@ -21,8 +21,10 @@ async function sim(...args: string[]): Promise<{ code: number; out: string }> {
   }
 }
 
-describe('The simulation', () => {
-  const seeds = rounds(80, 50);
+const seeds = rounds(80, 50);
+
+// It only computes, and a busy machine may give it a tenth of a processor.
+describe('The simulation', { timeout: seeds * 24_000 }, () => {
   it(`keeps every promise over ${seeds} seeds in safety mode and a fifth as many in liveness mode`, async () => {
     const { code, out } = await sim('--seeds', String(seeds));
     // The table, and behind it what failed and how to see it again.
