@@ -16,8 +16,8 @@ it('A project that has installed Muster from its Git URL runs the first job of t
   mkdirSync(project);
   copyPrograms('README.md', project);
   const run = (command: string, ...args: string[]): string => {
-    // npm may have its registry from the environment.
-    const env = command === 'npm' ? { ...process.env, ...lab.env, ...forRegistry } : lab.env;
+    // npm may have its registry from the environment. Its clone is not built, even if this one is.
+    const env = command === 'npm' ? { ...process.env, ...lab.env, ...forRegistry, MUSTER_BUILT: undefined } : lab.env;
     const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env, encoding: 'utf8' });
     expect(status, stderr).toBe(0);
     return stdout;
