@@ -15,6 +15,7 @@ const sources = readdirSync(join(root, 'packages'))
   .flatMap((name) => [`packages/${name}/src`, `packages/${name}/test`])
   .filter((folder) => existsSync(join(root, folder)));
 const systems = ['test/long/systems.long.ts'];
+const sweeps = ['test/long/sweeps.long.ts'];
 const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };
 const again = { env, testTimeout: 3_600_000 };
 
@@ -25,13 +26,15 @@ export default defineConfig({
     maxWorkers: 2,
     projects: [
       // Last and alone: on a busy machine Wine stalls a node for longer than its reaper waits.
-      { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 1 } } },
+      { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 2 } } },
+      // Alone too: they overload the machine on purpose, and the drains of other tests would miss their deadlines.
+      { test: { ...endToEnd, name: 'sweeps', include: sweeps, sequence: { groupOrder: 1 } } },
       {
         test: {
           ...endToEnd,
           name: 'long',
           include: ['test/long/*.long.ts'],
-          exclude: systems,
+          exclude: [...systems, ...sweeps],
           testTimeout: 3_600_000,
         },
       },
