@@ -313,3 +313,18 @@ it('A message is sent again if another service is ending its actor, although thi
   const refusal = new ClusterError('maintenance', 'The actor index/k is moving to another node.', { detail: 'moved' });
   expect(await asked[0]?.target.parts[0]?.follow?.(refusal)).toBe('a');
 });
+
+it.each([
+  ['gets more time if it has come up meanwhile', 'up', 'none'],
+  ['gets more time if it drains', 'draining', 'none'],
+  ['counts as silent if it is still away', 'dialling', 'unknown'],
+])('A connecting node that is slow to say whether it has a log %s', async (_, state, reason) => {
+  const { actors, asked, become } = bench('a');
+  become('a', 'dialling');
+  const answers = actors.rosters.nodes.map((node) => actors.rosters.ask('where', { kind: 'index', key: 'k' }, node));
+  become('a', state);
+  asked[0]?.fail(new ClusterError('deadline', 'Too late.'));
+  await settle();
+  asked[1]?.answer({ reason: 'none' });
+  expect(await Promise.all(answers)).toMatchObject([{ reason }]);
+});

@@ -39,7 +39,7 @@ export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | '
   ) => RowStream<unknown>;
 }
 
-/** Milliseconds that a node which is not up has to say whether it has a log. */
+/** Milliseconds that a question about a log waits for a node that is away. If it is there by then, it gets the rest of `workMs`. */
 const patience = 2_000;
 /** Milliseconds that a node has to write or read a log, or to open its store for the first question. */
 const workMs = 10_000;
@@ -99,9 +99,14 @@ export class ClusterActors {
       nodes: () => options.nodes().all,
       ask: async (order, name, node, args) => {
         const target = { ...this.#at(name, node), isOrder: true };
-        const isUp = options.nodes().all.some((host) => host.name === node && host.state === 'up');
-        const timeout = !isUp && (order === 'where' || order === 'roster') ? patience : workMs;
-        return (await options.value(`${name.kind}.$${order}`, args, { timeout }, target)) as LogAnswer;
+        const within = async (timeout: number): Promise<LogAnswer> =>
+          (await options.value(`${name.kind}.$${order}`, args, { timeout }, target)) as LogAnswer;
+        const is = (state: string): boolean => options.nodes().find(node)?.state === state;
+        if (is('up') || (order !== 'where' && order !== 'roster')) return within(workMs);
+        return within(patience).catch((error: ClusterError) => {
+          if (error.code === 'deadline' && (is('up') || is('draining'))) return within(workMs - patience);
+          throw error;
+        });
       },
       journey,
       found: (name, node) => this.#homes.claimed(actorOf(name), node),
