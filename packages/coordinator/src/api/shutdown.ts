@@ -60,7 +60,7 @@ export function shutdown(
 
 /** Only the nodes know whether work goes on after a reply, as with `ctx.waitUntil`. */
 async function hasLateWork({ incarnation, nodeRequests }: Coordinator): Promise<boolean> {
-  const nodes = incarnation?.nodes.filter(({ state }) => state === 'up' || state === 'draining') ?? [];
+  const nodes = incarnation?.nodes.filter((node) => node.takesMessages) ?? [];
   const lists = await Promise.all(nodes.map((node) => nodeRequests.ask(node, 'jobs').catch(() => [])));
   return (lists.flat() as { readonly late?: true }[]).some(({ late }) => late === true);
 }

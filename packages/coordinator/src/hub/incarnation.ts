@@ -363,10 +363,10 @@ export class Incarnation {
     this.members.wake(Math.max(groups.length, this.#requests.size) - (hopeful - resting));
   }
 
-  /** The node of this name, at once if it is up. If it is resting, it is dialled. @throws ClusterError if it is not up */
+  /** The node of this name, at once if it takes messages. If it is resting, it is dialled. @throws ClusterError otherwise */
   reach(name: string, what: string): ClusterNode | Promise<ClusterNode> {
     const node = this.node(name);
-    if (node?.state === 'up' || node?.state === 'draining') return node;
+    if (node?.takesMessages === true) return node;
     if (node?.state !== 'resting') throw this.unreachable(name, what);
     const reached = this.whenReachable([[name]], this.constants.connect);
     return reached === undefined ? this.reach(name, what) : reached.then(() => this.reach(name, what));

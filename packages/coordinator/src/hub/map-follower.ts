@@ -51,8 +51,8 @@ export function formerShards(next: ShardMap, before: ReturnType<typeof unpackMap
   return [...before.former, ...before.map.shards.map(({ id }) => id)].filter((id) => !kept.has(id));
 }
 
-export function keepsMaps({ state, session }: ClusterNode): boolean {
-  return (state === 'up' || state === 'draining') && session.supports('stored-shards');
+export function keepsMaps({ takesMessages, session }: ClusterNode): boolean {
+  return takesMessages && session.supports('stored-shards');
 }
 
 /** Every plain list has version 1, so a further shard decides, unless a move has taken it out. A ring has all keys whatever its shards. */

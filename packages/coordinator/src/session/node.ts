@@ -164,6 +164,11 @@ export class ClusterNode {
     return session.casts.has(counter) && isReachable && session.isLinked;
   }
 
+  /** Whether messages can be sent to it. A suspect node answers them when it recovers, or they fail with its session. */
+  get takesMessages(): boolean {
+    return this.state === 'up' || this.state === 'suspect' || this.state === 'draining';
+  }
+
   /** This process stood still. The node gets no new jobs until it has shown that it still has the session. */
   doubt(): void {
     const { session } = this;

@@ -102,7 +102,7 @@ export class ClusterObjects implements Resolver {
     if (isClosed()) throw new StoreError('closed', { key, store: name, detail: 'the cluster handle was closed' });
     if (isServiceKey(key)) return this.own;
     const node = find(name);
-    if (node?.state !== 'up' && node?.state !== 'draining') {
+    if (node?.takesMessages !== true) {
       throw new StoreError('lost', {
         key,
         store: name,
