@@ -269,7 +269,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
 
   it('read 200 items of 900 KB, which is more than a server keeps for a client', async () => {
     const server = await natsServer();
-    const suite = await FaultSuite.open(natsSubjects({ servers: [server.url] }, 900_000));
+    const suite = await FaultSuite.open(natsSubjects({ servers: [server.url], timeout: 60_000 }, 900_000));
     await suite.expectWrites(200);
     await suite.expectNothingLost(300_000);
   }, 600_000);

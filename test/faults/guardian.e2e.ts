@@ -118,7 +118,8 @@ describe('A guardian that is stopped', () => {
   });
 
   it('is not left behind by a close that leaves it nothing to do', async () => {
-    const { coordinator, guardian } = await streaming();
+    // Kills that are not confirmed within this time are left to the guardian.
+    const { coordinator, guardian } = await streaming({ kill: 3_000 });
     process.kill(guardian, 'SIGSTOP');
     await coordinator.tell('close');
     await until('the guardian has gone', () => !isAlive(guardian));
