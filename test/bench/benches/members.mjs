@@ -15,17 +15,28 @@ export async function run({ rounds }) {
   for (const nodes of sizes) {
     progress(`members/${nodes}: ${rounds} rounds and one to warm up`);
     const client = await startChild(module, 'client', { nodes });
-    await client.ask('measure');
-    /** @type {{ time: number, memory: number, part: number }[]} */
-    const measured = [];
-    for (let round = 0; round < rounds; round += 1) measured.push(await client.ask('measure'));
+    // Streams come first: memory that a scatter frees late would be subtracted from theirs.
+    const streams = await repeat(() => client.ask('streams'), rounds);
+    const scatters = await repeat(() => client.ask('scatters'), rounds);
     await client.close();
-    const of = (/** @type {'time' | 'memory' | 'part'} */ what) => summary(measured.map((one) => one[what]));
     results.push(
-      { name: `members/${nodes}/stream`, unit: 'µs of processor', ...of('time') },
-      { name: `members/${nodes}/stream/memory`, unit: 'bytes', ...of('memory') },
-      { name: `members/${nodes}/scatter/part`, unit: 'µs of processor', ...of('part') },
+      { name: `members/${nodes}/stream`, unit: 'µs of processor', ...summary(streams.map(({ time }) => time)) },
+      { name: `members/${nodes}/stream/memory`, unit: 'bytes', ...summary(streams.map(({ memory }) => memory)) },
+      { name: `members/${nodes}/scatter/part`, unit: 'µs of processor', ...summary(scatters.map(({ part }) => part)) },
     );
   }
   return results;
+}
+
+/**
+ * The results of some rounds, after one to warm up.
+ * @template T
+ * @param {() => Promise<T>} measure
+ * @param {number} rounds
+ */
+async function repeat(measure, rounds) {
+  await measure();
+  const measured = [];
+  for (let round = 0; round < rounds; round += 1) measured.push(await measure());
+  return measured;
 }

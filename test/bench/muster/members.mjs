@@ -27,13 +27,15 @@ export async function client({ nodes }) {
   const alive = setInterval(() => undefined, 1_000);
   await cluster.whenUp(nodes);
   return {
-    verbs: { measure: () => measure(cluster, nodes) },
+    verbs: { streams: () => measureStreams(cluster), scatters: () => measureScatters(cluster, nodes) },
     close: () => clearInterval(alive),
   };
 }
 
-/** @param {import('@muster/coordinator').Cluster} cluster @param {number} nodes */
-async function measure(cluster, nodes) {
+/** @param {import('@muster/coordinator').Cluster} cluster */
+async function measureStreams(cluster) {
+  // The streams of the round before keep their memory until the nodes have confirmed their ends.
+  await setTimeout(500);
   const before = heap();
   // Threads go on sweeping for a while after a collection, and longer the more nodes there are.
   await setTimeout(500);
@@ -43,13 +45,18 @@ async function measure(cluster, nodes) {
   const opened = cpu() - began;
   const kept = heap() - before;
   for (const stream of open) await stream.return();
+  return { time: opened / streams, memory: kept / streams };
+}
+
+/** @param {import('@muster/coordinator').Cluster} cluster @param {number} nodes */
+async function measureScatters(cluster, nodes) {
   const scattering = cpu();
   for (let left = parts; left > 0; left -= nodes) {
     const replies = await cluster.scatter('one', undefined, { over: 'nodes' }).toArray();
     if (replies.length !== nodes) throw new Error(`${replies.length} nodes replied instead of ${nodes}.`);
   }
   const scattered = cpu() - scattering;
-  return { time: opened / streams, memory: kept / streams, part: scattered / (nodes * Math.ceil(parts / nodes)) };
+  return { part: scattered / (nodes * Math.ceil(parts / nodes)) };
 }
 
 /** Microseconds of processor that this process has used. */
