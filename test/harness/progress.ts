@@ -7,12 +7,19 @@ const few = 10;
 export class Progress extends DefaultReporter {
   #files = 0;
   #done = 0;
-  #toldAt = 0;
+  #minutes: NodeJS.Timeout | undefined;
 
   override onTestRunStart(files: readonly TestSpecification[]): void {
     super.onTestRunStart(files);
-    [this.#files, this.#done, this.#toldAt] = [files.length, 0, 0];
-    if (files.length > few) this.silent = 'passed-only';
+    [this.#files, this.#done] = [files.length, 0];
+    if (files.length <= few) return;
+    this.silent = 'passed-only';
+    this.#minutes = setInterval(() => this.#tell(), 60_000).unref();
+  }
+
+  override onTestRunEnd(...outcome: Parameters<DefaultReporter['onTestRunEnd']>): void {
+    clearInterval(this.#minutes);
+    super.onTestRunEnd(...outcome);
   }
 
   protected override printTestModule(module: TestModule): void {
@@ -23,11 +30,13 @@ export class Progress extends DefaultReporter {
     for (const part of [module, ...module.children.allSuites()])
       for (const { message } of part.errors()) this.log(`× ${module.relativeModuleId}\n  ${message}`);
     this.#done += 1;
-    const seconds = Math.round((performance.now() - this.start) / 1_000);
-    const isDue = this.#done % Math.ceil(this.#files / 10) === 0 || seconds >= this.#toldAt + 60;
+    if (this.#done % Math.ceil(this.#files / 10) === 0) this.#tell();
+  }
+
+  #tell(): void {
     // A terminal shows the running files anyway.
-    if (this.isTTY || !isDue) return;
-    this.#toldAt = seconds;
+    if (this.isTTY) return;
+    const seconds = Math.round((performance.now() - this.start) / 1_000);
     this.log(`${this.#done} of ${this.#files} files after ${seconds} s`);
   }
 }
