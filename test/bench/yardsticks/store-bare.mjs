@@ -1,7 +1,7 @@
 // @ts-check
 // What a connector stands on, by itself. What the contract asks for is done here as well: keys that nobody can guess, promises, files
 // that are there whole or not at all.
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { access, mkdir, readFile, rename, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { roleOf } from './store-common.mjs';
@@ -135,13 +135,16 @@ async function nats({ servers }) {
 async function s3({ endpoint, bucket, ...access }) {
   const { AwsClient } = await import('aws4fetch');
   const client = new AwsClient({ ...access, region: 'us-east-1', service: 's3' });
-  /** @param {string} method @param {string} key @param {Buffer} [body] */
-  const ask = (method, key, body) =>
-    client.fetch(`${endpoint}/${bucket}/bare/${key}`, { method, ...(body && { body }) });
+  /** @param {string} method @param {string} key @param {RequestInit} [content] */
+  const ask = (method, key, content) => client.fetch(`${endpoint}/${bucket}/bare/${key}`, { method, ...content });
   return oneByOne({
     put: async (bytes) => {
       const key = randomUUID();
-      await (await ask('PUT', key, bytes)).text();
+      // The server requires this checksum, as a bucket with Object Lock does.
+      const headers = { 'content-md5': createHash('md5').update(bytes).digest('base64') };
+      const response = await ask('PUT', key, { body: bytes, headers });
+      const text = await response.text();
+      if (!response.ok) throw new Error(`S3 refused a put with status ${response.status}: ${text}`);
       return key;
     },
     get: async (key) => new Uint8Array(await (await ask('GET', key)).arrayBuffer()),
