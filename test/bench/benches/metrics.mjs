@@ -127,7 +127,8 @@ function nodeSide() {
 
 /** What a service does for each call. */
 function serviceSide() {
-  const metrics = new RequestMetrics(systemClock, () => true);
+  const jobs = { names: ['add'], has: (/** @type {string} */ job) => job === 'add' };
+  const metrics = new RequestMetrics(systemClock, () => jobs);
   const end = { job: 'add', began: 0, rows: 1, missing: [], trace: undefined, error: undefined };
   return () => {
     metrics.asked('add', 'first');
