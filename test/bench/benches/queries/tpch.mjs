@@ -44,7 +44,7 @@ export async function run({ rounds, quick }) {
     ],
     rounds,
     // Each executor that a shard can go to reads its columns once, and compiles its own code.
-    warmUp: Math.max(2, Math.min(rounds, 5)),
+    warmUp: quick ? 2 : 5,
   });
   for (const side of [muster, alone]) await side.close();
   return results;
