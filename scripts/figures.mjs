@@ -130,7 +130,7 @@ ${tableOf(further)}
 - Short jobs that come together share that cost, since they [wait inside a few processes](../guides/isolation.md#short-jobs).
 - Most of the time of a kill goes to the kernel, which frees the memory of the process. That is why kills are compared with those of plain processes.
 - Jobs have their default priority. Some benchmarks set how many jobs may run at a time, and that of kills keeps three spare executors.
-- Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
+- The speed of this virtual machine varies severalfold, and a ratio below 1.5 can change sides between runs. Measure on your own machine with \`npm run bench -- NAME\`.
 `;
 }
 
