@@ -203,7 +203,7 @@ describe('two clients of two servers, over sockets', () => {
         await agree();
 
         const [server] = childrenOf(first?.child.pid ?? 0);
-        process.kill(server?.pid ?? 0, 'SIGKILL');
+        process.kill(server?.pid ?? Number.NaN, 'SIGKILL');
         const lost = [...known].flatMap(([key, { home }]) => (home === 0 ? [key] : []));
         for (const key of lost) known.delete(key);
         for (const key of lost)

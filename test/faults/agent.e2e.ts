@@ -45,7 +45,7 @@ describe('A node whose reaper is killed', () => {
     const { a, cluster } = await withA('a2');
     const beat = lab.beat();
     const ends = await callBadJobs(cluster, 'a2', beat, 'hold');
-    const first = a.reaper ?? 0;
+    const first = a.reaper ?? Number.NaN;
     process.kill(first, 'SIGKILL');
     const second = await until('another reaper is there', () => a.reaper !== first && a.reaper);
     lab.known.add(second);

@@ -1,4 +1,4 @@
-import { isAlive } from '@muster/testkit/chaos';
+import { childrenOf, isAlive } from '@muster/testkit/chaos';
 import { deepEqual } from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
 import { execFileSync, fork } from 'node:child_process';
@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { DataDir, eventually, jobsFile, marked, sweep } from '../harness/executor-rig.ts';
+import { until } from '../harness/wait.ts';
 
 interface Line {
   readonly running?: string;
@@ -45,14 +46,12 @@ class Agent implements Disposable {
     return this.lines.flatMap(({ exited }) => exited ?? []);
   }
 
-  /** The child of the agent that is no executor. */
-  get reaper(): number | undefined {
-    const children = readFileSync(`/proc/${this.child.pid}/task/${this.child.pid}/children`, 'latin1')
-      .split(' ')
-      .filter(Boolean);
-    return children
-      .map(Number)
-      .find((pid) => isAlive(pid) && readFileSync(`/proc/${pid}/cmdline`, 'latin1').includes('reaper/main.js'));
+  /** Waits until it has a reaper other than `previous`. */
+  reaper(previous?: number): Promise<number> {
+    return until('the agent has a new reaper', () => {
+      const children = childrenOf(this.child.pid as number);
+      return children.find(({ pid, command }) => pid !== previous && command.includes('reaper/main.js'))?.pid;
+    });
   }
 
   signal(name: NodeJS.Signals): void {
@@ -82,12 +81,11 @@ async function started(lease: number, jobs: readonly string[]): Promise<{ agent:
   const agent = new Agent(lease, jobs);
   try {
     await eventually('all jobs run', () => agent.running.length === jobs.length);
-    await eventually('it has a reaper', () => agent.reaper !== undefined);
+    return { agent, reaper: await agent.reaper() };
   } catch (error) {
     agent[Symbol.dispose]();
     throw error;
   }
-  return { agent, reaper: agent.reaper as number };
 }
 
 describe('a reaper', () => {
@@ -109,8 +107,7 @@ describe('a reaper', () => {
     await eventually('the agent knows', () => agent.exited.length === sleeping.length);
     agent.child.send('go on');
     await eventually('it runs a new job', () => agent.running.at(-1) === 'deaf');
-    await eventually('it has a new reaper', () => agent.reaper !== undefined && agent.reaper !== reaper);
-    const next = agent.reaper as number;
+    const next = await agent.reaper(reaper);
     agent.signal('SIGKILL');
     await agent.gone(next);
   });
@@ -140,8 +137,7 @@ describe('a reaper', () => {
     const { agent, reaper } = await started(5_000, stubborn);
     using _ = agent;
     process.kill(reaper, 'SIGKILL');
-    await eventually('there is another one', () => agent.reaper !== undefined && agent.reaper !== reaper);
-    const next = agent.reaper as number;
+    const next = await agent.reaper(reaper);
     // A job that starts now has been registered with the new one, behind all that it was told again.
     agent.child.send('go on');
     await eventually('a new job runs', () => agent.running.at(-1) === 'deaf');
@@ -159,7 +155,7 @@ describe('a reaper', () => {
     await eventually('the stopped one is killed', () => !isAlive(reaper));
     await eventually('the new jobs run', () => agent.running.length === sleeping.length + 3);
     expect(agent.exited).toEqual([]);
-    const next = agent.reaper as number;
+    const next = await agent.reaper(reaper);
     agent.signal('SIGKILL');
     await agent.gone(next);
   });
@@ -184,13 +180,12 @@ describe('a reaper', () => {
     await eventually('the agent has tried in vain', () => agent.warned('The reaper cannot be started'));
     agent.child.send('go on');
     await eventually('nor can an executor be had', () => agent.warned('An executor cannot be started'));
-    process.kill(agent.lines.find(({ running }) => running === 'deaf')?.pid ?? 0, 'SIGKILL');
+    process.kill(agent.lines.find(({ running }) => running === 'deaf')?.pid ?? Number.NaN, 'SIGKILL');
     await pause(100); // What is hunted now cannot be looked for.
     prlimit(`--nofile=${usual}:`);
-    await eventually('it has a reaper again', () => agent.reaper !== undefined);
     await eventually('the job runs', () => agent.running.length === 2);
     await eventually('the agent knows of the end', () => agent.exited.length === 1);
-    const next = agent.reaper as number;
+    const next = await agent.reaper(reaper);
     agent.signal('SIGKILL');
     await agent.gone(next);
   });

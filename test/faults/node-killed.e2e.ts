@@ -24,7 +24,7 @@ async function busy(id: string): Promise<Scene> {
   const cluster = await lab.cluster([node.address]);
   const beat = lab.beat();
   void (await callBadJobs(cluster, id, beat));
-  return { node, reaper: node.reaper ?? 0, cluster, beat };
+  return { node, reaper: node.reaper ?? Number.NaN, cluster, beat };
 }
 
 async function killAgent({ node, cluster, beat }: Scene): Promise<void> {

@@ -91,7 +91,7 @@ describe('The data directory of a node that runs', () => {
       expect.stringMatching(`The data directory .* is used by the running node with PID ${first.pid}`),
     ]);
     expect([code, scratchOf(first).length]).toEqual([2, 1]);
-    process.kill(first.reaper ?? 0, 'SIGKILL');
+    process.kill(first.reaper ?? Number.NaN, 'SIGKILL');
     first.signal('SIGKILL');
     await first.ended;
     await lab.node('b2', { dataDir: first.dataDir });

@@ -53,7 +53,7 @@ async function startNode(args: readonly string[] = []) {
     async survivors(left: Record<string, number>, others: Record<string, number> = {}): Promise<string[]> {
       const alive = () => Object.entries({ ...left, ...others }).flatMap(([name, pid]) => (isAlive(pid) ? [name] : []));
       expect(alive()).toEqual(Object.keys({ ...left, ...others }));
-      process.kill(node.reaper ?? 0, 'SIGKILL');
+      process.kill(node.reaper ?? Number.NaN, 'SIGKILL');
       node.signal('SIGKILL');
       await until('all are dead', () => !Object.values(left).some(isAlive)).catch(() => undefined);
       return alive();
