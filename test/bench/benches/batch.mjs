@@ -65,9 +65,9 @@ async function cells({ muster, name, bytes, rounds }) {
       better: higher,
     }));
     wanted.push({ name: `batch/list/${label}`, figure: 'list', unit: 'ms', better: /** @type {any} */ (lower) });
-    /** @type {(readonly [import('../harness/side.mjs').Side, object])[]} */
     // What moves bytes at the same speed however many there are needs no more than this.
     const enough = Math.min(bytes, 3e8);
+    /** @type {(readonly [import('../harness/side.mjs').Side, object])[]} */
     const sides = [
       [muster, { what: 'cells', bytes, units }],
       [naive, { what: 'through', bytes: enough }],

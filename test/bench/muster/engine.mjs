@@ -22,7 +22,7 @@ export async function client(options) {
     const known = trees.get(size);
     if (known !== undefined) return known;
     const { document } = new Engine(cluster, { run: `tree-${size}` });
-    /** @type {string[]} */
+    /** @type {[string[], string[]]} */
     const [ids, parents] = [[], []];
     while (ids.length + parents.length < size) {
       await document.update((change) => {
