@@ -135,6 +135,31 @@ describe('the limits hold at the sender', () => {
     expect(refusal(bomb).message).toContain('items');
   });
 
+  test.each<[string, (part: unknown) => unknown]>([
+    ['lists', (part) => [part, part]],
+    ['objects', (part) => ({ left: part, right: part })],
+    ['Maps', (part) => new Map([0, 1].map((key) => [key, part]))],
+    ['errors', (part) => new Error('', { cause: [part, part] })],
+  ])('for shared %s without a copy of each, also under the limits of arguments', (_, twice) => {
+    let reads = 0;
+    let value: unknown = Object.defineProperty({}, 'leaf', { enumerable: true, get: () => (reads += 1) });
+    for (let level = 0; level < 14; level++) value = twice(value);
+    value = Array.from({ length: 10_000 }).fill(value);
+    expect(refusal(value, codec.large()).message).toMatch(/more than \d+ (items|bytes)/);
+    expect(reads).toBeLessThan(1_000);
+  });
+
+  test('for a shared part exactly as for its copies, in weight, references and depth', () => {
+    class Ref {}
+    const refs = { encode: (value: object) => (value instanceof Ref ? 'key' : undefined), decode: () => new Ref() };
+    const shallow = new ValueCodec({ refs, limits: { depth: 5 } });
+    const part = (): unknown => [new Ref(), Array.from({ length: 600 }, (_, n) => (n === 7 ? -0 : `${n}`))];
+    const shared = part();
+    const [one, other] = [() => shared, part].map((make) => shallow.snapshot([make(), [make()], make()]));
+    expect({ ...one }).toEqual({ ...other });
+    expect(refusal([shared, [[shared]]], shallow).message).toBe(refusal([part(), [[part()]]], shallow).message);
+  });
+
   test('for text before it is written out', () => {
     expect(refusal(Array.from({ length: 9 }).fill('x'.repeat(12)), strict).message).toContain('bytes');
   });

@@ -30,6 +30,20 @@ interface Trail {
 }
 const NO_TRAIL: Trail = { steps: [], above: [] };
 
+/** The copy of a container, and what it has added to the walk. */
+interface Copy {
+  readonly tree: unknown;
+  readonly items: number;
+  readonly bytes: number;
+  /** No part of it is more levels below it. */
+  readonly height: number;
+  /** Where its keys begin and end in `refs`. */
+  readonly refs: readonly [number, number];
+}
+
+/** The walk remembers the containers in which its count of items passes a multiple of 2 to this power. */
+const rememberedBits = 8;
+
 /** A walk over a value. It is also the resulting snapshot, to save an object per row. */
 export class Walk implements Snapshot {
   tree: unknown = undefined;
@@ -43,7 +57,9 @@ export class Walk implements Snapshot {
   readonly #context: WalkContext;
   readonly #id: number;
   #trail: Trail = NO_TRAIL;
-  /** Whether the walk is within the other fields of an error. */
+  /** A part that occurs again is only weighed. Otherwise a small value with shared parts could fill the heap before it is refused. */
+  #copies: Map<object, Copy> | undefined;
+  #deepest = 0;
   /** The own fields of errors that are being converted, from the outside in. */
   #inOwn: readonly string[] = NONE;
 
@@ -117,6 +133,7 @@ export class Walk implements Snapshot {
   /** A marked map for a value that is no container. It still takes one level of nesting. */
   #markedLeaf(kind: Kind, fields: readonly (readonly [string, unknown])[], step: Step, depth: number): unknown {
     const { depth: most } = this.#context.limits;
+    if (depth >= this.#deepest) this.#deepest = depth + 1;
     if (depth >= most)
       this.refuse(`${kind} needs a level of its own, which exceeds the maximum depth of ${most}`, step, depth);
     this.weigh(fields.length * (HEAVY - 1), 0, depth);
@@ -140,11 +157,38 @@ export class Walk implements Snapshot {
   #object(value: object, step: Step, above: number): unknown {
     const depth = above + 1;
     this.#enter(value, step, depth);
+    const copy = this.#copies?.get(value);
+    if (copy !== undefined && depth + copy.height <= this.#context.limits.depth) return this.#again(copy, depth);
+    const { items, bytes } = this;
+    const firstRef = this.refs.length;
+    const outer = this.#deepest;
+    this.#deepest = depth;
+    const tree = this.#copy(value, step, depth);
+    if (items >> rememberedBits !== this.items >> rememberedBits)
+      (this.#copies ??= new Map()).set(value, {
+        tree,
+        items: this.items - items,
+        bytes: this.bytes - bytes,
+        height: this.#deepest - depth,
+        refs: [firstRef, this.refs.length],
+      });
+    if (outer > this.#deepest) this.#deepest = outer;
+    return tree;
+  }
+
+  #again({ tree, items, bytes, height, refs: [first, end] }: Copy, depth: number): unknown {
+    this.weigh(items, bytes - items, depth);
+    this.#deepest = Math.max(this.#deepest, depth + height);
+    for (let at = first; at < end; at++) this.refs.push(this.refs[at]!);
+    return tree;
+  }
+
+  #copy(value: object, step: Step, depth: number): unknown {
     const prototype = Object.getPrototypeOf(value) as object | null;
     if (prototype === Object.prototype || prototype === null) return this.#record(value, depth);
     if (prototype === Array.prototype && Array.isArray(value)) return this.#array(value, depth);
     const behind = this.#context.refs?.behind?.(value);
-    if (behind !== undefined) return this.#object(behind, step, above);
+    if (behind !== undefined) return this.#object(behind, step, depth - 1);
     const form = forms.get(prototype);
     return form ? form(this, value as never, depth) : this.#instance(value, prototype, depth);
   }
@@ -280,7 +324,7 @@ export class Walk implements Snapshot {
     const own: unknown[] = [];
     for (const [name, value] of ownFields(error)) {
       const { items, bytes, escapes, refs } = this;
-      const count = refs.length;
+      const [count, deepest] = [refs.length, this.#deepest];
       const outer = this.#inOwn;
       this.#inOwn = [...outer, name];
       try {
@@ -292,6 +336,8 @@ export class Walk implements Snapshot {
         // each field at every depth would take too long.
         if (outer.length > (outer[0] === 'errors' ? 1 : 0)) throw refusal;
         Object.assign(this, { items, bytes, escapes, refs: count === 0 ? NONE : refs.slice(0, count) });
+        this.#copies = undefined;
+        this.#deepest = deepest;
       } finally {
         this.#inOwn = outer;
       }
