@@ -7,6 +7,7 @@ import { profileInto } from './harness/profiles.mjs';
 import { asChart, asJson, asTable, progress } from './harness/report.mjs';
 
 const names = [
+  'ordinary',
   'rows',
   'call',
   'scatter',
@@ -32,6 +33,7 @@ const names = [
 
 const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEXT] [--profile DIR]
 
+  ordinary  jobs that compute, wait or carry large values, with default settings and their memory, beside tinypool
   rows      rows from nodes to a for await, beside a bare ws loop and grpc-js
   call      one value there and back, beside a bare ws echo and moleculer
   scatter   one small reply of each of many parts, beside grpc-js, a bare ws floor and NATS

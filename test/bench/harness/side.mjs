@@ -86,7 +86,7 @@ export async function startCopies(name, module, options, database) {
  * @param {readonly number[]} pids
  * @param {() => Promise<Figures>} work
  */
-async function withProcessorTime(pids, work) {
+export async function withProcessorTime(pids, work) {
   const before = ticksOf(pids);
   const figures = await work();
   const { count } = figures;
