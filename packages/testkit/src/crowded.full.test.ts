@@ -24,3 +24,22 @@ describe('A node with more actors than executors', () => {
     expect(violations.map((violation) => violation.rule)).toContain(rule);
   });
 });
+
+describe('A burst of more exclusive streams than slots, on fewer executors than slots', () => {
+  const burst = (seed: number): Promise<SimulationResult> =>
+    simulate({ seed, scenario: 'bursts', faults: [], rival: false, duration: 50_000 });
+
+  it.each([1, 2])('is answered completely (seed %i)', async (seed) => {
+    const { violations, history } = await burst(seed);
+    expect(violations).toEqual([]);
+    const answers = history.events.filter(({ event }) => event === 'answered');
+    expect(answers.filter(({ how }) => how === 'complete').length).toBeGreaterThanOrEqual(80);
+  });
+
+  it('deadlocks if jobs keep their slots while they wait for executors', async () => {
+    const unplant = plantedBug('slots-wait-for-executors').plant();
+    const { violations } = await burst(1);
+    unplant();
+    expect(violations.map((violation) => violation.rule)).toContain('answeredInTime');
+  });
+});

@@ -13,6 +13,7 @@ import { Random } from './simulation/random.ts';
 import { objects } from './scenario/objects.ts';
 import { actors } from './scenario/actors.ts';
 import { audit, bank } from './scenario/bank.ts';
+import { bursts } from './scenario/bursts.ts';
 import { crowded } from './scenario/crowded.ts';
 import { durable } from './scenario/durable.ts';
 import { nested } from './scenario/nested.ts';
@@ -40,7 +41,8 @@ export type ScenarioName =
   | 'nested'
   | 'durable'
   | 'bank'
-  | 'crowded';
+  | 'crowded'
+  | 'bursts';
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   mixed,
@@ -58,6 +60,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   durable,
   bank,
   crowded,
+  bursts,
 };
 
 export type Mode = 'safety' | 'liveness';

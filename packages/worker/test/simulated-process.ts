@@ -189,7 +189,8 @@ export class SimulatedProcess {
 
   #usage(): Usage {
     const cpu = this.running?.deed === 'spins' ? this.#machine.clock.now() / 1_000 : 0;
-    return { cpu, isRunnable: this.running?.deed !== 'sleeps', memory: 0, files: 0, processes: 0 };
+    const isRunnable = this.running?.deed !== 'sleeps';
+    return { cpu, isRunnable, isComputing: isRunnable, memory: 0, files: 0, processes: 0 };
   }
 
   #agentSide(id: number, keeper: ExecutorListener): ExecutorProcess {

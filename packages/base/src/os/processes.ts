@@ -45,13 +45,27 @@ export interface TreeUsage {
   readonly processes: number;
   /** Whether its main thread runs, or waits for a processor. Default: no. */
   readonly isRunnable?: boolean;
+  /** Whether that holds for any thread of its processes. Absent: it is not known. */
+  readonly isComputing?: boolean | undefined;
   /** Milliseconds since the measuring began. Infinity: nothing is measured yet. Absent: it was measured now. */
   readonly age?: number;
+}
+
+/** Milliseconds since the start of a process. */
+export interface ProcessorTimes {
+  /** For which its threads have run. */
+  readonly ran: number;
+  /** For which they have waited for a processor. */
+  readonly waited: number;
+  /** For which its descendants have run. */
+  readonly children: number;
 }
 
 export interface UsageMeter {
   /** Never waits. Undefined: the process is gone, or cannot be measured now. */
   read(): TreeUsage | undefined;
+  /** Undefined: the system does not tell. */
+  times?(): ProcessorTimes | undefined;
 }
 
 /** One look at the processes of the machine. Use it at once. Its methods throw if the system cannot answer. */
@@ -123,6 +137,8 @@ export interface Processes {
   /** For a process that ends itself and cannot wait: kills its descendants, and then itself. */
   killOwn(tree: ProcessTree): void;
   meter(tree: ProcessTree): UsageMeter;
+  /** Resident bytes of a process and its descendants that belong to no file. Undefined: that is not known. */
+  privateMemory?(pid: number): number | undefined;
   view(): ProcessView;
   /** The least time between two regular views, in ms. */
   readonly viewPauseMs: number;

@@ -5,7 +5,16 @@ import { name } from './name.ts';
 import type { Processes } from './processes.ts';
 import { windowsProcesses } from './windows/processes.ts';
 
-export type { Forks, ProcessTree, ProcessView, Resident, TreeKiller, TreeUsage, UsageMeter } from './processes.ts';
+export type {
+  Forks,
+  ProcessorTimes,
+  ProcessTree,
+  ProcessView,
+  Resident,
+  TreeKiller,
+  TreeUsage,
+  UsageMeter,
+} from './processes.ts';
 export { releaseSignal, reserveSignal } from './reserve-signal.ts';
 /** For cgroups, which only Linux has. */
 export { isAlive, statOf } from './linux/proc.ts';

@@ -60,9 +60,9 @@ export interface LocalOptions {
   readonly timeout?: number;
   /** How many jobs of a lane each node runs and queues, and their limits. */
   readonly lanes?: Readonly<Record<string, LaneOptions>>;
-  /** The most processes for jobs on each node. Default: as many as the machine allows, at most 64. */
+  /** The most processes for jobs on each node. Default: at most 64, and the nodes share the memory of their machine or container. */
   readonly executors?: number;
-  /** Idle processes that each node keeps ready. Default 2. */
+  /** Idle processes that each node keeps ready. Default: 1, or 2 for a single node. */
   readonly spares?: number;
   /** Run `inline` jobs in the nodes' own processes. Default: false. */
   readonly inline?: boolean;
@@ -264,7 +264,9 @@ class LocalNodes {
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);
-      this.#setups.push({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args, drainMs, service });
+      const nodes = JSON.stringify({ service: process.pid, count, index: i - 1, file: join(this.#dir, 'load') });
+      const own = [...args, '--local-nodes', nodes];
+      this.#setups.push({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args: own, drainMs, service });
     }
     for (const setup of this.#setups) this.#nodes.push(new NodeProcess(setup));
     this.#module = resolve(module);

@@ -5,7 +5,7 @@ import type { Script } from '@muster/worker/testing';
 import { LaneWatch } from '@muster/worker/testing';
 import { NotingLanes } from './noting-lanes.ts';
 
-const lanes = { default: { concurrency: 6 }, narrow: { concurrency: 1 } };
+const lanes = { default: { concurrency: 6 }, narrow: { concurrency: 1 }, wide: { concurrency: 32 } };
 
 export interface SimLanesOptions {
   readonly clock: Clock;

@@ -3,7 +3,7 @@ import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, swap } from './breaking.ts';
 
-const { ActorCore, Stopping, Turns } = worker;
+const { ActorCore, Lane, Stopping, Turns } = worker;
 
 /** Bugs that let one job harm another one. */
 export const bugsOfIsolation: readonly Planted[] = [
@@ -45,6 +45,12 @@ export const bugsOfIsolation: readonly Planted[] = [
             real.call(this, run, { ...options, client: '' });
           },
       ),
+  },
+  {
+    name: 'slots-wait-for-executors',
+    breaks: 'A job that waits for an executor gives its slot to a stream that has one.',
+    showsIn: { scenario: 'bursts', faults: [], rival: false, duration: 50_000 },
+    plant: () => swap(Lane.prototype, 'offer', () => () => undefined),
   },
   {
     name: 'idle-actors-keep-executors',

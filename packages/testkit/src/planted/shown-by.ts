@@ -39,6 +39,7 @@ export const shownBy: Readonly<Record<string, number>> = {
   'running-job-is-blamed': 7,
   'cancel-kills-neighbours': 1,
   'slots-in-order-of-arrival': 84,
+  'slots-wait-for-executors': 1,
   'idle-actors-keep-executors': 10,
   'callbacks-lose-their-context': 10,
   'guardian-replaced-without-kill': 8,

@@ -48,6 +48,7 @@ export const simJobs: Readonly<Record<string, Script>> = {
   dies: { lane: 'brittle', steps: (call) => [...waits(call), { do: 'die' }] },
   brittle: { lane: 'brittle', steps: (call) => [...waits(call), { do: 'end', value: call.ref }] },
   rows: { stream: true, steps: rowsOf },
+  rowsAlone: { stream: true, isolation: 'exclusive', lane: 'wide', steps: rowsOf },
   narrowRows: { stream: true, lane: 'narrow', steps: rowsOf },
   /** Work that it has started fails later, while other streams run. */
   rowsThenThrow: {

@@ -25,6 +25,7 @@ import { splitOptions } from './environment.ts';
 import type { JobLimits, LimitName } from '../contract/limits.ts';
 import { checkLimits, limitKinds } from '../contract/limits.ts';
 import type { LaneOptions } from '../node/lanes/lanes.ts';
+import type { LocalNodes } from '../pool/neighbours.ts';
 import type { NodeOptions } from '../node/options.ts';
 
 /** A new flag needs a row here, and a line in `nodeOptions`. command.ts reads the files that flags name, such as a `.json` of `--logs`. */
@@ -130,6 +131,7 @@ const flags = {
     ),
     'show-job-data': toggle('observers see the arguments and last log lines of failed jobs (default: only errors)'),
     temporary: toggle(''), // For Cluster.local.
+    'local-nodes': option('JSON', '', (text) => JSON.parse(text) as LocalNodes), // The same.
     json: toggle("prints JSON lines: the node's history on standard output, and the log on standard error"),
     'json-fd': option('N', 'writes both to this open file descriptor instead, apart from what jobs print', descriptor),
     'log-level': option('LEVEL', 'silent, error, warn, info or debug', choice(logLevels), 'info'),
@@ -192,7 +194,7 @@ function nodeOptions(values: Values): NodeOptions {
     pool: {
       ...(executors !== undefined && { limits: { executors } }),
       ...defined({ spares, niceness: values.niceness, env, loadTimeout: values['load-timeout'] }),
-      ...defined({ directory: values.directory }),
+      ...defined({ directory: values.directory, localNodes: values['local-nodes'] }),
       execArgv: values['node-options'].flat(),
     },
   };

@@ -211,6 +211,8 @@ export interface Executor {
 
 /** Options of `acquire`. */
 export interface AcquireOptions {
+  /** The name of an exclusive stream. No process starts for it while others need all processors. Default: it is none. */
+  readonly name?: string | undefined;
   /** Higher ones get an executor first. Default 128. */
   readonly priority?: number;
   /**
@@ -264,6 +266,8 @@ export interface Applicant {
 export interface Ticket {
   /** Whether the task was sent ahead. After `abort`, its applicant then still hears whether it has begun. */
   readonly isSent?: boolean;
+  /** Whether it is still in the line: not granted, refused or sent ahead. Default: yes. */
+  readonly isWaiting?: boolean;
   /** Leaves the line. */
   abort(): void;
 }
@@ -302,7 +306,7 @@ export interface Executors {
    * none can be started; the signal's reason after an abort.
    */
   acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor>;
-  /** Like `acquire` for an exclusive task that never parks, but short jobs share a few executors in turn. Absent: use `acquire`. */
+  /** Like `acquire` for an exclusive task that never parks, but it waits while the running jobs need all processors. Absent: use `acquire`. */
   readonly request?: ((applicant: Applicant) => Ticket) | undefined;
   /**
    * The task has ended, or was never started. An exclusive executor that still has open resources, and an unused shared

@@ -10,6 +10,8 @@ export interface BacklogOptions {
   readonly send: (message: FromExecutor) => void;
   /** Whether the kernel has not taken all output yet. Then `again` is called when it has. */
   readonly isWriting: (again: () => void) => boolean;
+  /** The processor time of this process in ms. Absent: the agent measures it. */
+  readonly cpuMs?: (() => number) | undefined;
 }
 
 interface Waiting {
@@ -34,6 +36,7 @@ export class Backlog {
   #schedules = 0;
   #beganAt = 0;
   #beganInTurn = 0;
+  #cpuMsBefore = 0;
 
   constructor(options: BacklogOptions) {
     this.#options = options;
@@ -50,11 +53,12 @@ export class Backlog {
 
   /** A message from the runtime. */
   send(message: FromExecutor): void {
-    const { clock, turn, send } = this.#options;
+    const { clock, turn, send, cpuMs } = this.#options;
     if (message.type !== 'fit') return send(message);
     const { verdict, why } = message;
     const took = this.#state === 'busy' && verdict !== 'spoiled' ? clock.now() - this.#beganAt : undefined;
-    this.#report({ type: 'fit', verdict, why, took, waited: turn.count !== this.#beganInTurn });
+    const computed = cpuMs && cpuMs() - this.#cpuMsBefore;
+    this.#report({ type: 'fit', verdict, why, took, waited: turn.count !== this.#beganInTurn, computed });
   }
 
   #add(task: RunMessage): void {
@@ -101,11 +105,12 @@ export class Backlog {
   }
 
   #begin(task: RunMessage): void {
-    const { clock, turn, handle } = this.#options;
+    const { clock, turn, handle, cpuMs } = this.#options;
     if (task.alone) {
       this.#state = 'busy';
       this.#beganAt = clock.now();
       this.#beganInTurn = turn.count;
+      this.#cpuMsBefore = cpuMs?.() ?? 0;
     }
     handle(task);
   }

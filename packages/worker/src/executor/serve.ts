@@ -82,6 +82,7 @@ const backlog = new Backlog({
       : runtime?.handle(message),
   send,
   isWriting,
+  cpuMs: processes.meter(tree).times?.() === undefined ? cpuMs : undefined,
 });
 trackMicrotasks();
 let runtime: Runtime | undefined;
@@ -274,4 +275,9 @@ export function serve({ watching, killProcess }: Watchdog, directories: Director
   socket.on('end', killProcess).on('close', killProcess).on('error', killProcess);
   receive = (chunk) => inbox.push(chunk);
   socket.resume();
+}
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
 }

@@ -44,6 +44,10 @@ export class WithInline implements Executors {
     return this.#others.acquire(isolation, incarnation, waiting);
   }
 
+  setRead(executor: Executor, isRead: boolean): void {
+    this.#others.setRead?.(executor, isRead);
+  }
+
   release(executor: Executor): void {
     if (executor !== this.#inline) this.#others.release(executor);
   }

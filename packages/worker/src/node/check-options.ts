@@ -102,7 +102,18 @@ const names = [
     'seams',
   ] as const),
 ];
-const ofPool = ['limits', 'spares', 'execArgv', 'env', 'directory', 'niceness', 'loadTimeout', 'warn'] as const;
+const ofPool = [
+  'limits',
+  'spares',
+  'execArgv',
+  'env',
+  'directory',
+  'niceness',
+  'loadTimeout',
+  'warn',
+  'localNodes',
+  'maxWaitingPerProcessor',
+] as const;
 
 function warnOfTypos(options: NodeOptions): void {
   warnOfUnknown(options, names, 'startNode');

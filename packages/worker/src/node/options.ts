@@ -92,7 +92,16 @@ export interface NodeOptions {
   readonly objectBudget?: number;
   readonly pool?: Pick<
     PoolOptions,
-    'limits' | 'spares' | 'execArgv' | 'env' | 'directory' | 'niceness' | 'loadTimeout' | 'warn'
+    | 'limits'
+    | 'spares'
+    | 'execArgv'
+    | 'env'
+    | 'directory'
+    | 'niceness'
+    | 'loadTimeout'
+    | 'warn'
+    | 'localNodes'
+    | 'maxWaitingPerProcessor'
   >;
   /** Receives the events of the node. */
   readonly note?: (event: string, facts: Record<string, unknown>) => void;

@@ -19,6 +19,8 @@ export interface Capacity {
   readonly shared: number;
   /** Executors that start at the same time. More would only delay the first of them, since each needs a processor for a while. */
   readonly starts: number;
+  /** Bytes of memory. */
+  readonly memory: number;
   /** Threads with which an executor's V8 collects garbage and compiles. Its main thread would wait for those without a processor. */
   readonly helpers: number;
 }
@@ -29,7 +31,7 @@ export function capacityOf({ cpus, memory, pids }: Resources): Capacity {
   const fitting = Math.min((memory - ofNode.memory) / ofExecutor.memory, (pids - ofNode.pids) / ofExecutor.pids);
   const executors = Math.max(1, Math.min(maxExecutors, Math.floor(fitting)));
   const helpers = Math.max(1, Math.min(maxHelpers, processors - 1));
-  return { executors, shared: processors, starts: Math.max(2, processors), helpers };
+  return { executors, shared: processors, starts: Math.max(2, processors), memory, helpers };
 }
 
 export const capacity: Capacity = capacityOf(resources());

@@ -2,28 +2,33 @@ import type { PoolSlot } from './pool-slot.ts';
 import { isUsedSpare } from './pool-slot.ts';
 import type { Make } from '../contract/executor.ts';
 import type { PoolSettings } from './pool-options.ts';
-import type { HotExecutors } from './hot-executors.ts';
-import { executorsFor, roomOf } from './slots.ts';
+import type { Load } from './load.ts';
+import { MemoryBudget } from './memory-budget.ts';
+import type { Run } from './run.ts';
+import type { ExecutorRequest } from './slots.ts';
+import { executorsFor, isIdle, isStream, roomOf } from './slots.ts';
 
 /** How many free executors a pool needs, for each set of start options. */
 export class Demand {
   readonly defaultMake: string;
   readonly #settings: PoolSettings;
   readonly #slots: ReadonlySet<PoolSlot>;
-  readonly #hot: HotExecutors;
+  readonly #load: Load;
+  readonly #budget: MemoryBudget | undefined;
   /** Other start options in use. One spare executor is kept for each. */
   readonly #makes: Set<string> = new Set();
 
-  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>, hot: HotExecutors) {
+  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>, load: Load) {
     this.defaultMake = keyOf(settings.make ?? {});
     this.#settings = settings;
     this.#slots = slots;
-    this.#hot = hot;
+    this.#load = load;
+    this.#budget = settings.memory && new MemoryBudget(settings.clock, settings.memory, slots);
   }
 
   /** Whether a job waits for an executor that could be started. */
   get isUrgent(): boolean {
-    return this.#hot.isContended && (roomOf(this.#slots, this.#settings.limits) > 0 || this.#makes.size > 0);
+    return this.#load.isUnserved && (roomOf(this.#slots, this.#settings.limits) > 0 || this.#makes.size > 0);
   }
 
   /** A job has asked for these start options. */
@@ -31,25 +36,59 @@ export class Demand {
     if (make !== this.defaultMake) this.#makes.add(make);
   }
 
+  /** An executor whose job is brief is as good as a spare. */
   sparesOf(make: string): number {
-    return make === this.defaultMake ? this.#settings.spares : Math.min(1, this.#settings.spares);
+    const spares = make === this.defaultMake ? this.#settings.spares : Math.min(1, this.#settings.spares);
+    const brief = [...this.#load.runs].filter(({ slot, isBrief }) => isBrief && slot.make === make).length;
+    return Math.max(0, spares - brief, brief > 0 ? this.#load.lacking : 0);
   }
 
   /** Number of executors per start options, beginning with those that jobs wait for. */
   wanted(): ReadonlyMap<string, number> {
-    const wishes = this.#hot.unserved;
+    const wishes = this.#load.unserved;
     const makes = [...new Set([...wishes.map(({ make }) => make), this.defaultMake, ...this.#makes])];
     const count = (make: string): number => {
       const own = wishes.filter((wish) => wish.make === make);
       const used = own.some(({ fresh }) => fresh) ? [...this.#slots].filter(isUsedSpare).length : 0;
-      return Math.max(used, this.#sparesNow(make)) + executorsFor(own);
+      const needed = this.#needed(make, own, used);
+      return this.#withinBudget(make, Math.max(used, this.#sparesNow(make)) + executorsFor(own), needed);
     };
     return new Map(makes.map((make) => [make, count(make)]));
   }
 
+  /** Number of executors that are free, or about to be. */
+  coming(make: string): number {
+    return [...this.#slots].filter(
+      (slot) => slot.make === make && !slot.spoiled && ['starting', 'spare', 'settling'].includes(slot.state.is),
+    ).length;
+  }
+
+  /** Whether this executor, whose job has ended, should end because memory is short. */
+  isTooMuch({ make }: PoolSlot): boolean {
+    return this.#budget?.mustShrink(() => this.#functions(make).length > 1) === true;
+  }
+
+  /** The executors that are started whatever memory they take. Only functions can wait, and only for another one that runs. */
+  #needed(make: string, wishes: readonly ExecutorRequest[], used: number): number {
+    const others = wishes.filter((wish) => wish.name === undefined || isStream(wish));
+    const idle = others.length < wishes.length ? 1 : this.sparesOf(make);
+    return executorsFor(others) + Math.max(used, this.#functions(make).length > 0 ? 0 : idle);
+  }
+
+  #withinBudget(make: string, wanted: number, needed: number): number {
+    const coming = this.coming(make);
+    if (this.#budget === undefined || wanted <= Math.max(coming, needed)) return wanted;
+    const isStalled = this.#functions(make).every(({ isOverdue }) => isOverdue) && this.#load.isUnserved;
+    return Math.max(needed, Math.min(wanted, coming + this.#budget.room(isStalled && coming === 0)));
+  }
+
+  #functions(make: string): Run[] {
+    return [...this.#load.runs].filter(({ slot, endsAlone }) => endsAlone && slot.make === make);
+  }
+
   /** Spares with a lower priority do not count while there are too few with the normal one, as after kills. */
   #sparesNow(make: string): number {
-    const spares = this.#hot.sparesOf(make, this.sparesOf(make));
+    const spares = this.sparesOf(make);
     const computing = [...this.#slots].filter(
       (slot) => slot.state.is === 'exclusive' && slot.wasComputing && !slot.isLowered,
     );
@@ -58,16 +97,16 @@ export class Demand {
     return Math.max(spares, lowered.length + normal);
   }
 
-  /** Returns a spare with other start options that must end for waiting jobs. Without one, it asks idle users to give back theirs. */
+  /** Returns a spare with other start options, or an idle shared executor, that must end for waiting jobs. Without one, it asks idle users to give back theirs. */
   makeRoom(make: string): PoolSlot | undefined {
-    const wishes = this.#hot.unserved;
+    const wishes = this.#load.unserved;
     const waited = new Set(wishes.map((wish) => wish.make));
     const slots = [...this.#slots];
     const comes = ({ state, make: its, returning }: PoolSlot): boolean =>
       returning || state.is === 'ending' || (state.is === 'starting' && its === make);
     const coming = slots.filter(comes).length;
     if (!waited.has(make) || coming >= executorsFor(wishes)) return undefined;
-    const spare = slots.find((slot) => slot.state.is === 'spare' && !waited.has(slot.make));
+    const spare = slots.find((slot) => slot.state.is === 'spare' && !waited.has(slot.make)) ?? slots.find(isIdle);
     if (spare !== undefined) return coming === 0 ? spare : undefined;
     const idle = slots
       .filter(({ offered, returning }) => offered && !returning)

@@ -5,7 +5,7 @@ import { writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../contract/limits.ts';
 import { describeBreach } from '../contract/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
-import type { ProcessTree, TreeKiller, UsageMeter } from '../reaper/processes.ts';
+import type { ProcessorTimes, ProcessTree, TreeKiller, UsageMeter } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import { MemoryGroup } from '../reaper/memory-group.ts';
 import type { ExecutorEvents, Fault, Isolation, Make, Task, Totals, Usage } from '../contract/executor.ts';
@@ -99,6 +99,7 @@ export class ExecutorProcess implements PooledExecutor {
   /** It has sent an invalid message, so the rest is ignored. */
   #isIgnored = false;
   #lastTask: number | undefined;
+  #inbox: Inbox | undefined;
 
   constructor({ id, make, spawned, clock, treeKiller, keeper, warn, lower }: ExecutorProcessOptions) {
     this.id = id;
@@ -234,6 +235,15 @@ export class ExecutorProcess implements PooledExecutor {
     return this.#gone;
   }
 
+  get isTransferring(): boolean {
+    const { socket } = this.#spawned;
+    return socket.writableLength > 0 || this.#inbox?.isInFrame === true;
+  }
+
+  times(): ProcessorTimes | undefined {
+    return this.#meter.times?.();
+  }
+
   usage(): Usage | undefined {
     const usage = this.#meter.read();
     return usage !== undefined && this.#memory?.starved === true ? { ...usage, starved: true } : usage;
@@ -264,7 +274,7 @@ export class ExecutorProcess implements PooledExecutor {
     const { child, socket, leash } = this.#spawned;
     leash.once('close', () => this.#watchdogClosed());
     const handle = (type: number, fields: Reader): void => this.#handle(this.#codecs.fromExecutor.read(type, fields));
-    const inbox = new Inbox(maxFrameBytes, handle, { type: rowsType });
+    const inbox = (this.#inbox = new Inbox(maxFrameBytes, handle, { type: rowsType }));
     this.#spawned.receive((bytes) => this.#read(inbox, bytes));
     // A broken socket means that the executor is ending, which `exit` reports.
     socket.on('error', () => undefined);

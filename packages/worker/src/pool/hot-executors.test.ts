@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { SimulatedPool } from '../../test/simulated-pool.ts';
 import type { SimulatedProcess } from '../../test/simulated-process.ts';
 import { jobOver } from '../wire/refusal.ts';
-import { RunTimes } from './run-times.ts';
+import { Habit } from './habit.ts';
 
 function expectReplies({ bench }: SimulatedPool, jobs: readonly number[]): void {
   expect(jobs.flatMap((job) => bench.ends(job))).toEqual(jobs.map((job) => `reply ${job}`));
@@ -203,11 +203,11 @@ it('The agent reads earlier verdicts before a blocking request, which comes on a
 });
 
 it('A job stays short if a busy machine stretches every fifth run, but not if it waits in those', () => {
-  const times = new RunTimes();
+  const [stretched, waiting] = [new Habit(), new Habit()];
   for (let run = 1; run <= 100; run += 1) {
     const isSlow = run % 5 === 0;
-    times.ran('stretched', isSlow ? 8 : 0.1, false);
-    times.ran('waiting', isSlow ? 8 : 0.1, isSlow);
+    stretched.ran(isSlow ? 8 : 0.1, false);
+    waiting.ran(isSlow ? 8 : 0.1, isSlow);
   }
-  expect([times.paceOf('stretched'), times.paceOf('waiting')]).toEqual(['short', 'long']);
+  expect([stretched.pace, waiting.pace]).toEqual(['short', 'long']);
 });

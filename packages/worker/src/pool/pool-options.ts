@@ -1,8 +1,12 @@
 import type { Registry } from '@muster/metrics';
 import type { Clock } from '@muster/rexi';
 import type { Make } from '../contract/executor.ts';
+import { processes } from '../reaper/processes.ts';
 import { capacity } from './capacity.ts';
 import type { LaunchOptions } from './launcher.ts';
+import type { Memory } from './memory-budget.ts';
+import type { LocalNodes } from './neighbours.ts';
+import { boardIn, Neighbours } from './neighbours.ts';
 import type { Limits } from './slots.ts';
 
 export interface PoolOptions extends LaunchOptions {
@@ -11,8 +15,12 @@ export interface PoolOptions extends LaunchOptions {
    * shared one for each processor.
    */
   readonly limits?: Partial<Limits>;
-  /** Spare executors for the next jobs. Default: 2. Additional ones end after 30 s without use. */
+  /** Spare executors for the next jobs. Default: 2. Additional ones end after 5 s without use. */
   readonly spares?: number;
+  /** The nodes with which this one shares its machine. @internal */
+  readonly localNodes?: LocalNodes | undefined;
+  /** Unless `limits.executors` is given, so many functions run at once for each processor, however little they compute. @internal */
+  readonly maxWaitingPerProcessor?: number | undefined;
   /** The usual start options of executors. Default: no limits. */
   readonly make?: Make;
   /** How long the jobs module may take to load, in ms. Default: 30,000. */
@@ -30,8 +38,15 @@ export interface PoolSettings {
   readonly node: string;
   readonly limits: Limits;
   readonly spares: number;
-  /** So many executors run short jobs, and keep the normal priority. */
+  /** So many executors compute, and keep the normal priority. */
   readonly processors: number;
+  /** Executors that start at the same time. Default: what the machine allows. */
+  readonly starts?: number;
+  /** Default: the processors are its own. */
+  readonly neighbours?: Neighbours | undefined;
+  /** Default: only `limits` bound the pool. */
+  readonly memory?: Memory | undefined;
+  readonly maxWaitingPerProcessor?: number | undefined;
   readonly make?: Make;
   readonly loadTimeout: number;
   readonly clock: Clock;
@@ -42,12 +57,37 @@ export interface PoolSettings {
 /** The pool's settings with their defaults. */
 export function poolSettings({
   limits,
-  spares = 2,
+  localNodes,
+  spares = (localNodes?.count ?? 1) > 1 ? 1 : 2,
   loadTimeout = 30_000,
-}: Pick<PoolOptions, 'limits' | 'spares' | 'loadTimeout'>): Pick<PoolSettings, 'limits' | 'spares' | 'loadTimeout'> & {
+}: Pick<PoolOptions, 'limits' | 'localNodes' | 'spares' | 'loadTimeout'>): Pick<
+  PoolSettings,
+  'limits' | 'spares' | 'loadTimeout'
+> & {
   /** Executors that start at the same time. */
   readonly starts: number;
 } {
-  const { executors, shared, starts } = capacity;
+  const { executors, shared } = capacity;
+  const starts = Math.ceil(capacity.starts / (localNodes?.count ?? 1));
   return { limits: { executors, shared, ...limits }, spares, loadTimeout, starts };
+}
+
+/** What bounds the growth of a pool on this machine. A given number of executors replaces all but the processors. */
+export function growthSettings({
+  limits,
+  localNodes,
+  maxWaitingPerProcessor,
+}: PoolOptions): Pick<PoolSettings, 'processors' | 'neighbours' | 'memory' | 'maxWaitingPerProcessor'> {
+  const processors = capacity.shared;
+  // oxlint-disable-next-line no-restricted-globals -- a node without a service counts its own processes
+  const { count: nodes = 1, service = process.pid } = localNodes ?? {};
+  const neighbours = localNodes && nodes > 1 ? new Neighbours(processors, nodes, boardIn(localNodes)) : undefined;
+  if (limits?.executors !== undefined) return { processors, neighbours };
+  const memory: Memory = {
+    limit: capacity.memory,
+    nodes,
+    used: () => processes.privateMemory?.(service),
+    of: ({ executor }) => (executor?.pid === undefined ? undefined : processes.privateMemory?.(executor.pid)),
+  };
+  return { processors, neighbours, memory, maxWaitingPerProcessor };
 }

@@ -1,4 +1,5 @@
 import type { Executor, Isolation, JobEntry, Make, ExecutorProcess } from '../contract/executor.ts';
+import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { Slot } from './slots.ts';
 import type { SentAhead } from './sent-ahead.ts';
 import type { Waiter } from './waiters.ts';
@@ -16,7 +17,11 @@ export interface PooledExecutor extends Executor {
   readonly leaving: boolean;
   /** The jobs that wait inside it. Undefined: it takes none ahead. */
   readonly ahead?: Pick<SentAhead<Waiter>, 'size' | 'add' | 'recall'> | undefined;
+  /** Whether a large value is on its way to it or from it. It may sleep meanwhile, although its job does not. */
+  readonly isTransferring?: boolean;
   lend(isolation: Isolation): void;
+  /** Undefined: the system does not tell. */
+  times?(): ProcessorTimes | undefined;
   /** Lowers its priority for good. Undefined: all executors keep theirs. */
   readonly lower?: (() => void) | undefined;
   /** Asks for what it counts, from now on. Absent: it counts nothing. */
@@ -81,8 +86,6 @@ export class PoolSlot implements Slot {
   isLowered = false;
   /** Whether it computed when `Priorities` last looked at it. */
   wasComputing = false;
-  /** The name of the function that it was lent to. Undefined: its user is something else. */
-  job: string | undefined;
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;

@@ -151,13 +151,13 @@ describe('a pool', () => {
     },
   );
 
-  it('ends executors beyond its spares after 30 s without use', async () => {
+  it('ends executors beyond its spares after 5 s without use', async () => {
     const b = await PoolBench.open({ limits: { executors: 20, shared: 2 }, spares: 2 });
     const executors = [];
     for (let task = 0; task < 18; task += 1) executors.push(await b.run('exclusive', task));
     executors.forEach((executor, task) => b.finish(executor, task));
     expect(b.alive.length).toBeGreaterThanOrEqual(18);
-    await b.clock.pass(29_000);
+    await b.clock.pass(4_000);
     expect(b.alive.length).toBeGreaterThanOrEqual(18);
     await b.clock.pass(2_000);
     expect(b.alive).toHaveLength(2);

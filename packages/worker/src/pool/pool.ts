@@ -12,9 +12,9 @@ import type {
   AcquireOptions,
 } from '../contract/executor.ts';
 import { Demand, keyOf } from './demand.ts';
-import { capacity } from './capacity.ts';
 import { HotExecutors } from './hot-executors.ts';
 import { Launcher } from './launcher.ts';
+import { Load } from './load.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf } from './pool-slot.ts';
 import { Priorities } from './priorities.ts';
@@ -22,11 +22,11 @@ import { Starts } from './starts.ts';
 import { toErrorStream } from './error-stream.ts';
 import { oneLine } from '../log/log.ts';
 import type { PoolOptions, PoolSettings } from './pool-options.ts';
-import { poolSettings } from './pool-options.ts';
+import { growthSettings, poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { choose, willBeFree, isIdle, findSlot, roomOf, tasksOf } from './slots.ts';
+import { choose, willBeFree, isIdle, isStream, findSlot, roomOf, tasksOf } from './slots.ts';
 import { Suspensions } from './suspensions.ts';
 import { Trim } from './trim.ts';
 import { Waiter, Waiters } from './waiters.ts';
@@ -34,6 +34,12 @@ import type { Verdict } from '../wire/messages.ts';
 
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
 const settleTimeoutMs = 1_000;
+
+/** A stream without a shard may be a feed, which never ends. Other streams wait for its executor for so many ms. */
+const feedMs = 3_000;
+
+/** For a request that was served at once. */
+const unheard: Waiter['applicant'] = { granted: () => undefined, refused: () => undefined };
 
 /**
  * Starts a pool of executors with its reaper. Resolves when the first executor has loaded the jobs module and reported its
@@ -43,12 +49,11 @@ const settleTimeoutMs = 1_000;
  */
 export async function startPool(options: PoolOptions): Promise<Executors> {
   const { jobs, node, make = {}, clock = systemClock, metrics = new Registry() } = options;
-  const { limits, spares, loadTimeout } = poolSettings(options);
+  const settings = { ...poolSettings(options), ...growthSettings(options) };
   const tell = options.warn ?? toErrorStream();
   const warn = (line: string): void => tell(oneLine(line));
   const launcher = await Launcher.open(options, { clock, warn });
-  const processors = capacity.shared;
-  const pool = new Pool({ jobs, node, limits, spares, processors, make, loadTimeout, clock, warn, metrics }, launcher);
+  const pool = new Pool({ ...settings, jobs, node, make, clock, warn, metrics }, launcher);
   try {
     await pool.open();
     return pool;
@@ -70,6 +75,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #suspensions: Suspensions;
   readonly #trim: Trim;
   readonly #metrics: PoolMetrics;
+  readonly #load: Load;
   readonly #hot: HotExecutors;
   readonly #priorities: Priorities;
   readonly #demand: Demand;
@@ -83,14 +89,20 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#settings = settings;
     this.#launcher = launcher;
     this.#metrics = new PoolMetrics(settings.clock, this.#slots, settings.metrics);
-    this.#hot = new HotExecutors({
+    this.#load = new Load({
       ...settings,
+      waiters: this.#waiters,
+      changed: () => this.#serveSoon(),
+      stuck: (slot) => this.#hot.stuck(slot),
+    });
+    this.#hot = new HotExecutors({
+      load: this.#load,
       waiters: this.#waiters,
       isCrowded: () => this.#mayExceed || !this.#suspensions.isEmpty,
       changed: () => this.#serveSoon(),
     });
     this.#priorities = new Priorities(settings, this.#slots);
-    this.#demand = new Demand(settings, this.#slots, this.#hot);
+    this.#demand = new Demand(settings, this.#slots, this.#load);
     this.#trim = new Trim({
       ...settings,
       spares: (make) => this.#demand.sparesOf(make),
@@ -147,6 +159,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     isolation: Isolation,
     incarnation: string,
     {
+      name,
       left,
       parks = true,
       isRead,
@@ -160,6 +173,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
+      name,
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
       parks,
@@ -178,6 +192,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       const wasSpare = found.state.is === 'spare';
       this.#waiters.served(wish);
       const taken = this.#take(found, wish);
+      if (name !== undefined) this.#load.began(found, this.#waiterFor(wish, unheard));
       if (wasSpare) this.#fill();
       return taken;
     }
@@ -186,26 +201,31 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return new Promise((resolve, reject) => {
       const unlisten = signal && onAbort(signal, () => (waiter.abort(), reject(signal.reason as Error)));
       const granted = (executor: Executor): void => (unlisten?.(), resolve(executor));
-      const waiter = new Waiter(wish, { granted, refused: (error) => (unlisten?.(), reject(error)) }, this.#withdraw);
+      const waiter = this.#waiterFor(wish, { granted, refused: (error) => (unlisten?.(), reject(error)) });
       this.#wait(waiter);
     });
   }
 
   request(applicant: Applicant): Ticket {
-    const { incarnation, priority } = applicant;
+    const { name, incarnation, priority } = applicant;
     const make = applicant.make === undefined ? this.#demand.defaultMake : keyOf(applicant.make);
-    const waiter = new Waiter(
-      { isolation: 'exclusive', incarnation, parks: false, make, priority },
+    const waiter = this.#waiterFor(
+      { name, isolation: 'exclusive', incarnation, parks: false, make, priority },
       applicant,
-      this.#withdraw,
     );
-    this.#hot.classify(waiter);
-    const found = this.#admit(waiter.wish) ?? (this.#hot.holdsBack(waiter) ? undefined : this.#find(waiter.wish));
+    const found = this.#admit(waiter.wish) ?? (this.#load.holdsBack(waiter) ? undefined : this.#find(waiter.wish));
     if (found instanceof Error) applicant.refused(found);
     else if (found !== undefined) {
       this.#grant(found, waiter);
       this.#fill();
-    } else if (!this.#hot.sendAhead(waiter)) this.#wait(waiter);
+    } else if (this.#hot.sendAhead(waiter)) this.#load.pressed();
+    else this.#wait(waiter);
+    return waiter;
+  }
+
+  #waiterFor(wish: ExecutorRequest, applicant: Waiter['applicant']): Waiter {
+    const waiter = new Waiter(wish, applicant, this.#withdraw);
+    this.#load.classify(waiter);
     return waiter;
   }
 
@@ -232,6 +252,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   #wait(waiter: Waiter): void {
     this.#waiters.add(waiter);
+    this.#load.pressed();
     this.#makeRoomForFresh(waiter.wish);
     this.#hot.feed();
     this.#fill();
@@ -245,11 +266,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** Jobs that were sent ahead wait here again, before the later ones of their flow. */
   #returned(waiters: readonly Waiter[]): void {
-    const later = [...(this.#waiters.flows.get(waiters[0]?.flow ?? '') ?? [])];
+    const later = [...(this.#waiters.flows.get(waiters[0]?.flow ?? '-') ?? [])];
     for (const waiter of later) this.#waiters.remove(waiter);
     for (const waiter of [...waiters, ...later]) {
       waiter.sentTo = undefined;
-      this.#hot.classify(waiter);
+      this.#load.classify(waiter);
       if (waiter.isWithdrawn) waiter.applicant.refused(new ClusterError('cancelled', 'The job no longer waits.'));
       else if (this.#closing === undefined) this.#waiters.add(waiter);
       else waiter.applicant.refused(this.#starts.unavailable('The node is closing.'));
@@ -353,6 +374,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   async #close(): Promise<void> {
     this.#waiters.refuse(this.#starts.unavailable('The node is closing.'));
+    this.#load.stop();
     this.#trim.stop();
     this.#priorities.stop();
     await this.#starts.stop();
@@ -360,20 +382,31 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     await this.#launcher.close();
   }
 
-  #take(slot: PoolSlot, { isolation, incarnation, parks, isRead, aside, yields }: ExecutorRequest): Executor {
+  #take(slot: PoolSlot, wish: ExecutorRequest): Executor {
+    const { isolation, incarnation, parks, isRead, aside, yields } = wish;
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
     // A job that was sent ahead may have begun just before its executor died.
     if (state.is === 'ending') return executor;
     if (state.is !== 'shared') executor.lend(isolation);
-    slot.verdict = slot.job = undefined;
+    slot.verdict = undefined;
     slot.yields = yields;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
+    if (isStream(wish) && isRead !== true) this.#awaitEnd(slot);
     if (aside === true) this.#own.add(slot);
     this.#priorities.lent(slot);
     return executor;
+  }
+
+  #awaitEnd(slot: PoolSlot): void {
+    const state = (slot.state = { is: 'exclusive', parks: true, isNew: true });
+    this.#settings.clock.after(feedMs, () => {
+      if (slot.state !== state) return;
+      slot.state = { is: 'exclusive', parks: true };
+      this.#refuseHopeless();
+    });
   }
 
   /** Gives the executor to a job without a turn in the line. */
@@ -382,7 +415,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#waiters.remove(waiter);
     this.#waiters.served(wish);
     const executor = this.#take(slot, wish);
-    this.#hot.began(slot, waiter);
+    this.#began(slot, waiter);
     waiter.sentTo = undefined;
     applicant.granted(executor, isSent);
     this.#hot.feed();
@@ -391,7 +424,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Gives free executors to waiting jobs, in order. */
   #serve(): void {
     this.#suspensions.serve();
-    this.#waiters.serve((waiter) => (this.#hot.holdsBack(waiter) ? undefined : this.#executorFor(waiter)));
+    this.#waiters.serve(
+      (waiter) => this.#executorFor(waiter),
+      (waiter) => this.#load.holdsBack(waiter),
+    );
     this.#hot.feed();
     this.#refuseHopeless();
     this.#fill();
@@ -410,8 +446,14 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       return undefined;
     }
     const executor = this.#take(slot, wish);
-    this.#hot.began(slot, waiter);
+    this.#began(slot, waiter);
     return executor;
+  }
+
+  #began(slot: PoolSlot, waiter: Waiter): void {
+    if (slot.state.is === 'ending') return;
+    this.#load.began(slot, waiter);
+    this.#hot.began(slot, waiter);
   }
 
   /** On a full node, a used spare gives its place to a new one. */
@@ -455,7 +497,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       loaded: (table, unkept) => this.#loaded(slot, table, unkept),
       broken: (message, stack) => this.#starts.broken(slot, message, stack),
       fit: (verdict, why, next) => (next === undefined ? this.#fit(slot, verdict, why) : this.#goOn(slot, next)),
-      timed: (fit) => this.#hot.timed(slot, fit),
+      timed: (fit) => this.#load.timed(slot, fit),
       delayed: (why) => (why === 'asks' ? this.#hot.stuck(slot) : this.#hot.cool(slot)),
       returned: (waiters) => this.#returned(waiters),
       lost: (waiters, cause) => this.#lost(waiters, cause),
@@ -463,7 +505,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       ending: (cause, killed) => {
         this.#metrics.ended(slot, killed);
         this.#hot.cool(slot);
+        this.#load.ended(slot);
         this.#starts.ending(slot, cause, killed);
+        if (this.#waiters.size > 0) this.#serveSoon();
       },
       gone: () => this.#gone(slot),
     };
@@ -472,7 +516,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string = ''): void {
     if (slot.state.is !== 'starting') return;
     this.#bySlot.set(slot.executor as E, slot);
-    if (slot.anew) this.#hot.reset(slot);
+    if (slot.anew) this.#load.reset(slot);
     const isReload = this.#starts.loaded(slot, entries, unkept);
     // Executors with the old module end after their running jobs. So do those that were started before the outcome was known.
     if (isReload) this.#spoil([...this.#slots].filter((other) => other !== slot));
@@ -560,6 +604,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E))
       return this.#starts.end(slot, 'a job has left processes behind');
     this.#cleaned(slot);
+    if (this.#demand.isTooMuch(slot)) return this.#starts.end(slot, 'memory is short');
     const next = this.#hot.successor(slot);
     if (next === undefined) this.#makeSpare(slot);
     else this.#grant(slot, next);
@@ -570,6 +615,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     slot.state = { is: 'spare' };
     slot.wasComputing = false;
     this.#hot.remove(slot);
+    this.#load.ended(slot);
     this.#mayExceed ||= slot.isAside;
     this.#own.remove(slot);
     this.#trim.idle(slot);

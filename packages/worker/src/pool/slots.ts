@@ -10,7 +10,13 @@ import type { Verdict } from '../wire/messages.ts';
 export type SlotState =
   | { readonly is: 'starting' }
   | { readonly is: 'spare' }
-  | { readonly is: 'exclusive'; readonly parks: boolean; readonly isRead?: boolean | undefined }
+  /** `isNew`: it is too early to say whether its stream is a feed, which never ends. */
+  | {
+      readonly is: 'exclusive';
+      readonly parks: boolean;
+      readonly isRead?: boolean | undefined;
+      readonly isNew?: boolean;
+    }
   /** Its job has ended. It is not known yet whether it can be reused. */
   | { readonly is: 'settling' }
   /** `tasks` changes in place with each job. */
@@ -50,6 +56,8 @@ export interface Slot {
 
 /** A request for an executor. */
 export interface ExecutorRequest {
+  /** The name of its job, if the rule of growth applies to it. */
+  readonly name?: string | undefined;
   readonly priority?: number | undefined;
   readonly isolation: Isolation;
   readonly incarnation: string;
@@ -107,6 +115,8 @@ export function choose<S extends Slot>(
   // This is the usual case under load, and the other checks get slower with each waiting job.
   if (idle === undefined && all.some(willBeFree)) return { do: 'wait' };
   if (idle === undefined && wish.isPatient === true && takesTurns(all, waiting)) return { do: 'wait' };
+  if (idle === undefined && isStream(wish) && (all.some(hasNewStream) || waiting().some(isStream)))
+    return { do: 'wait' };
   // Muster's own actors leave their place as soon as they have their executor.
   const before = waiting().filter(({ aside }) => aside !== true);
   if (all.filter(isWorking).length + executorsFor([...before, wish]) <= limits.executors) return { do: 'wait' };
@@ -213,6 +223,15 @@ export function mayResume(slots: Iterable<Slot>, limits: Limits): boolean {
 function takesTurns(all: readonly Slot[], waiting: () => readonly ExecutorRequest[]): boolean {
   const yields = (user: Slot | ExecutorRequest): boolean => user.yields?.() === true;
   return all.some((slot) => isWorking(slot) && yields(slot)) || waiting().some(yields);
+}
+
+/** Whether it is for an exclusive stream. */
+export function isStream({ name, parks }: ExecutorRequest): boolean {
+  return name !== undefined && parks;
+}
+
+function hasNewStream({ state, suspended }: Slot): boolean {
+  return state.is === 'exclusive' && state.isNew === true && suspended === 0;
 }
 
 /** Whether it will certainly release its executor. */

@@ -100,21 +100,17 @@ export class Starts<E extends PooledExecutor> {
   /** Starts executors until there are enough. */
   #fill(): void {
     if (this.#stopped || this.#retrying) return;
-    const { clock, slots, limits, demand } = this.#options;
+    const { clock, slots, limits, demand, starts = capacity.starts } = this.#options;
     const wait = this.#restarts.wait(clock.now());
     if (wait > 0) return this.#retryIn(wait);
-    const coming = (make: string): number =>
-      [...slots].filter(
-        (slot) => slot.make === make && !slot.spoiled && ['starting', 'spare', 'settling'].includes(slot.state.is),
-      ).length;
     this.#held = false;
     for (const [make, number] of demand.wanted()) {
-      while (roomOf(slots, limits) > 0 && coming(make) < number) {
-        this.#held = this.#underWay >= capacity.starts;
+      while (roomOf(slots, limits) > 0 && demand.coming(make) < number) {
+        this.#held = this.#underWay >= starts;
         if (this.#held) return;
         this.#start(make);
       }
-      const unneeded = coming(make) < number ? demand.makeRoom(make) : undefined;
+      const unneeded = demand.coming(make) < number ? demand.makeRoom(make) : undefined;
       if (unneeded !== undefined) this.end(unneeded, 'its slot is needed');
     }
   }

@@ -4,7 +4,7 @@ import type { Limits } from './slots.ts';
 import { unneeded } from './slots.ts';
 
 /** How long an unneeded executor stays, in ms, because it may be needed again. */
-const idleTime = 30_000;
+const idleTime = 5_000;
 
 export interface TrimOptions {
   readonly clock: Clock;

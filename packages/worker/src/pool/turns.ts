@@ -63,6 +63,11 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
     return this.#size === 0 ? 0 : (this.#waiting.get(client) ?? 0);
   }
 
+  /** Whether a job with this priority waits. */
+  has(priority: number): boolean {
+    return this.#rounds.has(priority);
+  }
+
   enqueue(run: Item, { id = '', client = '', priority = 0 }: Partial<TurnOptions> = {}): void {
     const round = this.#rounds.get(priority) ?? new Round<Item>();
     this.#rounds.set(priority, round);

@@ -1,5 +1,6 @@
 import { Turns } from './turns.ts';
 import type { Applicant, Executor, Ticket } from '../contract/executor.ts';
+import type { Pace } from './habit.ts';
 import type { ExecutorRequest } from './slots.ts';
 
 /** That of a cast which names none. Actors wait with it. */
@@ -9,10 +10,12 @@ const usualPriority = 128;
 export class Waiter implements Ticket {
   readonly wish: ExecutorRequest;
   readonly applicant: Applicant | Pick<Applicant, 'granted' | 'refused'>;
-  /** Short jobs with the same text here wait for each other, see `HotExecutors`. Undefined: it is no short job. */
-  flow: string | undefined;
+  /** Requests with the same text here wait for each other, see `Load`. Empty: it waits for no job. */
+  flow = '';
+  pace: Pace = 'long';
   /** The executor in which it waits. */
   sentTo: Executor | undefined;
+  isWaiting = false;
   isWithdrawn = false;
   readonly #withdraw: (waiter: Waiter) => void;
 
@@ -25,6 +28,10 @@ export class Waiter implements Ticket {
   /** Undefined: it has come through `acquire`. */
   get job(): Applicant | undefined {
     return 'name' in this.applicant ? this.applicant : undefined;
+  }
+
+  get isShort(): boolean {
+    return this.pace === 'short';
   }
 
   get isSent(): boolean {
@@ -42,7 +49,7 @@ export class Waiter implements Ticket {
  * and turns of clients count like in a lane, because a lane can have more slots than there are executors.
  */
 export class Waiters {
-  /** The short jobs of each flow, oldest first. */
+  /** The requests of each flow, oldest first. */
   readonly flows: Map<string, Set<Waiter>> = new Map();
   /** Each with its id in `Turns`. */
   readonly #waiters: Map<Waiter, string> = new Map();
@@ -65,18 +72,22 @@ export class Waiters {
   }
 
   add(waiter: Waiter): void {
-    const { wish, flow } = waiter;
+    const { wish } = waiter;
     const id = String((this.#ids += 1));
     this.#waiters.set(waiter, id);
+    waiter.isWaiting = true;
     this.#turnsOf(wish).enqueue(waiter, { id, client: wish.incarnation, priority: wish.priority ?? usualPriority });
     this.#wishes = undefined;
-    if (flow !== undefined) this.flows.set(flow, (this.flows.get(flow) ?? new Set<Waiter>()).add(waiter));
+    this.#list(waiter);
   }
 
-  /** It keeps its place, but no longer counts as a short job. */
-  leaveFlow(waiter: Waiter): void {
-    this.#unlist(waiter);
-    waiter.flow = undefined;
+  /** `classify` may give requests another flow. They keep their places. */
+  reflow(classify: (waiter: Waiter) => unknown): void {
+    this.flows.clear();
+    for (const waiter of this.all) {
+      classify(waiter);
+      this.#list(waiter);
+    }
   }
 
   /** A request was served without waiting. */
@@ -84,22 +95,41 @@ export class Waiters {
     if (wish.isolation === 'exclusive') this.#turnsOf(wish).served(wish.incarnation);
   }
 
-  /** Serves requests while `give` returns executors, one of each kind in turn. */
-  serve(give: (waiter: Waiter) => Executor | undefined): void {
+  /** Serves requests while `give` returns executors, one of each kind in turn. Those that are held back let other flows pass. */
+  serve(give: (waiter: Waiter) => Executor | undefined, isHeld: (waiter: Waiter) => boolean = () => false): void {
     const open = new Set(this.#kinds.values());
     while (open.size > 0) {
       for (const turns of open) {
-        const waiter = turns.peek();
+        const first = turns.peek();
+        const waiter = first !== undefined && isHeld(first) ? this.#passing(first, isHeld) : first;
         const executor = waiter && give(waiter);
         if (waiter === undefined || executor === undefined) {
           open.delete(turns);
           continue;
         }
-        turns.dequeue();
+        if (waiter === first) turns.dequeue();
+        else turns.served(waiter.wish.incarnation);
         this.remove(waiter);
         waiter.applicant.granted(executor, false);
       }
     }
+  }
+
+  /** The request of the same kind that may pass this one: of the highest priority, and then the oldest. */
+  #passing({ wish: { make }, flow: held }: Waiter, isHeld: (waiter: Waiter) => boolean): Waiter | undefined {
+    const rank = (a: Waiter, b: Waiter): number =>
+      (b.wish.priority ?? usualPriority) - (a.wish.priority ?? usualPriority) ||
+      Number(this.#waiters.get(a)) - Number(this.#waiters.get(b));
+    let best: Waiter | undefined;
+    for (const [flow, waiters] of this.flows) {
+      if (flow === held) continue;
+      for (const waiter of waiters) {
+        if (waiter.wish.isolation !== 'exclusive' || waiter.wish.make !== make) continue;
+        if ((best === undefined || rank(waiter, best) < 0) && !isHeld(waiter)) best = waiter;
+        break;
+      }
+    }
+    return best;
   }
 
   /** Refuses matching requests. Default: all. */
@@ -109,8 +139,12 @@ export class Waiters {
     for (const waiter of refused) waiter.applicant.refused(error);
   }
 
+  #list(waiter: Waiter): void {
+    this.flows.set(waiter.flow, (this.flows.get(waiter.flow) ?? new Set<Waiter>()).add(waiter));
+  }
+
   #unlist(waiter: Waiter): void {
-    const { flow = '' } = waiter;
+    const { flow } = waiter;
     const others = this.flows.get(flow);
     if (others?.delete(waiter) === true && others.size === 0) this.flows.delete(flow);
   }
@@ -129,6 +163,7 @@ export class Waiters {
     if (id === undefined) return;
     this.#unlist(waiter);
     this.#waiters.delete(waiter);
+    waiter.isWaiting = false;
     this.#wishes = undefined;
     const kind = kindOf(waiter.wish);
     const turns = this.#kinds.get(kind);

@@ -9,6 +9,7 @@ export { Locals } from '../executor/locals.ts';
 export { OpenResources } from '../executor/leftovers/open-resources.ts';
 export { Counters } from '../node/jobs/counters.ts';
 export { Termination } from '../node/jobs/termination.ts';
+export { Lane } from '../node/lanes/lane.ts';
 export { LaneWatch } from '../node/lanes/lane-watch.ts';
 export { Turns } from '../pool/turns.ts';
 export { Streams } from '../node/jobs/streams.ts';

@@ -43,8 +43,10 @@ export class ScriptedExecutors implements Executors {
   readonly #alive: Set<ScriptedExecutor> = new Set();
   /** Idle users of executors, which give them up when they are asked. */
   readonly #offers: Map<Executor, () => void> = new Map();
-  /** Jobs that wait for an executor that was asked for. */
+  /** Jobs that wait for an executor that was asked for, or that will end. */
   readonly #waiters: Set<() => void> = new Set();
+  /** Those of streams that are read, and so will end. */
+  readonly #read: WeakSet<Executor> = new WeakSet();
   #ids = 0;
 
   constructor(options: ScriptedExecutorsOptions) {
@@ -83,6 +85,8 @@ export class ScriptedExecutors implements Executors {
     if (isolation === 'shared' && known !== undefined) return Promise.resolve(known);
     if (this.#alive.size >= (this.options.most ?? 64)) {
       const [offer] = this.#offers;
+      if (offer === undefined && this.executors.some((one) => this.#read.has(one)))
+        return this.#whenFree(left?.()).then(() => this.acquire(isolation, incarnation, waiting));
       if (offer === undefined)
         return Promise.reject(new ClusterError('overloaded', `All ${this.#alive.size} executors are in use.`));
       const [executor, give] = offer;
@@ -93,6 +97,7 @@ export class ScriptedExecutors implements Executors {
     }
     const executor = new ScriptedExecutor((this.#ids += 1), isolation, incarnation, this);
     this.#alive.add(executor);
+    if (waiting.isRead === true) this.#read.add(executor);
     const { starts, clock } = this.options;
     return starts === undefined
       ? Promise.resolve(executor)

@@ -56,6 +56,11 @@ export class Inbox {
     this.#passing = passing;
   }
 
+  /** Whether a part of a frame has arrived. */
+  get isInFrame(): boolean {
+    return this.#unfinished !== undefined;
+  }
+
   /** @throws InvalidFrame for an empty frame or one above the limit. */
   push(chunk: Buffer): void {
     let at = this.#unfinished === undefined ? 0 : this.#continue(chunk, 0);

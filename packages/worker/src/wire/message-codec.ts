@@ -89,6 +89,7 @@ export const fromExecutor: Layouts<FromExecutor> = {
       why: text,
       took: since('ahead', f64),
       waited: since('ahead', flag),
+      computed: since('computed', f64),
     },
   },
   heard: { since: 'heard', fields: { task: u48 } },

@@ -33,6 +33,7 @@ const capabilities: Readonly<
     | 'sole-keys'
     | 'large-values'
     | 'ahead'
+    | 'computed'
     | 'drained',
     string
   >
@@ -55,6 +56,7 @@ const capabilities: Readonly<
   'queue-children': 'The executor reads `ofQueue` in `run`.',
   ahead:
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
+  computed: 'The executor says in `fit` how long a job has computed, where the system does not tell the agent.',
   drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
 };
 
@@ -279,6 +281,8 @@ export interface Fit {
   readonly took?: number | undefined;
   /** Whether that was more than one turn of the event loop. */
   readonly waited?: boolean | undefined;
+  /** The processor time of that job in ms. Absent: the agent can measure it better. */
+  readonly computed?: number | undefined;
 }
 
 export type Verdict = 'clean' | 'forked' | 'spoiled';

@@ -6,6 +6,7 @@
  * living processes could count as ended.
  */
 import { closeSync, openSync, readdirSync, readSync, statSync, writeFileSync } from 'node:fs';
+import { orUndefined } from '../../values.ts';
 import { setPriority } from 'node:os';
 import { systemClock } from '../../system.ts';
 import { Autogroups } from './autogroups.ts';
@@ -23,6 +24,8 @@ export interface ProcessStat {
   readonly hasWaited: boolean;
   /** CPU time in seconds, including children that it has waited for. */
   readonly cpuSeconds: number;
+  /** The part of these children. */
+  readonly childSeconds: number;
   /** Resident memory in bytes. */
   readonly resident: number;
 }
@@ -44,6 +47,7 @@ export function statOf(pid: number): ProcessStat | undefined {
     // The page faults of its children. Every process causes some.
     hasWaited: field(8) > 0,
     cpuSeconds: (field(11) + field(12) + field(13) + field(14)) / ticks,
+    childSeconds: (field(13) + field(14)) / ticks,
     resident: field(21) * pageSize(),
   };
 }
@@ -66,6 +70,38 @@ export function waitedOf(pid: number): number | undefined {
   } catch {
     return undefined; // There is no free descriptor.
   }
+}
+
+/** Milliseconds for which the threads of a process have run, and waited for a processor. 0: the kernel does not tell. @throws like `statOf` */
+export function schedulingOf(pid: number): { readonly ran: number; readonly waited: number } {
+  const sum = { ran: 0, waited: 0 };
+  for (const thread of threadsOf(pid)) {
+    const [ran = 0, waited = 0] = numbers(read(`/proc/${pid}/task/${thread}/schedstat`) ?? '');
+    sum.ran += ran / 1e6;
+    sum.waited += waited / 1e6;
+  }
+  return sum;
+}
+
+/** Whether any thread of a process runs, or waits for a processor. @throws like `statOf` */
+export function hasRunnableThread(pid: number): boolean {
+  return threadsOf(pid).some((thread) => fieldsOf(pid, `/task/${thread}`)?.[0] === 'R');
+}
+
+function threadsOf(pid: number): string[] {
+  return ifExists(() => readdirSync(`/proc/${pid}/task`)) ?? [];
+}
+
+/** Resident bytes of a process and its descendants that belong to no file. Undefined: that cannot be read now. */
+export function privateMemoryOf(pid: number): number | undefined {
+  return orUndefined(() => {
+    let pages = 0;
+    for (const one of [pid, ...descendantsOf(pid)]) {
+      const [, resident = 0, ofFiles = 0] = numbers(read(`/proc/${one}/statm`) ?? '');
+      pages += resident - ofFiles;
+    }
+    return pages * pageSize();
+  });
 }
 
 /** The fields of /proc/PID/stat, or those of a thread, behind the name, which is in parentheses and may contain some. */
@@ -189,7 +225,7 @@ export function descendantsOf(pid: number): number[] {
  * @throws like `statOf`
  */
 export function childrenOf(pid: number, ofAllThreads = true): number[] {
-  const threads = ofAllThreads ? (ifExists(() => readdirSync(`/proc/${pid}/task`)) ?? []) : [String(pid)];
+  const threads = ofAllThreads ? threadsOf(pid) : [String(pid)];
   return threads.flatMap((thread) => numbers(read(`/proc/${pid}/task/${thread}/children`) ?? ''));
 }
 

@@ -1,7 +1,17 @@
 import { readFileSync } from 'node:fs';
 import type { Processes, ProcessTree, ProcessView } from '../processes.ts';
 import { childrenOfThreads, Forks } from './forks.ts';
-import { allPids, descendantsOf, environmentOf, isAlive, ownFiles, renice, startOf, statOf } from './proc.ts';
+import {
+  allPids,
+  descendantsOf,
+  environmentOf,
+  isAlive,
+  ownFiles,
+  privateMemoryOf,
+  renice,
+  startOf,
+  statOf,
+} from './proc.ts';
 import { findDescendants, killOwnTree, TreeKiller } from './tree-killer.ts';
 import { UsageMeter } from './usage-meter.ts';
 
@@ -25,6 +35,7 @@ export function linuxProcesses(): Processes {
     killer: (clock) => new TreeKiller(clock),
     killOwn: killOwnTree,
     meter: (tree) => new UsageMeter(tree),
+    privateMemory: privateMemoryOf,
     view: () => view,
     viewPauseMs: 0,
     forks: () => new Forks(),

@@ -1,6 +1,17 @@
-import { childrenOf, isAlive, mainCpuOf, openFilesOf, ownMemoryOf, statOf, waitedOf } from './proc.ts';
+import { orUndefined } from '../../values.ts';
+import {
+  childrenOf,
+  hasRunnableThread,
+  isAlive,
+  mainCpuOf,
+  openFilesOf,
+  ownMemoryOf,
+  schedulingOf,
+  statOf,
+  waitedOf,
+} from './proc.ts';
 import type { ProcessStat } from './proc.ts';
-import type { ProcessTree, TreeUsage } from '../processes.ts';
+import type { ProcessorTimes, ProcessTree, TreeUsage } from '../processes.ts';
 
 /**
  * Measures the usage of a process and its descendants in /proc. A descendant that has left its parent still counts if it was seen
@@ -26,6 +37,16 @@ export class UsageMeter {
     }
   }
 
+  times(): ProcessorTimes | undefined {
+    return orUndefined(() => {
+      const own = statOf(this.#prey.pid);
+      const { ran, waited } = schedulingOf(this.#prey.pid);
+      if (own === undefined || ran === 0) return undefined;
+      const seconds = this.#company(own).reduce((sum, { cpuSeconds }) => sum + cpuSeconds, own.childSeconds);
+      return { ran, waited, children: 1_000 * seconds };
+    });
+  }
+
   #read(): TreeUsage | undefined {
     const { pid, start } = this.#prey;
     const own = statOf(pid);
@@ -37,6 +58,9 @@ export class UsageMeter {
       cpu: all.reduce((sum, { cpuSeconds: computed }) => sum + computed, 0),
       processes: company.length,
       isRunnable: own.state === 'R',
+      get isComputing() {
+        return own.state === 'R' || orUndefined(() => all.some((stat) => hasRunnableThread(stat.pid)));
+      },
       get ownMemory() {
         const parts = all.map((stat) => ownMemoryOf(stat.pid));
         return parts.includes(undefined) ? undefined : parts.reduce<number>((sum, part = 0) => sum + part, 0);

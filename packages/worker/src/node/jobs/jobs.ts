@@ -29,7 +29,7 @@ import { Exits } from './exits.ts';
 import { JobEvents } from './job-events.ts';
 import { JobTable } from './job-table.ts';
 import type { Job, Reason } from './job.ts';
-import { queueKeyOf, slotSignal, storyOf, taskAt, traced } from './job.ts';
+import { queueKeyOf, releaseSlot, slotSignal, storyOf, taskAt, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
@@ -277,9 +277,11 @@ export class Jobs implements JobsContext {
     if (job.isolation === 'exclusive' && !job.entry.stream && this.executors.request !== undefined) {
       const ticket = this.executors.request(this.#applicantOf(job));
       if (job.executor === undefined) job.slotWait = ticket;
+      if (ticket.isWaiting === true) this.#offerSlot(job);
       return;
     }
     const executor = this.executors.acquire(job.isolation, job.session.incarnation, {
+      name: job.isolation === 'exclusive' && job.entry.stream ? job.entry.name : undefined,
       left: () => slotSignal(job),
       parks: job.entry.stream,
       isRead: takesTurns(job),
@@ -287,8 +289,29 @@ export class Jobs implements JobsContext {
       priority: job.priority,
       make: this.limiter.makeFor(job),
     });
-    if (executor instanceof Promise) return executor.then((given) => this.#withExecutor(job, given));
-    return this.#withExecutor(job, executor);
+    if (!(executor instanceof Promise)) return this.#withExecutor(job, executor);
+    let asksAgain = false;
+    this.#offerSlot(job, () => (asksAgain = true));
+    return executor.then(
+      (given) => (asksAgain ? this.executors.release(given) : this.#withExecutor(job, given)),
+      (error: unknown) => (asksAgain ? undefined : Promise.reject(error as Error)),
+    );
+  }
+
+  /** A stream keeps its executor while it waits for a slot. So a job must not keep its slot while it waits for an executor. */
+  #offerSlot(job: Job, taken?: () => void): void {
+    const { slot, entry } = job;
+    if (slot === undefined) return;
+    this.lanes.offer(entry.lane, slot, () => {
+      if (job.state !== 'placing' || job.slotWait === undefined || job.slotWait.isWaiting === false) return false;
+      taken?.();
+      job.state = 'queued';
+      releaseSlot(job);
+      Promise.resolve(this.lanes.enterAgain(queueKeyOf(job), () => slotSignal(job)))
+        .then((given) => this.#withSlot(job, given))
+        .catch((error: unknown) => this.#notPlaced(job, error));
+      return true;
+    });
   }
 
   #withExecutor(job: Job, executor: Executor): void | Promise<void> {

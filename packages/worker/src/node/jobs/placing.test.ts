@@ -87,7 +87,7 @@ describe('a stream that is killed in the turn in which it gets a slot', () => {
     let give: (slot: () => void) => void = () => undefined;
     const given = new Promise<() => void>((resolve) => (give = resolve));
     const enter = (): unknown => (was === 'queued' ? given : () => undefined);
-    const { jobs, start } = bench(undefined, { enter, reenter: () => given } as unknown as Lanes);
+    const { jobs, start } = bench(undefined, { enter, reenter: () => given, offer: vi.fn() } as unknown as Lanes);
     const [stream, placed] = start(1);
     if (was === 'parked') {
       await placed;

@@ -2,6 +2,9 @@ import PQueue from 'p-queue';
 import type { TurnOptions } from '../../pool/turns.ts';
 import { Turns } from '../../pool/turns.ts';
 
+/** Above the highest priority of casts, so that started jobs continue before new ones start. */
+const resumePriority = 256;
+
 type QueuedJob = () => Promise<unknown>;
 
 /** A slot in a lane. Calling it releases the slot; further calls do nothing. */
@@ -18,6 +21,8 @@ export class Lane {
   readonly #queue: PQueue<Turns<QueuedJob>, TurnOptions>;
   /** Number of slots that were taken without waiting. */
   #direct = 0;
+  /** Slots whose jobs wait for an executor, oldest first. Each with the way to ask for it, which fails once the job has begun. */
+  readonly #offers: Map<Slot, () => boolean> = new Map();
 
   constructor(slots: number) {
     const turns = this.#turns;
@@ -53,10 +58,42 @@ export class Lane {
     return this.waiting === 0 && this.running < this.#slots ? this.#take(client) : this.#wait(client, priority, left());
   }
 
+  /** The same for a job that has an executor already. It goes first, and takes the slot of one that still waits for an executor. */
+  reenter(client: string, left: () => AbortSignal): Slot | Promise<Slot> {
+    const slot = this.enter(client, resumePriority, left);
+    if (slot instanceof Promise && this.#offers.size > 0) this.#reclaim();
+    return slot;
+  }
+
+  /** The job of this slot waits for an executor, whose user may be waiting for a slot. To break that circle, `giveBack` is called. */
+  offer(slot: Slot, giveBack: () => boolean): void {
+    this.#offers.set(slot, giveBack);
+    if (this.#turns.has(resumePriority)) this.#reclaim();
+  }
+
+  /** The newest offer is taken, so that the older jobs get their executors meanwhile. */
+  #reclaim(): void {
+    for (const [slot, giveBack] of [...this.#offers].toReversed()) {
+      this.#offers.delete(slot);
+      if (giveBack()) return;
+    }
+  }
+
   #take(client: string): Slot {
     this.#turns.served(client);
     this.#direct += 1;
-    return once(this.#release);
+    return this.#slot(this.#release);
+  }
+
+  #slot(release: () => void): Slot {
+    let held = true;
+    const slot = (): void => {
+      if (!held) return;
+      held = false;
+      if (this.#offers.size > 0) this.#offers.delete(slot);
+      release();
+    };
+    return slot;
   }
 
   readonly #release = (): void => {
@@ -67,7 +104,7 @@ export class Lane {
   #wait(client: string, priority: number, signal: AbortSignal): Promise<Slot> {
     this.#share();
     return new Promise((granted, refused) => {
-      const run = (): Promise<void> => new Promise((release) => granted(once(release)));
+      const run = (): Promise<void> => new Promise((release) => granted(this.#slot(release)));
       this.#queue.add(run, { client, priority, signal }).catch(refused);
     });
   }
@@ -79,12 +116,4 @@ export class Lane {
     this.#queue.concurrency = left;
     this.#queue.start();
   }
-}
-
-function once(release: () => void): Slot {
-  let held = true;
-  return () => {
-    if (held) release();
-    held = false;
-  };
 }

@@ -21,9 +21,6 @@ export type LaneSettings = Required<Pick<LaneOptions, 'concurrency' | 'queue'>> 
 
 const defaults: LaneSettings = { concurrency: 64, queue: 65_536 };
 
-/** Above the highest priority of casts, so that started jobs continue before new ones start. */
-const resumePriority = 256;
-
 /** The lane, client and priority of a job. Within a priority, clients take turns. */
 export interface QueueKey {
   readonly lane: string;
@@ -70,7 +67,17 @@ export class Lanes {
 
   /** Returns a slot for a parked job, before all new jobs. */
   reenter({ lane, client }: Omit<QueueKey, 'priority'>, left: () => AbortSignal): Slot | Promise<Slot> {
-    return this.#lane(lane).slots.enter(client, resumePriority, left);
+    return this.#lane(lane).slots.reenter(client, left);
+  }
+
+  /** The job of this slot waits for an executor. If a parked job needs the slot, `giveBack` is called, and says whether it has released it. @internal */
+  offer(lane: string, slot: Slot, giveBack: () => boolean): void {
+    this.#lane(lane).slots.offer(slot, giveBack);
+  }
+
+  /** Returns a slot for a job that has given its own back, before the others of its priority. @internal */
+  enterAgain({ lane, client, priority }: QueueKey, left: () => AbortSignal): Slot | Promise<Slot> {
+    return this.#lane(lane).slots.enter(client, priority + 0.5, left);
   }
 
   /** The settings of these lanes and of all configured ones, including defaults. */

@@ -1,0 +1,77 @@
+/** A job is quick if it ends within this time in ms. */
+const quickMs = 1;
+
+/** A quick run earns its name a point, and others cost some. A name is short while it has any. */
+const points = { least: -8, first: 12, most: 24, slow: 2, stuck: 12 };
+
+/** The weight of the latest value in an average. */
+const weight = 0.25;
+
+/** No job is free: the agent and the service work for it too. */
+const minShare = 0.01;
+
+/** `untried`: it may be short, but has yet to show that. */
+export type Pace = 'short' | 'untried' | 'long';
+
+/** What the pool has learnt about the jobs of one name. */
+export class Habit {
+  /** This counts runs instead of adding up times, since a busy machine stretches some of them. */
+  pace: Pace = 'untried';
+  /** Number of runs that have ended. */
+  ends = 0;
+  /** Their average duration. 0: none has ended. */
+  usualMs = 0;
+  /** Number of runs whose processor time is known. */
+  samples = 0;
+  /** When the pool last chose a run to be measured. */
+  sampledAt: number = -Infinity;
+  /** Whether a run was found asleep. That decides until there is a sample. */
+  wasAsleep = false;
+  #points = points.first;
+  #computedMs = 0;
+  #sleptMs = 0;
+  readonly #latestMs: number[] = [];
+
+  /** The part of a processor that a run needs. */
+  get share(): number {
+    if (this.pace === 'short') return 1;
+    if (this.samples === 0) return this.wasAsleep ? minShare : 1;
+    return this.#sleptMs === 0 ? 1 : Math.max(minShare, this.#computedMs / (this.#computedMs + this.#sleptMs));
+  }
+
+  /** The shortest of the latest durations. Of jobs that wait for each other, the last one is always short. 0: none has ended. */
+  get shortestMs(): number {
+    return this.ends === 0 ? 0 : Math.min(...this.#latestMs);
+  }
+
+  /** `hasWaited`: more processes would have used its time, so all of it counts. */
+  ran(ms: number, hasWaited: boolean): void {
+    this.#latestMs[this.ends % 64] = ms;
+    this.ends += 1;
+    this.usualMs = average(this.usualMs, ms, this.ends);
+    if (hasWaited) this.#earn(Math.max(-points.stuck, 1 - (points.slow * ms) / quickMs));
+    else this.#earn(ms <= quickMs ? 1 : -points.slow);
+  }
+
+  /** A run of `ms` has computed for a part of that time, and waited for a processor for another. Quick ones gain nothing from more processes. */
+  measured(ms: number, computedMs: number, waitedMs: number): void {
+    this.samples += 1;
+    this.#computedMs = average(this.#computedMs, computedMs, this.samples);
+    this.#sleptMs = average(this.#sleptMs, ms <= quickMs ? 0 : Math.max(0, ms - computedMs - waitedMs), this.samples);
+  }
+
+  /** A run has held others up. */
+  stuck(): void {
+    this.#earn(-points.stuck);
+  }
+
+  #earn(earned: number): void {
+    this.#points = Math.max(points.least, Math.min(points.most, this.#points + earned));
+    if (this.#points > points.first) this.pace = 'short';
+    else if (this.#points <= 0) this.pace = 'long';
+  }
+}
+
+function average(before: number, value: number, count: number): number {
+  return before + Math.max(weight, 1 / count) * (value - before);
+}

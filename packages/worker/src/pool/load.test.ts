@@ -1,0 +1,194 @@
+import { describe, expect, it } from 'vitest';
+import { MachineBench } from '../../test/machine-bench.ts';
+
+const mebi = 2 ** 20;
+const systems = [
+  ['Linux', {}],
+  ['a system that tells nothing about threads', { isCoarse: true }],
+] as const;
+
+describe.each(systems)('On %s, a pool with two processors', (_, system) => {
+  it.each([3, 30, 300])('runs jobs that compute for %i ms in two executors, at full speed', async (computes) => {
+    const machine = await MachineBench.open(system);
+    machine.load(32, { computes });
+    expect(await machine.endsWithin(6_000)).toBeGreaterThan((0.7 * 12_000) / computes);
+    // Spares are kept beside jobs that take longer than a start.
+    expect(machine.peak.processes).toBe(computes < 300 ? 2 : 4);
+  });
+
+  it('grows for jobs that wait, and shrinks within seconds', async () => {
+    const machine = await MachineBench.open(system);
+    const stop = machine.load(32, { waits: 20 });
+    await machine.pass(5_000);
+    expect(await machine.endsWithin(1_000)).toBeGreaterThan(1_200);
+    stop();
+    await machine.pass(6_000);
+    expect(machine.processes.size).toBe(2);
+  });
+
+  it('shrinks when the same job begins to compute', async () => {
+    const machine = await MachineBench.open(system);
+    const stop = machine.load(16, { waits: 20 });
+    await machine.pass(3_000);
+    stop();
+    machine.load(16, { computes: 30 });
+    await machine.pass(12_000);
+    expect(machine.processes.size).toBe(2);
+  });
+
+  it.each([
+    ['asleep', 64, false],
+    ['spinning', 16, true],
+  ])('gives a process to each of the jobs that wait for each other, %s, every time', async (__, count, spins) => {
+    const machine = await MachineBench.open(system);
+    for (const round of [1, 2]) {
+      machine.burst(count, { meets: round * count, spins });
+      await machine.pass(15_000, () => machine.ended.length === round * count);
+      expect(machine.ended).toHaveLength(round * count);
+    }
+  });
+});
+
+describe('A pool with two processors', () => {
+  it('takes a busy machine neither for jobs that wait, nor for jobs that compute', async () => {
+    const [computing, waiting] = [await MachineBench.open({ rivals: 6 }), await MachineBench.open({ rivals: 6 })];
+    computing.load(32, { computes: 30 });
+    waiting.load(16, { waits: 50 });
+    await Promise.all([computing.pass(8_000), waiting.pass(8_000)]);
+    expect(computing.peak.processes).toBe(2);
+    expect(waiting.processes.size).toBeGreaterThanOrEqual(16);
+  });
+
+  it('runs about twice as many jobs that compute for half of their time', async () => {
+    const machine = await MachineBench.open();
+    machine.load(32, { waits: 20, computes: 20 });
+    await machine.pass(8_000);
+    expect(await machine.endsWithin(1_000)).toBeGreaterThan(60);
+    expect(machine.processes.size).toBeLessThanOrEqual(5);
+  });
+
+  it('makes room beside jobs that have computed for long, until it knows that they always do', async () => {
+    const machine = await MachineBench.open();
+    machine.load(32, { computes: 1_000 });
+    await machine.pass(900);
+    expect(machine.begun.length).toBeGreaterThan(2);
+    await machine.pass(20_000);
+    expect([...machine.processes].filter(({ job }) => job !== undefined)).toHaveLength(2);
+  });
+
+  it.each([{ name: 'other' }, { client: 'b' }, { priority: 1 }])(
+    'lets a job with %j pass those that wait for the processors',
+    async (other) => {
+      const machine = await MachineBench.open();
+      machine.burst(32, { computes: 200 });
+      machine.run(other);
+      await machine.pass(1_000, () => machine.ended.includes(other));
+      expect(machine.ended.indexOf(other)).toBeLessThanOrEqual(4);
+      expect(machine.ended).toContain(other);
+    },
+  );
+
+  it('does not run waiting jobs one by one because others compute', async () => {
+    const machine = await MachineBench.open();
+    machine.load(32, { computes: 100 });
+    machine.load(8, { name: 'fetch', waits: 20 });
+    await machine.pass(4_000);
+    expect(await machine.endsWithin(1_000, 'fetch')).toBeGreaterThan(250);
+  });
+
+  it('prefers the higher priority, and lets clients take turns', async () => {
+    const machine = await MachineBench.open({ limits: { executors: 2, shared: 2 } });
+    machine.burst(8, { computes: 30 });
+    machine.burst(3, { computes: 30, client: 'b' });
+    machine.burst(3, { computes: 30, priority: 200 });
+    await machine.pass(1_000);
+    const order = machine.begun.map(({ client = 'a', priority }) => (priority === undefined ? client : '!'));
+    expect(order.join('')).toBe('aa!!!bababaaaa');
+  });
+
+  it('starts few processes for a burst of short streams, and one for each that its reader needs at once', async () => {
+    const machine = await MachineBench.open();
+    machine.burst(64, { isStream: true, computes: 20 });
+    await machine.pass(3_000);
+    expect([machine.ended.length, machine.peak.processes]).toEqual([64, 2]);
+    machine.burst(12, { isStream: true, meets: 76 });
+    await machine.pass(3_000);
+    expect(machine.ended).toHaveLength(76);
+  });
+});
+
+describe('A pool that runs four waiting jobs for each processor', () => {
+  const open = (): Promise<MachineBench> => MachineBench.open({ maxWaitingPerProcessor: 4, spares: 1 });
+
+  it('stops there, and names the way out once', async () => {
+    const machine = await open();
+    machine.load(32, { waits: 20 });
+    await machine.pass(5_000);
+    expect(machine.peak.processes).toBe(8);
+    expect(machine.warnings).toEqual([expect.stringContaining("isolation: 'shared'")]);
+  });
+
+  it.each([
+    ['overdue jobs', { meets: 20 }],
+    ['streams', { meets: 20, isStream: true }],
+    ['waiting parents', { child: { name: 'child', meets: 20 } }],
+  ])('does not count %s', async (_, work) => {
+    const machine = await open();
+    machine.burst(20, work);
+    await machine.pass(12_000);
+    expect(machine.ended.filter(({ name }) => name === undefined)).toHaveLength(20);
+  });
+});
+
+describe('Two local nodes', () => {
+  const running = ({ processes }: MachineBench): number => [...processes].filter(({ job }) => job).length;
+
+  it('divide the processors, and one may use both while the other is idle', async () => {
+    const [both, one] = [await MachineBench.open({ nodes: 2 }), await MachineBench.open({ nodes: 2 })];
+    both.load(32, { computes: 30 });
+    one.load(32, { computes: 30, node: 0 });
+    await Promise.all([both.pass(3_010), one.pass(3_010)]);
+    expect([both.peak.processes, running(one)]).toEqual([2, 2]);
+  });
+
+  const container = { limit: 400 * mebi, executor: 45 * mebi };
+
+  it.each([
+    ['short', { waits: 150 }],
+    ['slow', { waits: 3_000 }],
+    ['large', { waits: 150, allocates: 90 * mebi }],
+  ])('stay within their container through a burst of %s jobs', async (_, work) => {
+    const machine = await MachineBench.open({ nodes: 2, container });
+    machine.burst(40, work);
+    await machine.pass(40_000, () => machine.ended.length === 40);
+    expect(machine.ended).toHaveLength(40);
+    expect(machine.peak.bytes).toBeLessThanOrEqual(container.limit);
+    expect(machine.peak.bytes).toBeGreaterThan(0.4 * container.limit);
+  });
+
+  it.each([
+    ['streams', 12, { meets: 12, isStream: true }],
+    ['waiting parents and their children', 1, { child: { child: { child: { child: { child: { child: {} } } } } } }],
+  ])('start processes for %s whatever memory they take', async (_, count, work) => {
+    const machine = await MachineBench.open({ nodes: 2, container: { ...container, limit: 100 * mebi } });
+    machine.burst(count, work);
+    await machine.pass(5_000);
+    expect(machine.ended.length).toBe(machine.begun.length);
+    expect(machine.begun.length).toBeGreaterThanOrEqual(7);
+  });
+
+  it('keep the spares that were asked for', async () => {
+    const machine = await MachineBench.open({ nodes: 2, spares: 3, container: { ...container, limit: 100 * mebi } });
+    expect(machine.processes.size).toBe(6);
+  });
+
+  it('end executors when their jobs outgrow the container', async () => {
+    const machine = await MachineBench.open({ nodes: 2, container });
+    const stop = machine.load(32, { waits: 50 });
+    await machine.pass(2_000);
+    stop();
+    machine.load(32, { waits: 50, allocates: 100 * mebi });
+    await machine.pass(4_000);
+    expect(machine.bytes).toBeLessThanOrEqual(container.limit);
+  });
+});

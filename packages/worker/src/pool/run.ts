@@ -1,0 +1,153 @@
+import type { ProcessorTimes } from '../reaper/processes.ts';
+import type { Fit } from '../wire/messages.ts';
+import type { Habit } from './habit.ts';
+import type { PoolSlot } from './pool-slot.ts';
+import type { Waiter } from './waiters.ts';
+
+/** The shortest and the longest time between two looks at a job, in ms. */
+export const lookMs = { min: 4, max: 1_000 } as const;
+
+/** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
+const coarseMs = 100;
+
+/** About what the start of an executor takes on a busy node, in ms. */
+const startMs = 250;
+
+/**
+ * A job is long after so much processor time, unless its name always takes longer. On a busy machine it may get none, so real time counts
+ * too: `latest` in any case, and `stalled` beside a long job during which no other one has ended, since they may spin for each other.
+ */
+const longMs = { computed: 400, latest: 5_000, stalled: 100 };
+
+/** A job is overdue after this time in ms, unless its name always takes longer. */
+const overdueMs = 1_000;
+
+/** Time between two samples of a name in ms: of the first ones, and later. Each takes about half a millisecond. */
+const sampleMs = { first: 20, later: 200 };
+
+/** The other running jobs of a name. */
+export interface Company {
+  /** Whether one is `stalled`. */
+  readonly isStalled: boolean;
+  /** Whether only few are long, so that one which is far longer than usual is an exception. */
+  readonly isUsual: boolean;
+}
+
+/** A job in its own executor, and how much of a processor it needs. That is its name's share until it is late; then it is looked at. */
+export class Run {
+  readonly slot: PoolSlot;
+  readonly waiter: Waiter;
+  readonly habit: Habit;
+  /** It will probably end before a new executor could start. */
+  isBrief: boolean;
+  /** It has computed for long, and no longer holds others back. */
+  isLong = false;
+  /** It may be waiting for a job that has no executor. */
+  isOverdue = false;
+  /** When it is worth the next look. */
+  lookAt: number;
+  readonly #since: number;
+  readonly #endsBefore: number;
+  /** It waits for a permission first, which its executor does not see. */
+  readonly #isHeld: boolean;
+  readonly #before: ProcessorTimes | undefined;
+  #computedMs = 0;
+  #seen: { readonly at: number; readonly cpuMs: number; readonly sleeps: number } | undefined;
+
+  constructor(slot: PoolSlot, waiter: Waiter, habit: Habit, now: number) {
+    this.slot = slot;
+    this.waiter = waiter;
+    this.habit = habit;
+    this.isBrief = habit.usualMs < startMs;
+    this.lookAt = now + Math.min(longMs.computed, 2 * habit.usualMs + lookMs.min);
+    this.#since = now;
+    this.#endsBefore = habit.ends;
+    this.#isHeld = waiter.job?.isHeld?.() === true;
+    const isDue = now - habit.sampledAt >= (habit.samples < 8 ? sampleMs.first : sampleMs.later);
+    if (!isDue || waiter.isSent || habit.pace === 'short') return;
+    habit.sampledAt = now;
+    this.#before = slot.executor?.times?.();
+  }
+
+  /** Number of processors. */
+  get need(): number {
+    if (this.isLong || this.slot.suspended > 0 || this.isAsleep) return 0;
+    return this.#seen?.sleeps === 0 ? 1 : this.habit.share;
+  }
+
+  /** An executor also sleeps when its job has just ended, so one look is not enough. */
+  get isAsleep(): boolean {
+    return this.#seen !== undefined && this.#seen.sleeps >= 2;
+  }
+
+  /** Whether it is a function that will end without any other job. */
+  get endsAlone(): boolean {
+    return this.waiter.job !== undefined && this.slot.suspended === 0;
+  }
+
+  /** Whether it is long, and no job of its name has ended since it began. */
+  get isStalled(): boolean {
+    return this.isLong && this.#computedMs >= longMs.computed && this.habit.ends === this.#endsBefore;
+  }
+
+  /** Returns whether it has just stopped being brief, or become overdue. */
+  age(now: number): boolean {
+    const { isBrief, isOverdue } = this;
+    const age = now - this.#since;
+    this.isBrief &&= age < startMs;
+    this.isOverdue ||= age >= overdueMs && age >= 3 * this.habit.shortestMs;
+    return this.isBrief !== isBrief || this.isOverdue !== isOverdue;
+  }
+
+  /** Finds out whether the late job computes, and for how long it has. */
+  look(now: number, company: Company): void {
+    const age = now - this.#since;
+    this.#measure(now);
+    const pause = this.#seen?.sleeps === 1 ? 0 : Math.min(lookMs.max, age / 4);
+    this.lookAt = now + Math.max(lookMs.min, pause);
+    this.habit.wasAsleep ||= this.isAsleep;
+    this.isLong ||= !this.isAsleep && this.#hasRunLong(age, company);
+  }
+
+  /** The job has ended. Returns whether it was a sample. */
+  timed({ took, waited, computed }: Fit, now: number): boolean {
+    if (took === undefined || !(took >= 0 && took < Infinity)) return false;
+    const { habit, slot } = this;
+    const ms = this.#isHeld ? now - this.#since : took;
+    habit.ran(took, waited === true);
+    const [before, after] = [this.#before, this.#before && slot.executor?.times?.()];
+    // Time whose wait for a processor is unknown counts twice. Otherwise jobs would seem to sleep the more, the more of them compete.
+    if (before !== undefined && after !== undefined)
+      habit.measured(ms, after.ran - before.ran + 2 * (after.children - before.children), after.waited - before.waited);
+    else if (computed !== undefined && computed >= 0 && computed < Infinity) habit.measured(ms, 2 * computed, 0);
+    else return false;
+    return true;
+  }
+
+  #measure(now: number): void {
+    const { executor } = this.slot;
+    const usage = executor?.usage();
+    if (usage === undefined || usage.age === Infinity) return;
+    const seen = this.#seen;
+    const at = now - (usage.age ?? 0);
+    // The threads that collect garbage may take longer than a short job.
+    const cpuMs = 1_000 * ((this.waiter.isShort ? usage.mainCpu : undefined) ?? usage.cpu);
+    let isComputing = usage.isComputing;
+    if (isComputing === undefined && seen !== undefined) {
+      if (at - seen.at < coarseMs) return;
+      isComputing = usage.isRunnable === true || cpuMs - seen.cpuMs > (at - seen.at) / 5;
+    }
+    this.#computedMs += Math.max(0, cpuMs - (seen?.cpuMs ?? cpuMs));
+    const isActive = isComputing === true || executor?.isTransferring === true;
+    this.#seen = { at, cpuMs, sleeps: isActive ? 0 : (seen?.sleeps ?? 0) + 1 };
+  }
+
+  #hasRunLong(age: number, { isStalled, isUsual }: Company): boolean {
+    // The reader of a stream may need a row of every other part first.
+    if (this.waiter.job === undefined) return age >= longMs.computed;
+    const { ends, usualMs, shortestMs } = this.habit;
+    if (isStalled && age >= longMs.stalled) return true;
+    if (isUsual && ends > 0 && this.#computedMs >= 15 + 5 * usualMs) return true;
+    return (this.#computedMs >= longMs.computed || age >= longMs.latest) && age >= 3 * shortestMs;
+  }
+}
