@@ -12,7 +12,7 @@ import { duckdb, postgres, sqlite } from 'muster/sql';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { skipsFor } from '../harness/skips.ts';
+import { lacksSqlite } from '../harness/sqlite.ts';
 
 type Row = Record<string, unknown>;
 type Field = { field: string; direction?: 'asc' | 'desc'; nulls?: 'first' | 'last'; compare?: 'number' };
@@ -46,13 +46,6 @@ const names = Object.keys(columns);
 const anyRow = fc.tuple(...Object.values(columns).map(([, ...values]) => fc.constantFrom(null, ...values)));
 const numbers = (to: number): string =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${to})`;
-
-function lacksSqlite(): boolean {
-  const isBuilt = existsSync(new URL('../../node_modules/better-sqlite3/build/Release', import.meta.url));
-  return skipsFor(
-    !isBuilt && !process.getBuiltinModule('node:sqlite') && 'SQLite is missing: node scripts/build-sqlite.mjs.',
-  );
-}
 
 const dialects = {
   sqlite: {

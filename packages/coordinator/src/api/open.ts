@@ -33,7 +33,7 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note, restartsNodes, willFinish, finishing, willClose, closing } = options.seams ?? {};
+    const { note, warn, restartsNodes, willFinish, finishing, willClose, closing } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -50,6 +50,7 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
         transport,
         spawn: (events) => spawn(events, openWaiting),
         ...(note && { note }),
+        ...(warn && { warn }),
         ...(restartsNodes && { restartsNodes }),
         ...(willFinish && { willFinish }),
         ...(finishing && { finishing }),

@@ -102,6 +102,8 @@ export interface Seams {
   readonly note?: Note;
   /** The nodes come back by themselves, which must not repeat a request that has named one of them. @internal */
   readonly restartsNodes?: boolean;
+  /** Receives the warnings of jobs. Default: they are warnings of the process. @internal */
+  readonly warn?: (text: string, code: string) => void;
   /** Called by `shutdown()` at once. @internal */
   readonly willFinish?: () => void;
   /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. @internal */

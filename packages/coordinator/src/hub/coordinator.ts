@@ -25,6 +25,7 @@ import { ServiceObjects } from '../session/service-objects.ts';
 import type { ConnectOptions, Seams } from './connect-options.ts';
 import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from './connect-options.ts';
 import { Incarnation } from './incarnation.ts';
+import { jobWarnings, type WarnOfJob } from './job-warnings.ts';
 import { MapFollower } from './map-follower.ts';
 
 /** What a cluster handle emits. */
@@ -74,6 +75,7 @@ export class Coordinator {
   /** Undefined: it was declared dead, and nothing has begun since. */
   incarnation: Incarnation | undefined;
   readonly seams: Seams;
+  readonly warnOfJob: WarnOfJob;
   /** Aborted when the handle begins to shut down or close. */
   readonly leaving: AbortController = new AbortController();
   /** Aborted when a shutdown begins. */
@@ -96,6 +98,7 @@ export class Coordinator {
     this.#list = source === undefined ? checkNodes(options.nodes) : [];
     this.options = options;
     this.seams = seams;
+    this.warnOfJob = jobWarnings(seams.warn);
     this.#owner = owner;
     this.constants = tableOf({
       ...options.constants,

@@ -1,7 +1,17 @@
 import type { ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, fitting } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
-import { backoff, castTrace, chance, replicatedPart, shardMoved, shardMoving, traceOf, verdictOf } from '@muster/rexi';
+import {
+  backoff,
+  castTrace,
+  chance,
+  replicatedPart,
+  shardMoved,
+  shardMoving,
+  traceOf,
+  verdictOf,
+  warningIn,
+} from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';
@@ -444,8 +454,11 @@ export class Attempts {
         failed: (attempt, error) => this.#attemptFailed(attempt.part, attempt, error),
         progress: (attempt, value) =>
           callBack(request, () => onProgress?.(value, attempt.part.spec.shard, noticeSource(attempt))),
-        log: (attempt, value) =>
-          callBack(request, () => onLog?.(value, attempt.part.spec.shard, noticeSource(attempt))),
+        log: (attempt, value) => {
+          const warning = warningIn(value);
+          if (warning !== undefined) return request.spec.onWarning?.(warning, request.spec);
+          callBack(request, () => onLog?.(value, attempt.part.spec.shard, noticeSource(attempt)));
+        },
       },
     };
   }

@@ -108,6 +108,8 @@ export interface RequestSpec<T> {
   readonly explain?: ((plan: RequestPlan) => void) | undefined;
   readonly onProgress?: ((value: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
   readonly onLog?: ((line: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
+  /** Receives the log lines that are warnings, in place of `onLog`. */
+  readonly onWarning?: Coordinator['warnOfJob'] | undefined;
 }
 
 /** What a request has done so far. */
@@ -195,6 +197,7 @@ export function specOf<T>(
       onCast: isChild ? args.onCast : undefined,
       onProgress,
       onLog,
+      onWarning: coordinator.warnOfJob,
       explain: coordinator.explainer(explain),
       signal,
       trace,

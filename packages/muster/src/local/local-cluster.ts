@@ -185,6 +185,9 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
         restartsNodes: true,
+        ...(options.logger && {
+          warn: (msg: string, code: string) => report({ level: 'warn', msg, code }, options.logger),
+        }),
         willFinish: () => nodes.willFinish(keeps),
         ...(keeps && {
           willClose: () => nodes.willClose(),

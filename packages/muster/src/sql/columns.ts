@@ -8,19 +8,26 @@ export function checkNames(names: readonly string[]): void {
   if (wrong !== undefined) throw badOptions(`A row cannot have another column "${wrong}"; rename it with AS.`);
 }
 
-/** Turns a date or timestamp of SQL, in UTC, into ISO 8601 of a fixed width. Such strings sort as their times do. */
+/** Turns a date or timestamp of SQL into ISO 8601 of a fixed width, in UTC if it has an offset. Such strings sort as their times do. */
 export function isoTime(text: string, digits = 6): string {
   if (text.endsWith('infinity')) return text;
-  const [, date, time, fraction = '', zone] = /^(\d{4}-\d\d-\d\d)(?: ([\d:]{8})(?:\.(\d+))?(\+00)?)?$/.exec(text) ?? [];
+  const [, date, time, fraction = '', zone] =
+    /^(\d{4}-\d\d-\d\d)(?: ([\d:]{8})(?:\.(\d+))?([+-][\d:]+)?)?$/.exec(text) ?? [];
   if (date === undefined) throw badOptions(`The time ${shown(text)} is outside the years 1 to 9999; cast it to text.`);
+  if (zone !== undefined && zone !== '+00') {
+    const [hours = 0, minutes = 0, seconds = 0] = zone.slice(1).split(':').map(Number);
+    const offset = (zone[0] === '-' ? -1_000 : 1_000) * (3_600 * hours + 60 * minutes + seconds);
+    const utc = new Date(Date.parse(`${date}T${time}Z`) - offset).toISOString();
+    return isoTime(`${utc.slice(0, -5).replace('T', ' ')}.${fraction || 0}+00`, digits);
+  }
   return time === undefined ? date : `${date}T${time}.${fraction.padEnd(digits, '0')}${zone ? 'Z' : ''}`;
 }
 
-export function columnOf(columns: readonly Column[], name: string): Column {
+export function columnOf(columns: readonly Column[], name: string, need: 'equality' | 'order' = 'order'): Column {
   const column = columns.find((each) => each.name === name);
   if (column === undefined)
     throw badOptions(`The query has no column "${name}"; it has ${columns.map((each) => each.name).join(', ')}.`);
-  if (column.kind === 'opaque')
+  if (column.kind === 'opaque' || (column.kind === 'label' && need === 'order'))
     throw badOptions(`The type of the column "${name}" cannot be compared across shards; cast it to text or a number.`);
   return column;
 }

@@ -1,7 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { badOptions, ClusterError, pause, retry, systemClock, whenAborted } from '@muster/base';
+import { warningFields } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
-import type { Access, Connection, Driver, Replica } from './driver.ts';
+import type { Access, Connection, Driver, Replica, Warning } from './driver.ts';
 
 /** How long a job waits for a lock or a free connection, in ms. */
 export const busyTimeout = 30_000;
@@ -17,6 +18,13 @@ export function replicaOf({ shard, node, dataDir }: JobContext): Replica {
   if (shard !== undefined) return { shard: shard.id, node, dataDir };
   throw badOptions('A job of muster/sql needs a shard; give the cluster a shard map, and call with shard or key.');
 }
+
+const temporary: Warning = {
+  code: 'MUSTER_SQL_TEMPORARY',
+  text: 'The databases of the shards are in a temporary directory, so their rows are lost when this program ends. Set dataDir to keep them (muster dev: --data).',
+};
+
+const warn = (ctx: JobContext, { code, text }: Warning): void => ctx.log(text, warningFields({ code }));
 
 /** The connections of one process. Jobs wait only briefly for each other here: two merges could each hold what the other needs. */
 export class Connections {
@@ -75,7 +83,9 @@ export class Connections {
     };
     try {
       signal.throwIfAborted();
-      await connection.begin();
+      const warning = await connection.begin();
+      if (warning !== undefined) warn(ctx, warning);
+      if (access === 'write' && driver.isTemporary?.(replica)) warn(ctx, temporary);
     } catch (error) {
       await release();
       throw error;

@@ -1,9 +1,11 @@
-import { aFunction, anObject, anything, badOptions, checkOptions, oneOf, type Rule } from '@muster/base';
+import { aFunction, anObject, anything, aSwitch, badOptions, checkOptions, oneOf, type Rule } from '@muster/base';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import { job, type Job, type JobContext, partials } from '@muster/worker/jobs';
 import { Connections } from './connections.ts';
 import type { Access, Driver, Row, Written } from './driver.ts';
+import { warnOfForms } from './forms.ts';
 import { type AnyRow, groupingOf, type Measures, type Results, type SqlGrouping } from './groups.ts';
+import { Insert } from './inserts.ts';
 import { type OrderField, orderOf, sorted, type SqlOrder } from './keyset.ts';
 import { type Moves, movesOf } from './moves.ts';
 import { checked, type Sql } from './statement.ts';
@@ -13,6 +15,8 @@ import { checkSameAtReplicas } from './volatile.ts';
 interface QueryOptions<Args, Query = Sql> extends Partial<Pick<Job, 'args' | 'lane' | 'limits' | 'isolation'>> {
   /** Returns the SQL for one shard. */
   readonly query: (args: Args, ctx: JobContext) => Query;
+  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries warn over several shards. */
+  readonly perShard?: boolean;
 }
 
 interface SelectOptions<Args> extends QueryOptions<Args> {
@@ -52,13 +56,14 @@ export class Database {
   /** Makes a job that yields the rows of a query. */
   select<Args = undefined, Found = AnyRow>(options: SelectOptions<Args>): Job<Args, AsyncGenerator<Found, void>> {
     const manner = this.#manner('select', 'read', options, { order: anything });
-    const { query, order } = options;
+    const { query, order, perShard } = options;
     return job({
       ...manner,
       resumable: order !== undefined,
       run: (args: Args, ctx: JobContext) =>
         this.#rows<Found>(ctx, query(args, ctx), typeof order === 'function' ? order(args) : order, {
           takesTurns: order !== undefined,
+          perShard,
         }),
     });
   }
@@ -76,7 +81,10 @@ export class Database {
     });
   }
 
-  /** Makes a job that runs one statement or a list in a transaction. It creates a database that is missing. */
+  /**
+   * Makes a job that runs one statement or a list in a transaction. It creates a database that is missing.
+   * An `INSERT … VALUES` may have more values than the database can bind, if all its rows have the same SQL around them. It then runs in pieces.
+   */
   write<Args = undefined>(options: WriteOptions<Args>): Job<Args, Promise<Written>> {
     return job({
       ...this.#manner('write', 'write', options, { writes: oneOf('commutative') }),
@@ -84,9 +92,17 @@ export class Database {
       run: async (args: Args, ctx: JobContext) => {
         const statements = [options.query(args, ctx)].flat().map(checked);
         if (options.writes) statements.forEach(checkSameAtReplicas);
+        if (!options.perShard) warnOfForms(ctx, statements);
         await using transaction = await this.#connections.begin(ctx, 'write');
         const results: Written[] = [];
-        for (const statement of statements) results.push(await transaction.connection.run(statement));
+        const { maxValues } = this.#driver;
+        for (const statement of statements) {
+          const insert = statement.values.length > maxValues ? Insert.of(statement) : undefined;
+          for (const piece of insert?.pieces(maxValues) ?? [statement]) {
+            ctx.signal.throwIfAborted();
+            results.push(await transaction.connection.run(piece));
+          }
+        }
         await transaction.commit();
         return {
           changes: results.reduce((sum, { changes }) => sum + changes, 0),
@@ -97,17 +113,23 @@ export class Database {
   }
 
   /** Does what `select` does, in a job of your own. With an order, it continues after `ctx.startAfter`. For SQLite and DuckDB, make that job `exclusive`. */
-  rows<Found = AnyRow>(ctx: JobContext, query: Sql, order?: SqlOrder): AsyncGenerator<Found, void> {
-    return this.#rows(ctx, query, order);
+  rows<Found = AnyRow>(
+    ctx: JobContext,
+    query: Sql,
+    order?: SqlOrder,
+    { perShard }: Pick<QueryOptions<never>, 'perShard'> = {},
+  ): AsyncGenerator<Found, void> {
+    return this.#rows(ctx, query, order, { perShard });
   }
 
   async *#rows<Found>(
     ctx: JobContext,
     query: Sql,
-    order?: SqlOrder,
-    manner?: { takesTurns: boolean },
+    order: SqlOrder | undefined,
+    { perShard, ...manner }: { takesTurns?: boolean; perShard: boolean | undefined },
   ): AsyncGenerator<Found, void> {
     checked(query);
+    if (!perShard) warnOfForms(ctx, [query]);
     await using transaction = await this.#connections.begin(ctx, 'read', manner);
     const batches = order
       ? sorted(transaction, query, order, ctx.startAfter as Row | undefined)
@@ -118,18 +140,19 @@ export class Database {
   /** Does what `groups` does, in a job of your own. For SQLite and DuckDB, make that job `exclusive`. */
   async *partials<const Of extends Measures>(ctx: JobContext, query: Sql, grouping: SqlGrouping<Of>): Groups<Of> {
     checked(query);
+    if (!grouping.perShard) warnOfForms(ctx, [query]);
     await using transaction = await this.#connections.begin(ctx, 'read');
     async function* batches(): AsyncGenerator<Row[]> {
       yield* transaction.connection.read(query);
     }
-    yield* partials(ctx, { batches }, await groupingOf(transaction, query, grouping));
+    yield* partials(ctx, { batches }, await groupingOf(transaction, query, grouping, ctx.groupLevel));
   }
 
   /** The options for `job`. The node checks their values when it loads the module. */
   #manner(of: string, access: Access, options: QueryOptions<never, unknown>, own: Record<string, Rule>): object {
     const reads = access === 'read';
     const passed = { args: anything, lane: anything, limits: anything, ...(reads && { isolation: anything }) };
-    checkOptions(options, { query: aFunction, ...own, ...passed }, { of });
+    checkOptions(options, { query: aFunction, perShard: aSwitch, ...own, ...passed }, { of });
     if (options.query === undefined) throw badOptions(`${of} needs query, a function that returns sql\`…\`.`);
     // Most limits need a process of their own.
     const { args, lane, limits, isolation = limits ? 'exclusive' : this.#driver.isolation[access] } = options;

@@ -15,10 +15,12 @@ export type Row = Record<string, unknown>;
 
 export interface Column {
   readonly name: string;
-  /** How its values compare. `plain` ones compare as in JavaScript, `text` has a collation, and only the database can compare `opaque` ones. */
-  readonly kind: 'decimal' | 'plain' | 'text' | 'opaque';
-  /** The type to which a bound value must be cast, if the database does not infer it. */
-  readonly cast?: string;
+  /** How its values compare. `plain` ones compare as in JavaScript, `text` has a collation, and only the database can compare `opaque` ones. It alone can sort a `label` of an enum. */
+  readonly kind: 'decimal' | 'plain' | 'text' | 'label' | 'opaque';
+  /** Names how its values arrive. Types with the same form give equal values for equal contents. Undefined: that depends on the value. */
+  readonly form?: string | undefined;
+  /** The type to which a bound value is cast. Undefined: the database compares the column with any value exactly. */
+  readonly cast?: string | undefined;
   /** Gives one form to values that the database finds equal, such as 1 and 1.0. It gets no null. */
   readonly canonical?: ((value: never) => unknown) | undefined;
   /** The column may be a minimum or maximum by a collation that it does not have itself. */
@@ -33,9 +35,15 @@ export interface Written {
   readonly rows: Row[];
 }
 
+export interface Warning {
+  readonly code: `MUSTER_${string}`;
+  readonly text: string;
+}
+
 /** One job uses a connection at a time, for one transaction. */
 export interface Connection {
-  begin(): Promise<unknown>;
+  /** Undefined: there is nothing to warn of. */
+  begin(): Promise<Warning | undefined>;
   run(statement: Sql): Promise<Written>;
   /** Fetches each batch only when it is asked for. */
   read(query: Sql): AsyncIterable<Row[]> | Iterable<Row[]>;
@@ -43,7 +51,7 @@ export interface Connection {
   /** As `run`, for a query whose rows depend on the schema alone, so that they may be remembered. */
   inspect?(query: Sql): Promise<Written>;
   end(how: 'COMMIT' | 'ROLLBACK'): Promise<unknown>;
-  /** Whether it is open, and its database has not been replaced. */
+  /** Whether it is open, its database has not been replaced, and no job has left a setting in it. */
   isUsable(): boolean;
   /** Stops the statement that runs, if there is one. The connection is then no longer usable. */
   interrupt?(): void;
@@ -59,12 +67,16 @@ export interface Driver {
   readonly nulls: Readonly<Record<'asc' | 'desc', 'first' | 'last'>>;
   /** The collation that sorts by code point. */
   readonly binary: string;
+  /** How many values a statement can bind. */
+  readonly maxValues: number;
   /** A query for the `schema` and `name` of each table. */
   readonly tables: Sql;
   /** How long an unused connection is kept, in ms. */
   readonly idleTime: number;
   /** The path of the file, or the name of the database on its server. */
   nameOf(replica: Replica): string;
+  /** Whether the database will be removed with its node. */
+  isTemporary?(replica: Replica): boolean;
   /** Only a writer creates a missing database. A reader would take it for an empty shard. */
   open(replica: Replica, access: Access): Promise<Connection>;
   /** Whether `open` has failed only because others use the database. */

@@ -2,7 +2,6 @@ import type * as Api from '@duckdb/node-api';
 import { badOptions } from '@muster/base';
 import { checkNames, isoTime } from './columns.ts';
 import type { Column, Row } from './driver.ts';
-import type { Sql } from './statement.ts';
 
 type Reader = readonly [kind: Column['kind'], read: (value: never) => unknown];
 
@@ -21,7 +20,8 @@ function readerOf(api: typeof Api, name: string, type: Api.DuckDBType): Reader {
   if (id === 'VARCHAR') return ['text', same];
   if (id === 'DECIMAL') return ['decimal', decimalText];
   if (id === 'UUID' || id === 'TIME') return ['plain', String];
-  if (id === 'ENUM' || id === 'INTERVAL') return ['opaque', String];
+  if (id === 'ENUM') return ['label', String];
+  if (id === 'INTERVAL') return ['opaque', String];
   if (id === 'BLOB') return ['plain', ({ bytes }: Api.DuckDBBlobValue) => Buffer.from(bytes)];
   if (id === 'DATE')
     return [
@@ -46,11 +46,19 @@ function readerOf(api: typeof Api, name: string, type: Api.DuckDBType): Reader {
   ];
 }
 
+function formOf(type: string): string {
+  if (/^U?(BIG|HUGE)INT$/.test(type)) return 'bigint';
+  if (/^(U?(TINYINT|SMALLINT|INTEGER)|FLOAT|DOUBLE)$/.test(type)) return 'number';
+  if (type.startsWith('DECIMAL')) return `decimal with scale ${/(\d+)\)/.exec(type)?.[1]}`;
+  return /^(TIMESTAMP|BOOLEAN|BLOB)/.test(type) ? type.replace(/_M?S$/, '').toLowerCase() : 'text';
+}
+
 export function columnsOf(api: typeof Api, result: Api.DuckDBResult): (Column & { readonly read: Reader[1] })[] {
   checkNames(result.columnNames());
   return result.columnNames().map((name, at) => {
     const [kind, read] = readerOf(api, name, result.columnType(at));
-    return { name, kind, read, cast: result.columnType(at).toString() };
+    const cast = result.columnType(at).toString();
+    return { name, kind, read, cast, form: formOf(cast) };
   });
 }
 
@@ -68,20 +76,4 @@ export async function* batchesOf(api: typeof Api, result: Api.DuckDBResult): Asy
     }
     yield rows;
   }
-}
-
-/** The values, and the types of those that the driver would cut to fit an integer. */
-export function parametersOf(api: typeof Api, { values }: Sql): [Api.DuckDBValue[]?, Api.DuckDBType[]?] {
-  if (values.length === 0) return [];
-  const bound = values.map((value) => {
-    if (value instanceof Date) return api.timestampValue(BigInt(value.getTime()) * 1_000n);
-    if (typeof value === 'bigint' && value !== BigInt.asIntN(128, value)) return String(value);
-    if (Number.isSafeInteger(value) && Math.abs(value as number) >= 2 ** 31) return BigInt(value as number);
-    return value instanceof Uint8Array ? api.blobValue(value) : (value as Api.DuckDBValue);
-  });
-  const types = bound.map((value) => {
-    if (typeof value === 'bigint' && value === BigInt.asIntN(64, value)) return api.BIGINT;
-    return typeof value === 'number' && !Number.isSafeInteger(value) ? api.DOUBLE : undefined;
-  });
-  return [bound, types as Api.DuckDBType[]];
 }

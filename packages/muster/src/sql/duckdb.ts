@@ -8,9 +8,10 @@ import { aFunction, anObject, badOptions, checkOptions, ClusterError, messageOf 
 import { Database } from './database.ts';
 import type { Connection } from './driver.ts';
 import { KeptChecks } from './duckdb-checks.ts';
-import { batchesOf, columnsOf, parametersOf } from './duckdb-values.ts';
-import { clone, type FileOptions, inFiles, publish, watchFile } from './files.ts';
-import { numbered, sql, type Sql, subquery } from './statement.ts';
+import { bindingOf } from './duckdb-parameters.ts';
+import { batchesOf, columnsOf } from './duckdb-values.ts';
+import { clone, type FileOptions, inFiles, publish, rightsOf, setRights, watchFile } from './files.ts';
+import { codeOf, sql, type Sql, subquery } from './statement.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
@@ -23,6 +24,8 @@ interface DuckDbOptions extends FileOptions {
 interface Instance {
   readonly opened: Promise<Api.DuckDBInstance>;
   users: number;
+  /** A job has changed a setting, which may hold for all connections. */
+  isSpoiled?: boolean;
 }
 
 async function load(): Promise<typeof Api> {
@@ -47,6 +50,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'last', desc: 'last' },
     binary: '"binary"',
+    maxValues: 1_000_000,
     tables: sql`SELECT schema_name AS schema, table_name AS name FROM duckdb_tables() WHERE database_name = current_database()`,
     isBusy: (error) => /Could not set lock|\.lock\b/.test(messageOf(error)),
     async open(replica, access) {
@@ -57,7 +61,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
       if (access === 'write') return openCopy(path, settings, setup);
       let instance = readers.get(path);
       // A setup may attach a file, which works only once in an instance.
-      if (!instance?.users || !instance.isUnchanged() || setup !== undefined) {
+      if (!instance?.users || instance.isSpoiled || !instance.isUnchanged() || setup !== undefined) {
         instance = { isUnchanged: watchFile(path), ...instanceOf(path, { ...settings, access_mode: 'READ_ONLY' }) };
         readers.set(path, instance);
       }
@@ -65,7 +69,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
       const connection = await open(instance, setup);
       return { ...connection, isUsable: () => connection.isUsable() && isUnchanged() };
     },
-    dump: (replica, file) => copy(files.nameOf(replica), file),
+    dump: (replica, file) => copy(files.nameOf(replica), file).then(() => rightsOf(files.nameOf(replica))),
   });
 }
 
@@ -96,6 +100,7 @@ async function openCopy(path: string, settings: Settings, setup?: string): Promi
         await draft.end(how);
         await draft.run(sql`CHECKPOINT`);
         draft.close();
+        if (existsSync(path)) await setRights(`${path}.new`, await rightsOf(path));
         await publish(path);
       },
       close() {
@@ -119,7 +124,7 @@ async function open(instance: Instance, setup = ''): Promise<Connection> {
     instance.users -= 1;
     throw error;
   });
-  const connection = connectionOf(await load(), await opened.connect(), () => {
+  const connection = connectionOf(await load(), await opened.connect(), instance, () => {
     if (--instance.users === 0) opened.closeSync();
   });
   // All nodes must agree on when a day begins.
@@ -130,13 +135,21 @@ async function open(instance: Instance, setup = ''): Promise<Connection> {
   return connection;
 }
 
-function connectionOf(api: typeof Api, handle: Api.DuckDBConnection, onClose: () => void): Connection {
+/** Statements of a reader whose effect outlasts its transaction. */
+const lasting = /(?:^|;)\s*(?:set|reset|use|pragma|call|attach|detach|load|prepare|create)\b/i;
+
+function connectionOf(
+  api: typeof Api,
+  handle: Api.DuckDBConnection,
+  instance: Instance,
+  onClose: () => void,
+): Connection {
   let isInterrupted = false;
   const checks = new KeptChecks();
-  const run = (statement: Sql): Promise<Api.DuckDBResult> =>
-    handle.run(numbered(statement), ...parametersOf(api, statement));
+  const run = async (statement: Sql): Promise<Api.DuckDBResult> =>
+    handle.run(...(await bindingOf(api, handle, statement)));
   return {
-    begin: () => handle.run('BEGIN'),
+    begin: async () => void (await handle.run('BEGIN')),
     end(how) {
       checks.endTransaction();
       return handle.run(how);
@@ -154,12 +167,13 @@ function connectionOf(api: typeof Api, handle: Api.DuckDBConnection, onClose: ()
       return { changes: result.statementType === api.StatementType.SELECT ? 0 : rows.length, rows };
     },
     async *read(query) {
-      const result = await handle.stream(numbered(query), ...parametersOf(api, query));
+      instance.isSpoiled ||= lasting.test(codeOf(query));
+      const result = await handle.stream(...(await bindingOf(api, handle, query)));
       checks.confirm(columnsOf(api, result));
       yield* batchesOf(api, result);
       if (isInterrupted) throw new ClusterError('cancelled', 'The statement was interrupted.');
     },
-    isUsable: () => !isInterrupted,
+    isUsable: () => !isInterrupted && !instance.isSpoiled,
     interrupt() {
       isInterrupted = true;
       handle.interrupt();

@@ -1,10 +1,12 @@
 // What databases in files have in common.
 import { constants, existsSync, statSync } from 'node:fs';
-import { copyFile, mkdir, rename, rm } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { chmod, chown, copyFile, mkdir, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join, resolve, sep } from 'node:path';
 import { badOptions, ClusterError, encodeName } from '@muster/base';
 import { flush, flushPath } from '@muster/base/files';
+import { temporaryDataMark } from '@muster/rexi';
 import type { Driver, Replica } from './driver.ts';
+import { withIdAsName } from './names.ts';
 
 export interface FileOptions {
   /** The file of a replica. A relative path begins at `dataDir`. Default: the shard's id, with `.sqlite` or `.duckdb`. */
@@ -18,16 +20,24 @@ export function inFiles(
   { file }: FileOptions,
   extension: string,
   companions: readonly string[],
-): Pick<Driver, 'nameOf' | 'restore' | 'drop' | 'idleTime'> {
+): Pick<Driver, 'nameOf' | 'restore' | 'drop' | 'idleTime' | 'isTemporary'> {
   const nameOf = (replica: Replica): string =>
-    resolve(replica.dataDir, file ? file(replica) : `${encodeName(String(replica.shard))}.${extension}`);
+    resolve(
+      replica.dataDir,
+      file ? withIdAsName(file(replica), replica) : `${encodeName(String(replica.shard))}.${extension}`,
+    );
   return {
     nameOf,
     idleTime: 60_000,
-    async restore(replica, dump) {
+    isTemporary: (replica) =>
+      existsSync(join(replica.dataDir, temporaryDataMark)) &&
+      nameOf(replica).startsWith(resolve(replica.dataDir) + sep),
+    async restore(replica, dump, about) {
       const path = nameOf(replica);
       await mkdir(dirname(path), { recursive: true });
       await clone(dump, `${path}.new`);
+      // An older node sends none.
+      if (about) await setRights(`${path}.new`, about as Rights);
       await publish(path);
     },
     async drop(replica, mayBeShared) {
@@ -39,6 +49,30 @@ export function inFiles(
       for (const ending of ['', '.new', ...companions]) await rm(path + ending, { force: true });
     },
   };
+}
+
+/** An id of -1 stands for that of the node's own process, which may differ between machines. */
+interface Rights {
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export async function rightsOf(path: string): Promise<Rights> {
+  const { mode, uid, gid } = await stat(path);
+  const foreign = (id: number, own = id): number => (id === own ? -1 : id);
+  return { mode: mode & 0o777, uid: foreign(uid, process.getuid?.()), gid: foreign(gid, process.getgid?.()) };
+}
+
+/** Only root can give a file away. If the group cannot be kept either, its rights do not pass to the node's group. */
+export async function setRights(path: string, { mode, uid, gid }: Rights): Promise<void> {
+  const keepsGroup = await chown(path, uid, gid)
+    .catch(() => chown(path, -1, gid))
+    .then(
+      () => true,
+      () => gid === -1,
+    );
+  await chmod(path, keepsGroup ? mode : mode & 0o707);
 }
 
 export const clone = (from: string, to: string): Promise<void> => copyFile(from, to, constants.COPYFILE_FICLONE);

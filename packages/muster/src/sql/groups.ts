@@ -21,6 +21,8 @@ export interface SqlGrouping<Of extends Measures> {
   readonly by?: readonly string[] | undefined;
   /** How to combine the column of each name; counts need `sum`. A measure of `muster/reduce` gets the query's rows instead. */
   readonly of: Of;
+  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries warn over several shards. */
+  readonly perShard?: boolean;
 }
 
 const collationOf = ({ kind }: Column): 'number' | 'codepoint' => (kind === 'decimal' ? 'number' : 'codepoint');
@@ -30,9 +32,10 @@ export async function groupingOf<Of extends Measures>(
   transaction: Transaction,
   query: Sql,
   { by = [], of }: SqlGrouping<Of>,
+  level: number = Infinity,
 ): Promise<Grouping<Row, GroupKey, Results<Of>>> {
   const columns = await transaction.connection.describe(query);
-  const keys = by.map((name) => columnOf(columns, name));
+  const keys = by.map((name) => columnOf(columns, name, 'equality'));
   for (const key of keys) await checkCollation(transaction, query, key, 'equality');
 
   async function measureOf(name: string, how: unknown): Promise<unknown> {
@@ -50,12 +53,16 @@ export async function groupingOf<Of extends Measures>(
 
   const measures: [string, unknown][] = [];
   for (const [name, how] of Object.entries(of)) measures.push([name, await measureOf(name, how)]);
+  // A column counts only once it has a value. An empty column of a CSV file has any type.
+  const forms: Record<string, string> = {};
   return {
     by: (row) =>
-      keys.map(({ name, canonical }) =>
-        canonical && row[name] !== null ? canonical(row[name] as never) : row[name],
-      ) as GroupKey,
+      keys.map(({ name, canonical, form }, at) => {
+        if (row[name] === null) return null;
+        if (form !== undefined && at < level) forms[name] = form;
+        return canonical ? canonical(row[name] as never) : row[name];
+      }) as GroupKey,
     of: Object.fromEntries(measures) as never,
-    dialect: { keys: keys.map(collationOf), nulls: transaction.driver.nulls },
+    dialect: { keys: keys.map(collationOf), nulls: transaction.driver.nulls, forms },
   };
 }

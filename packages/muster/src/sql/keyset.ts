@@ -4,6 +4,7 @@ import { listComparatorOf } from '@muster/rexi';
 import { checkCollation, columnOf } from './columns.ts';
 import type { Transaction } from './connections.ts';
 import type { Column, Driver, Row } from './driver.ts';
+import { type Bound, boundsOf, castTo } from './position.ts';
 import { identifier, sql, type Sql, subquery } from './statement.ts';
 import { checkStableOrder } from './volatile.ts';
 
@@ -61,12 +62,14 @@ export async function* sorted(
     query,
     keys.map(({ name }) => name),
   );
-  const cut = yield* rowsAfter(transaction, query, keys, after, firstRows);
+  const bounds = after && (await boundsOf(transaction.connection, keys, after));
+  const cut = yield* rowsAfter(transaction, query, keys, bounds, firstRows);
   if (cut === undefined) return;
   // The query runs a second time, and must go on with the row that the first has held back.
   const valuesOf = (row: Row): unknown[] => keys.map(({ name }) => row[name]);
   let fits = false;
-  for await (const rows of rowsAfter(transaction, query, keys, cut.last, Infinity)) {
+  const own = valuesOf(cut.last).map((value) => ({ value }));
+  for await (const rows of rowsAfter(transaction, query, keys, own, Infinity)) {
     if (rows[0] === undefined) continue;
     fits ||= listComparatorOf(keys)(valuesOf(rows[0]), valuesOf(cut.next)) === 0;
     if (!fits) break;
@@ -84,10 +87,10 @@ async function* rowsAfter(
   transaction: Transaction,
   query: Sql,
   keys: readonly Key[],
-  after: Row | undefined,
+  after: readonly Bound[] | undefined,
   limit: number,
-): AsyncGenerator<Row[], { last: Row | undefined; next: Row } | undefined> {
-  let [left, last] = [limit, after];
+): AsyncGenerator<Row[], { last: Row; next: Row } | undefined> {
+  let [left, last]: [number, Row] = [limit, {}];
   const terms = keys.map(
     ({ name, direction, nulls }) => sql`${identifier(name)} ${sql.raw(`${direction} NULLS ${nulls}`)}`,
   );
@@ -141,16 +144,14 @@ function orderCheck(keys: readonly Key[]): (row: Row) => void {
   };
 }
 
-/** Conditions for the rows after `row`, in their order. Null is a range of its own, since no index can seek `a >= 1 OR a IS NULL`. */
-function rangesAfter([key, ...rest]: readonly Key[], row: Row): Sql[] {
-  if (key === undefined) return [sql`1 = 0`];
-  const [column, value] = [identifier(key.name), row[key.name]];
-  if (value === undefined)
-    throw badOptions(`startAfter lacks the column "${key.name}"; merge by the order of the job.`);
-  const later = sql.join(rangesAfter(rest, row), ' OR ');
+/** Conditions for the rows after a position, in their order. Null is a range of its own, since no index can seek `a >= 1 OR a IS NULL`. */
+function rangesAfter([key, ...rest]: readonly Key[], [first, ...others]: readonly Bound[]): Sql[] {
+  if (key === undefined || first === undefined) return [sql`1 = 0`];
+  const [column, { value, lies, cast = key.cast }] = [identifier(key.name), first];
+  const later = lies ? sql.raw(lies === 'after' ? '1 = 1' : '1 = 0') : sql.join(rangesAfter(rest, others), ' OR ');
   if (value === null)
     return [sql`${column} IS NULL AND (${later})`, ...(key.nulls === 'first' ? [sql`${column} IS NOT NULL`] : [])];
-  const bound = key.cast === undefined ? value : sql`CAST(${value} AS ${sql.raw(key.cast)})`;
+  const bound = cast === undefined ? value : castTo(cast, value);
   const beyond = sql.raw(key.direction === 'asc' ? '>' : '<');
   return [
     sql`${column} ${beyond}= ${bound} AND (${column} ${beyond} ${bound} OR ${later})`,

@@ -43,7 +43,7 @@ export function movesOf(driver: Driver, connections: Connections): Moves {
   async function importShard({ rows, last }: Import, ctx: JobContext): Promise<void> {
     const staging = stagingOf(replicaOf(ctx));
     const [file, trailer] = [join(staging, 'dump'), join(staging, 'trailer')];
-    await mkdir(staging, { recursive: true });
+    await mkdir(staging, { recursive: true, mode: 0o700 });
     for (const row of rows)
       await (row instanceof Uint8Array ? appendFile(file, row) : writeFile(trailer, JSON.stringify(row)));
     if (!last) return;

@@ -1,26 +1,35 @@
 import { importPeer } from '@muster/backends';
-import type { FieldDef, QueryArrayResult } from 'pg';
+import type { Client, Connection as Wire, FieldDef, QueryArrayResult } from 'pg';
 import { checkNames, isoTime } from './columns.ts';
-import type { Access, Column, Connection, Row } from './driver.ts';
-import { numbered, sql, type Sql, subquery } from './statement.ts';
+import type { Access, Column, Connection, Row, Warning } from './driver.ts';
+import { jsonOf, numbered, sql, type Sql, subquery } from './statement.ts';
 
-type Reader = readonly [kind: Column['kind'], read: (text: string) => unknown];
+type Reader = readonly [kind: Column['kind'], read: (text: string) => unknown, form?: string];
 
 /** By the ids of the built-in types. Any other type arrives as PostgreSQL prints it. */
 const readers = new Map<number, Reader>();
+const typeNames = new Map<number, string>();
 function define(types: Record<string, number>, ...reader: Reader): void {
-  for (const id of Object.values(types)) readers.set(id, reader);
+  for (const [name, id] of Object.entries(types)) {
+    readers.set(id, reader);
+    typeNames.set(id, name);
+  }
 }
-define({ bool: 16 }, 'plain', (text) => text === 't');
-define({ bytea: 17 }, 'plain', (text) => Buffer.from(text.slice(2), 'hex'));
-define({ int8: 20 }, 'plain', BigInt);
-define({ int2: 21, int4: 23, oid: 26, float4: 700, float8: 701 }, 'plain', Number);
+define({ bool: 16 }, 'plain', (text) => text === 't', 'boolean');
+define({ bytea: 17 }, 'plain', (text) => Buffer.from(text.slice(2), 'hex'), 'bytes');
+define({ int8: 20 }, 'plain', BigInt, 'bigint');
+define({ int2: 21, int4: 23, oid: 26, float4: 700, float8: 701 }, 'plain', Number, 'number');
 define({ numeric: 1700 }, 'decimal', String);
 define({ name: 19, text: 25, varchar: 1043 }, 'text', String);
 // Its padding does not count in comparisons.
 define({ char: 1042 }, 'text', (text) => text.replace(/(?<! ) +$/, ''));
 define({ time: 1083, uuid: 2950 }, 'plain', String);
-define({ date: 1082, timestamp: 1114, timestamptz: 1184 }, 'plain', isoTime);
+define({ date: 1082 }, 'plain', isoTime);
+define({ timestamp: 1114 }, 'plain', isoTime, 'timestamp');
+define({ timestamptz: 1184 }, 'plain', isoTime, 'timestamptz');
+
+/** The ids below it belong to built-in types, none of which is an enum. */
+const firstOwnType = 16_384;
 
 const readerOf = ({ dataTypeID }: FieldDef): Reader => readers.get(dataTypeID) ?? ['opaque', String];
 
@@ -28,11 +37,23 @@ const readerOf = ({ dataTypeID }: FieldDef): Reader => readers.get(dataTypeID) ?
 export const watchClient = 'client_connection_check_interval=250';
 
 /** They last for one transaction, so that they also hold behind a pooler. */
-const settings = [watchClient, "TimeZone='UTC'", 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex']
+const settings = [watchClient, 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex']
   .map((setting) => `SET LOCAL ${setting}`)
   .join('; ');
 
-export async function connect(url: URL, access: Access): Promise<Connection> {
+/** As DISCARD ALL, which cannot share a message with the end of a transaction. Behind a pooler, only that message reaches the same session. */
+const reset =
+  'RESET ALL; RESET SESSION AUTHORIZATION; RESET ROLE; CLOSE ALL; DEALLOCATE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()';
+
+function warningOf(zone: string): Warning | undefined {
+  if (/^(?:Etc\/)?(?:UTC|UCT|GMT|Greenwich|Universal|Zulu)[+-]?0?$/i.test(zone)) return undefined;
+  return {
+    code: 'MUSTER_SQL_TIME_ZONE',
+    text: `PostgreSQL has the time zone ${zone}, but jobs run in UTC, so their days and stored times differ from those of other clients. Choose with postgres({ timeZone }): 'server', 'UTC' or another zone.`,
+  };
+}
+
+export async function connect(url: URL, access: Access, timeZone?: string): Promise<Connection> {
   const { default: pg } = await importPeer('postgres adapter', 'pg', () => import('pg'));
   const client = new pg.Client({
     connectionString: url.href,
@@ -44,9 +65,14 @@ export async function connect(url: URL, access: Access): Promise<Connection> {
   let isOpen = true;
   client.on('error', () => (isOpen = false));
   await client.connect();
-  const send = (statement: Sql): Promise<QueryArrayResult> => {
-    const values = statement.values.map((value) => (value instanceof Date ? value.toISOString() : value));
-    return client.query({ text: numbered(statement), values, rowMode: 'array' });
+  const send = async (statement: Sql): Promise<QueryArrayResult> => {
+    const text = numbered(statement);
+    // As JSON, an empty array of PostgreSQL would be an empty object.
+    const types = statement.values.some(Array.isArray) ? await parameterTypesOf(client, text) : [];
+    const values = statement.values.map((value, at) =>
+      Array.isArray(value) && jsonTypes.has(types[at]) ? jsonOf(value) : bound(value),
+    );
+    return client.query({ text, values, rowMode: 'array' });
   };
   // While a statement runs, `end` destroys the socket.
   const close = (): void => {
@@ -57,10 +83,23 @@ export async function connect(url: URL, access: Access): Promise<Connection> {
     close,
     interrupt: close,
     isUsable: () => isOpen,
-    begin: () =>
-      client.query(`BEGIN ${access === 'read' ? 'ISOLATION LEVEL REPEATABLE READ READ ONLY' : ''}; ${settings}`),
-    end: (how) => client.query(how),
-    describe: async (query) => (await send(sql`SELECT * FROM ${subquery(query)} LIMIT 0`)).fields.map(columnOf),
+    async begin() {
+      const mode = access === 'read' ? 'ISOLATION LEVEL REPEATABLE READ READ ONLY' : '';
+      const zone = timeZone === 'server' ? '' : `SET LOCAL TimeZone=${client.escapeLiteral(timeZone ?? 'UTC')}`;
+      const [, shown] = [await send(sql.raw(`BEGIN ${mode}; SHOW TimeZone; ${settings}; ${zone}`))].flat();
+      return timeZone === undefined ? warningOf(String(shown?.rows[0]?.[0])) : undefined;
+    },
+    end: (how) => client.query(`${how}; ${reset}`),
+    async describe(query) {
+      const { fields } = await send(sql`SELECT * FROM ${subquery(query)} LIMIT 0`);
+      const others = fields.map(({ dataTypeID }) => dataTypeID).filter((id) => !readers.has(id) && id >= firstOwnType);
+      const asking = sql`SELECT oid FROM pg_catalog.pg_type WHERE typtype = 'e' AND oid = ANY(${others})`;
+      const enums = others.length === 0 ? [] : (await send(asking)).rows.flat().map(Number);
+      return fields.map((field) => ({
+        ...columnOf(field),
+        ...(enums.includes(field.dataTypeID) && { kind: 'label' }),
+      }));
+    },
     async run(statement) {
       const results = [await send(statement)].flat();
       const changes = results.reduce(
@@ -84,10 +123,40 @@ export async function connect(url: URL, access: Access): Promise<Connection> {
   };
 }
 
+const jsonTypes: ReadonlySet<unknown> = new Set([114, 3802]);
+
+/** Lets the server parse a statement without running it. `pg` takes such an object in place of a query, as it does for its cursors. */
+function parameterTypesOf(client: Client, text: string): Promise<number[]> {
+  return new Promise((resolve, reject) => {
+    let types: number[] = [];
+    const note = ({ dataTypeIDs }: { dataTypeIDs: number[] }): unknown => (types = dataTypeIDs);
+    const ignore = (): unknown => client.connection.off('parameterDescription', note);
+    client.query({
+      submit(wire: Wire) {
+        wire.on('parameterDescription', note);
+        wire.parse({ name: '', text, types: [] }, true);
+        wire.describe({ type: 'S' }, true);
+        wire.sync();
+      },
+      handleRowDescription() {},
+      handleError: (error: Error) => (ignore(), reject(error)),
+      handleReadyForQuery: () => (ignore(), resolve(types)),
+    });
+  });
+}
+
+/** `pg` would print a Date in the zone of this machine, which a plain timestamp would keep. */
+function bound(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(bound);
+  return value instanceof Date ? value.toISOString() : value;
+}
+
 function columnOf(field: FieldDef): Column {
-  const [kind] = readerOf(field);
-  const hasAnyScale = kind === 'decimal' && field.dataTypeModifier === -1;
-  return { name: field.name, kind, canonical: hasAnyScale ? withoutTrailingZeros : undefined };
+  const [{ name, dataTypeID, dataTypeModifier }, [kind, , form = 'text']] = [field, readerOf(field)];
+  if (kind !== 'decimal') return { name, kind, form, cast: kind === 'plain' ? typeNames.get(dataTypeID) : undefined };
+  if (dataTypeModifier === -1) return { name, kind, form: 'decimal', canonical: withoutTrailingZeros };
+  const scale = (dataTypeModifier - 4) & 0x7ff;
+  return { name, kind, form: scale === 0 ? 'decimal' : `decimal with scale ${scale}` };
 }
 
 const withoutTrailingZeros = (text: string): string => (text.includes('.') ? text.replace(/\.?0*$/, '') : text);

@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { anything, badOptions, checkOptions, pause, systemClock } from '@muster/base';
+import { anything, aText, badOptions, checkOptions, pause, shown, systemClock } from '@muster/base';
 import { Database } from './database.ts';
-import type { Access, Connection, Replica, Row } from './driver.ts';
+import type { Connection, Replica, Row } from './driver.ts';
+import { withIdAsName } from './names.ts';
 import { connect, watchClient } from './postgres-connection.ts';
 import { identifier, numbered, sql, type Sql } from './statement.ts';
 
@@ -12,12 +13,21 @@ interface PostgresOptions {
    * Only nodes read it, so it may be undefined in a service.
    */
   readonly url: string | undefined | ((replica: Replica) => string);
+  /**
+   * The zone in which days begin and times without an offset are read: a name such as `Europe/Berlin`, or `server` for the one that other
+   * clients get. A timestamptz arrives in UTC in any case. Default: UTC, with a warning if the server has another zone.
+   */
+  readonly timeZone?: string;
 }
 
 /** What a dump lacks, since it belongs to the database as a whole. */
 interface About {
   readonly options: string;
   readonly settings: readonly Row[];
+  /** Older nodes send neither. */
+  readonly settingsOfRoles?: readonly Row[];
+  /** Each grant is SQL, with `?` for the database. */
+  readonly rights?: { readonly owner: string; readonly grants: readonly string[] };
 }
 
 const codes = { noDatabase: '3D000', tooManyClients: '53300', duplicates: ['42P04', '23505'] };
@@ -29,11 +39,12 @@ const nameIn = (url: URL): string => decodeURI(url.pathname.slice(1));
  * `postgres`. Moves run `pg_dump` and `pg_restore` on the nodes.
  */
 export function postgres(options: PostgresOptions): Database {
-  checkOptions(options, { url: anything }, { of: 'postgres' });
+  checkOptions(options, { url: anything, timeZone: aText }, { of: 'postgres' });
   return new Database({
     isolation: { read: 'shared', write: 'shared' },
     nulls: { asc: 'last', desc: 'first' },
     binary: '"C"',
+    maxValues: 65_535,
     tables: sql`SELECT schemaname AS schema, tablename AS name FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)'`,
     // All executors share the few connections that a server allows.
     idleTime: 10_000,
@@ -41,10 +52,11 @@ export function postgres(options: PostgresOptions): Database {
     isBusy: (error) => [codes.tooManyClients, ...codes.duplicates].includes(codeOf(error)),
     async open(replica, access) {
       const url = urlOf(options, replica);
-      return connectWithinShare(url, access).catch(async (error: unknown) => {
+      const open = (): Promise<Connection> => connect(url, access, options.timeZone);
+      return connectWithinShare(url, open).catch(async (error: unknown) => {
         if (access === 'read' || codeOf(error) !== codes.noDatabase) throw error;
         await atServer(url, sql`CREATE DATABASE ${identifier(nameIn(url))}`);
-        return connect(url, access);
+        return open();
       });
     },
     dump: (replica, file, { signal }) => dump(urlOf(options, replica), replica, file, signal),
@@ -70,7 +82,7 @@ let opening = 0;
 const refusals = new Map<string, unknown>();
 
 /** All executors together keep at most three quarters of a server's connections, so that other programs can still connect. */
-async function connectWithinShare(url: URL, access: Access): Promise<Connection> {
+async function connectWithinShare(url: URL, open: () => Promise<Connection>): Promise<Connection> {
   // A burst would fill the server before anybody has counted. The wait is bounded, since the others may hang at another server.
   const isBurst = (): boolean => opening >= 4;
   for (let looks = 400; looks > 0 && isBurst(); looks--) await pause(5, { clock: systemClock });
@@ -78,7 +90,7 @@ async function connectWithinShare(url: URL, access: Access): Promise<Connection>
   opening += 1;
   let connection: Connection | undefined;
   try {
-    connection = await connect(url, access);
+    connection = await open();
     const { rows } =
       await connection.run(sql`SELECT 4 * count(*) > 3 * current_setting('max_connections')::int AS crowded
       FROM pg_stat_get_activity(NULL) WHERE application_name = 'muster/sql'`);
@@ -99,17 +111,25 @@ async function connectWithinShare(url: URL, access: Access): Promise<Connection>
 }
 
 function urlOf({ url: given }: PostgresOptions, replica: Replica): URL {
-  const text = typeof given === 'function' ? given(replica) : given;
+  const text = typeof given === 'function' ? withIdAsName(given(replica), replica) : given;
   // The message leaves the value out, since it may have a password.
   if (text === undefined || !URL.canParse(text))
     throw badOptions('The url of postgres must be like postgres://user@host/database.');
   const url = new URL(text);
-  if (typeof given !== 'function') url.pathname = `/${encodeURI(`${nameIn(url)}_${replica.node}_${replica.shard}`)}`;
+  if (typeof given !== 'function') url.pathname = pathOf(`${nameIn(url)}_${replica.node}_${replica.shard}`, replica);
   if (Buffer.byteLength(nameIn(url)) > 63)
     throw badOptions(
       `PostgreSQL would cut the name ${nameIn(url)} to 63 bytes; pass a function as url that gives a shorter one.`,
     );
   return url;
+}
+
+/** A URL resolves `.` and `..`, and the protocol ends a name at a zero. `pg` does not decode `?` and `#`, so names have their codes. */
+function pathOf(name: string, { shard }: Replica): string {
+  if (!/\/\.\.?(?:\/|$)|\0|%3F|%23/.test(name)) return `/${encodeURI(name)}`;
+  throw badOptions(
+    `The shard ${shown(shard)} cannot be a part of a database's name; give it another id, or pass a function as url.`,
+  );
 }
 
 /** Runs statements outside the shard's database, and returns the rows of the last. */
@@ -142,7 +162,8 @@ async function dump(url: URL, replica: Replica, file: string, signal: AbortSigna
   // The columns for locales differ between versions, so they are read from JSON.
   const [database] = await atServer(
     url,
-    sql`SELECT oid, format('ENCODING %s LC_COLLATE %L LC_CTYPE %L ', encoding, datcollate, datctype) || concat(
+    sql`SELECT oid, pg_get_userbyid(datdba) AS owner, format('OWNER %I CONNECTION LIMIT %s ENCODING %s LC_COLLATE %L LC_CTYPE %L ',
+        pg_get_userbyid(datdba), datconnlimit, encoding, datcollate, datctype) || concat(
         CASE j->>'datlocprovider' WHEN 'c' THEN 'LOCALE_PROVIDER libc' WHEN 'i' THEN 'LOCALE_PROVIDER icu ICU_LOCALE '
           WHEN 'b' THEN 'LOCALE_PROVIDER builtin BUILTIN_LOCALE ' END,
         quote_literal(coalesce(j->>'datlocale', j->>'daticulocale')), ' ICU_RULES ' || quote_literal(j->>'daticurules')) AS options
@@ -150,27 +171,51 @@ async function dump(url: URL, replica: Replica, file: string, signal: AbortSigna
   );
   const settings = await atServer(
     url,
-    sql`SELECT option_name AS name, option_value AS value FROM pg_db_role_setting, pg_options_to_table(setconfig)
-      WHERE setrole = 0 AND setdatabase = ${database?.['oid']}`,
+    sql`SELECT option_name AS name, option_value AS value, pg_get_userbyid(nullif(setrole, 0)) AS role
+      FROM pg_db_role_setting, pg_options_to_table(setconfig) WHERE setdatabase = ${database?.['oid']}`,
   );
-  return { options: database?.['options'] as string, settings };
+  const grants = await atServer(
+    url,
+    sql`SELECT concat(privilege_type, ' ON DATABASE ? TO ', coalesce(quote_ident(pg_get_userbyid(nullif(grantee, 0))), 'PUBLIC'),
+        CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END) AS grant
+      FROM pg_database, aclexplode(coalesce(datacl, acldefault('d', datdba))) WHERE oid = ${database?.['oid']}`,
+  );
+  return {
+    options: database?.['options'] as string,
+    settings: settings.filter(({ role }) => role === null),
+    settingsOfRoles: settings.filter(({ role }) => role !== null),
+    rights: { owner: database?.['owner'] as string, grants: grants.map(({ grant }) => grant as string) },
+  };
 }
 
-async function create(url: URL, replica: Replica, { options, settings }: About): Promise<void> {
+async function create(url: URL, replica: Replica, about: About): Promise<void> {
+  const { options, settings, settingsOfRoles = [], rights } = about;
   const database = identifier(nameIn(url));
-  await atServer(url, sql`CREATE DATABASE ${database} TEMPLATE template0 ${sql.raw(options)}`, marking(url, replica));
-  for (const { name, value } of settings)
+  const grants =
+    rights?.grants.map((grant) => sql`GRANT ${sql.raw(grant.replace('?', () => numbered(database)))}`) ?? [];
+  await atServer(
+    url,
+    // Whoever connected before the rights are set would stay.
+    sql`CREATE DATABASE ${database} TEMPLATE template0 ALLOW_CONNECTIONS false ${sql.raw(options)}`,
+    marking(url, replica),
+    ...(rights ? [sql`REVOKE ALL ON DATABASE ${database} FROM PUBLIC, ${identifier(rights.owner)}`, ...grants] : []),
+    sql`ALTER DATABASE ${database} ALLOW_CONNECTIONS true`,
+  );
+  for (const { name, value, role } of [...settings, ...settingsOfRoles])
     await atServer(
       url,
+      // It begins before the setting can make it read-only.
+      sql`BEGIN`,
       sql`SELECT set_config(${name}, ${value}, false)`,
-      sql`ALTER DATABASE ${database} SET ${identifier(name as string)} FROM CURRENT`,
+      sql`ALTER ${role ? sql`ROLE ${identifier(role as string)} IN` : sql``} DATABASE ${database} SET ${identifier(name as string)} FROM CURRENT`,
+      sql`COMMIT`,
     );
 }
 
 async function runTool(tool: string, url: URL, args: readonly string[], signal: AbortSignal): Promise<void> {
   // Every user of the machine can read the arguments of a process.
   const password = url.searchParams.get('password') ?? decodeURIComponent(url.password);
-  const address = Object.assign(new URL(url), { password: '' });
+  const address = Object.assign(new URL(url), { password: '', pathname: `/${encodeURIComponent(nameIn(url))}` });
   if (address.searchParams.has('password')) address.searchParams.delete('password');
   const env = { ...process.env, PGOPTIONS: `-c ${watchClient}`, ...(password && { PGPASSWORD: password }) };
   await promisify(execFile)(tool, ['--no-password', `--dbname=${address.href}`, ...args], { env, signal }).catch(

@@ -6,8 +6,8 @@ import { checkNames } from './columns.ts';
 import { busyTimeout } from './connections.ts';
 import { Database } from './database.ts';
 import type { Access, Connection, Row } from './driver.ts';
-import { type FileOptions, inFiles, watchFile } from './files.ts';
-import { sql, type Sql } from './statement.ts';
+import { type FileOptions, inFiles, rightsOf, watchFile } from './files.ts';
+import { codeOf, jsonOf, sql, type Sql } from './statement.ts';
 
 /** What better-sqlite3 and node:sqlite have in common. */
 interface Handle {
@@ -38,6 +38,7 @@ export function sqlite(options: FileOptions = {}): Database {
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'first', desc: 'last' },
     binary: 'BINARY',
+    maxValues: 32_766,
     tables: sql`SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'shadow') AND name NOT GLOB 'sqlite_*'`,
     isBusy: (error) => messageOf(error).includes('database is locked'),
     open: (replica, access) =>
@@ -51,6 +52,7 @@ export function sqlite(options: FileOptions = {}): Database {
       await source.run(sql`VACUUM INTO ${file}`).finally(() => source.close());
       // The copy has lost WAL mode, without which a slow reader would block writers.
       (await open(file, 'write')).close();
+      return rightsOf(files.nameOf(replica));
     },
   });
 }
@@ -89,14 +91,19 @@ async function open(path: string, access: Access, setup = ''): Promise<Connectio
   }
 }
 
-function connectionOf(handle: Handle, access: Access, isUsable: () => boolean): Connection {
+/** What outlasts a transaction. Nothing resets it, so the connection is closed after its job. */
+const lasting = /\b(?:pragma|attach|detach|create\s+temp(?:orary)?)\b|\btemp"?\s*\./i;
+
+function connectionOf(handle: Handle, access: Access, isUnchanged: () => boolean): Connection {
+  let isClean = true;
   const changed = (): number => Number([...rowsOf(handle, sql`SELECT total_changes() AS n`)][0]?.['n']);
   return {
-    isUsable,
-    begin: async () => handle.exec(access === 'write' ? 'BEGIN IMMEDIATE' : 'BEGIN'),
+    isUsable: () => isClean && isUnchanged(),
+    begin: async () => void handle.exec(access === 'write' ? 'BEGIN IMMEDIATE' : 'BEGIN'),
     end: async (how) => handle.exec(how),
     close: () => handle.close(),
     async run(statement) {
+      isClean &&= !lasting.test(codeOf(statement));
       const [before, text] = [changed(), statement.texts.join('?')];
       if (/\bpragma\s+(\w+\.)?foreign_keys\s*[=(]/i.test(text))
         throw badOptions(
@@ -108,11 +115,13 @@ function connectionOf(handle: Handle, access: Access, isUsable: () => boolean): 
       return { rows: isScript ? [] : [...rowsOf(handle, statement)], changes: changed() - before };
     },
     *read(query) {
+      isClean &&= !lasting.test(codeOf(query));
       const batch: Row[] = [];
       for (const row of rowsOf(handle, query)) if (batch.push(row) === 16) yield batch.splice(0);
       yield batch;
     },
     async describe(query) {
+      isClean &&= !lasting.test(codeOf(query));
       // The result of min or max has no collation, so only the compiled statement shows how they compare.
       const steps = [...rowsOf(handle, sql`EXPLAIN ${query}`)];
       const hidesCollation = steps.some(({ opcode, p4 }) => opcode === 'CollSeq' && !String(p4).includes('BINARY'));
@@ -124,11 +133,15 @@ function connectionOf(handle: Handle, access: Access, isUsable: () => boolean): 
           name,
           kind: 'text',
           hidesCollation,
+          form: forms.find(([, declared]) => declared.test(type ?? ''))?.[0],
           canonical: /REAL|FLOA|DOUB|DECIMAL|NUMERIC/i.test(type ?? '') ? undefined : asInteger,
         }));
     },
   };
 }
+
+/** By the declared type, as SQLite finds the affinity. */
+const forms = Object.entries({ bigint: /INT/i, text: /CHAR|CLOB|TEXT/i, number: /REAL|FLOA|DOUB|DECIMAL|NUMERIC/i });
 
 function* rowsOf(handle: Handle, { texts, values }: Sql): Generator<Row> {
   const text = texts.join('?');
@@ -160,5 +173,6 @@ function bound(value: unknown): unknown {
     throw badOptions(
       `SQLite has no type for the Date ${value.toISOString()}; pass a text or number in the form that the column has.`,
     );
+  if (Array.isArray(value)) return jsonOf(value.map((item) => (item instanceof Date ? bound(item) : item)));
   return typeof value === 'boolean' || Number.isSafeInteger(value) ? BigInt(value as number) : value;
 }

@@ -1,4 +1,4 @@
-import { badOptions, hasLoneSurrogate, shown } from '@muster/base';
+import { badOptions, hasLoneSurrogate, isObject, shown } from '@muster/base';
 
 /** A statement or a part of one. It is a class, so that no argument of a caller can pass for SQL. */
 export class Sql {
@@ -10,11 +10,16 @@ export class Sql {
     const texts = [around[0] ?? ''];
     const values: unknown[] = [];
     for (const [at, part] of parts.entries()) {
-      const inner = part instanceof Sql ? part : { texts: ['', ''], values: [bindable(part)] };
-      texts.push(`${texts.pop()}${inner.texts[0]}`);
-      for (const text of inner.texts.slice(1)) texts.push(text);
-      for (const value of inner.values) values.push(value);
-      texts.push(`${texts.pop()}${around[at + 1] ?? ''}`);
+      const after = around[at + 1] ?? '';
+      if (part instanceof Sql) {
+        texts.push(`${texts.pop()}${part.texts[0]}`);
+        for (let next = 1; next < part.texts.length; next += 1) texts.push(part.texts[next] as string);
+        for (const value of part.values) values.push(value);
+        texts.push(`${texts.pop()}${after}`);
+      } else {
+        values.push(bindable(part));
+        texts.push(after);
+      }
     }
     this.texts = texts;
     this.values = values;
@@ -23,24 +28,49 @@ export class Sql {
 
 function bindable(value: unknown): unknown {
   if (value === null || value instanceof Uint8Array) return value;
-  if (['number', 'bigint', 'boolean'].includes(typeof value)) return value;
+  if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') return value;
   if (typeof value === 'string' && !hasLoneSurrogate(value)) return value;
   if (value instanceof Date && !Number.isNaN(value.getTime())) return value;
+  if (hasObject(value)) return jsonOf(value);
+  if (Array.isArray(value)) return Array.from(value, bindable);
   throw badOptions(
-    `A statement cannot bind ${shown(value)}; pass null, a boolean, number, bigint, well-formed string, Date or bytes. For a list, use sql.join.`,
+    `A statement cannot bind ${shown(value)}; pass null, a boolean, number, bigint, well-formed string, Date, bytes, array or plain object.`,
   );
+}
+
+const hasObject = (value: unknown): boolean => (Array.isArray(value) ? value.some(hasObject) : isPlain(value));
+
+function isPlain(value: unknown): value is object {
+  return isObject(value) && [null, Object.prototype].includes(Object.getPrototypeOf(value) as object | null);
+}
+
+/** Unlike `JSON.stringify`, it keeps the digits of a bigint, and refuses what that would turn into null or `{}`. */
+export function jsonOf(value: unknown): string {
+  if (typeof value === 'bigint') return String(value);
+  if (Array.isArray(value)) return `[${Array.from(value, jsonOf).join()}]`;
+  if (isPlain(value)) {
+    const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+    return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field)}`).join()}}`;
+  }
+  const isTime = value instanceof Date && !Number.isNaN(value.getTime());
+  if (value === null || isTime || Number.isFinite(value) || typeof value === 'string' || typeof value === 'boolean')
+    return JSON.stringify(value);
+  throw badOptions(`JSON cannot hold ${shown(value)}; turn it into a string, number, array or plain object.`);
 }
 
 interface SqlTag {
   (texts: TemplateStringsArray, ...values: readonly unknown[]): Sql;
   /** Takes a string as SQL. Never pass it anything that a user has sent. */
   raw(text: string): Sql;
+  /** Binds any value as JSON text. Plain objects and arrays need no such call. */
+  json(value: unknown): Sql;
   /** Lists values or parts of statements. The separator is SQL, and a comma by default. */
   join(parts: readonly unknown[], separator?: string): Sql;
 }
 
 /**
- * Writes a statement. Each value becomes a bound parameter, and another `sql` is inserted as SQL.
+ * Writes a statement. Each value becomes a bound parameter, and another `sql` is inserted as SQL. A plain object is bound as JSON text,
+ * and so is an array that has one. Another array is an array of PostgreSQL, a list of DuckDB, or JSON text for SQLite's `json_each`.
  * @example
  * sql`SELECT * FROM orders WHERE country = ${country} AND id IN (${sql.join(ids)})`
  */
@@ -53,6 +83,7 @@ export const sql: SqlTag = Object.assign(
   },
   {
     raw: (text: string) => new Sql([text], []),
+    json: (value: unknown) => new Sql(['', ''], [jsonOf(value)]),
     join: (parts: readonly unknown[], separator = ', ') => new Sql(['', ...parts.slice(1).map(() => separator)], parts),
   },
 );
@@ -66,6 +97,13 @@ export const identifier = (name: string): Sql => sql.raw(`"${name.replaceAll('"'
 
 /** The text with $1, $2, … for its values. */
 export const numbered = ({ texts }: Sql): string => texts.reduce((all, text, at) => `${all}$${at}${text}`);
+
+/** The text without comments, and without strings other than SQLite's name for the present. */
+export function codeOf({ texts }: Sql): string {
+  return texts
+    .join('?')
+    .replace(/"[^"]*"|'[^']*'|--.*|\/\*[^]*?\*\//g, (text) => (/^(?:"|'now'$)/i.test(text) ? text : ' '));
+}
 
 /** The query as a table. It may end with a semicolon or a comment. */
 export function subquery({ texts, values }: Sql): Sql {

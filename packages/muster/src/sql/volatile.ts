@@ -1,6 +1,6 @@
 // Finds the clock and chance in a statement by their names. It cannot see into views or a user's functions.
 import { badOptions } from '@muster/base';
-import type { Sql } from './statement.ts';
+import { codeOf, type Sql } from './statement.ts';
 
 const volatile = new RegExp(
   [
@@ -12,11 +12,6 @@ const volatile = new RegExp(
     .join('|'),
   'i',
 );
-
-/** The text without comments, and without strings other than SQLite's name for the present. */
-function codeOf({ texts }: Sql): string {
-  return texts.join('?').replace(/'[^']*'|--.*|\/\*[^]*?\*\//g, (text) => (/^'now'$/i.test(text) ? text : ' '));
-}
 
 /** The clock in a condition only lets rows come and go, as inserts and deletes do. */
 function withoutConditions(code: string): string {

@@ -1,8 +1,8 @@
 import { messageOf, warnOfUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
-import { ClusterError, looksLikeRoleKey } from '@muster/rexi';
-import { stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { ClusterError, looksLikeRoleKey, temporaryDataMark } from '@muster/rexi';
+import { rm, stat, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { logKinds } from '../actor/journal/log-code.ts';
 import { checkLimits } from '../contract/limits.ts';
@@ -190,12 +190,15 @@ function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
  * Checks the jobs module and creates the node's directory.
  * @throws ClusterError `bad_options` with the option's name as `detail`.
  */
-export async function prepareFiles({ jobs, dataDir, pool, seams }: NodeOptions): Promise<void> {
+export async function prepareFiles({ jobs, dataDir, pool, seams, isTemporary }: NodeOptions): Promise<void> {
   if (seams?.executors === undefined) await findJobs(jobs);
   if (pool?.directory !== undefined) await findDirectory(pool.directory);
   await makeDirectory(dataDir).catch((error: unknown) => {
     throw bad('dataDir', `"${dataDir}" cannot be used as the node's directory: ${reason(error)}.`, error);
   });
+  const mark = join(dataDir, temporaryDataMark);
+  // It only serves a warning, which is not worth a failed start.
+  await (isTemporary ? writeFile(mark, '') : rm(mark)).catch(() => {});
 }
 
 /** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */

@@ -1,4 +1,5 @@
 import type { Clock, Refusal, Trace } from '@muster/rexi';
+import { warningIn } from '@muster/rexi';
 import { lineCodec } from '../log/line-codec.ts';
 import type { Facts, Log } from '../log/log.ts';
 import type { Job } from './jobs/job.ts';
@@ -51,7 +52,8 @@ export function recordLines(log: Log, { task, entry }: Job, lines: readonly Uint
   const about = { job: entry.name, ref: task.ref, ...traceFacts(task.trace) };
   for (const line of lines) {
     const { message, fields } = lineOf(line);
-    log.write('info', String(message), { ...about, fields });
+    // Each job repeats a warning, and its coordinator reports it once.
+    if (warningIn({ message, fields }) === undefined) log.write('info', String(message), { ...about, fields });
   }
 }
 

@@ -14,6 +14,8 @@ export const defaultMaxGroups = 100_000;
 interface GroupsLimits {
   readonly combine?: Readonly<Record<string, unknown>>;
   readonly maxGroups?: number;
+  /** The `forms` of all dialects so far. The buckets of one request share them. */
+  readonly forms?: Map<string, string>;
 }
 
 /** Combines partial groups from the nodes. They can arrive in any order, and any number per key. */
@@ -25,8 +27,14 @@ export class Groups {
   readonly #maxGroups: number;
   readonly #combine: Readonly<Record<string, unknown>>;
   readonly #selection: Selection;
+  readonly #forms: Map<string, string>;
 
-  constructor(job: string, { combine = {}, maxGroups = defaultMaxGroups }: GroupsLimits, selection: Selection = {}) {
+  constructor(
+    job: string,
+    { combine = {}, maxGroups = defaultMaxGroups, forms = new Map() }: GroupsLimits,
+    selection: Selection = {},
+  ) {
+    this.#forms = forms;
     this.#selection = selection;
     this.#job = job;
     this.#maxGroups = maxGroups;
@@ -67,6 +75,7 @@ export class Groups {
   }
 
   #columnsFor(names: Block['names'], kinds: Block['kinds'], dialect: Block['dialect']): GroupColumns | undefined {
+    if (dialect?.forms !== undefined) this.#checkForms(dialect.forms);
     if (this.size === 0 && kinds.every(fitsBlock)) this.#columns = new GroupColumns({ names, kinds, dialect });
     const groups = this.#columns;
     if (groups === undefined) return undefined;
@@ -75,6 +84,17 @@ export class Groups {
     this.#columns = undefined;
     for (const part of partsOf(groups)) this.#addSingle(part);
     return undefined;
+  }
+
+  #checkForms(forms: Readonly<Record<string, string>>): void {
+    for (const name in forms) {
+      const [known, form] = [this.#forms.get(name), forms[name] as string];
+      if (known === undefined) this.#forms.set(name, form);
+      else if (known !== form)
+        throw this.#invalid(
+          `The type of the column "${name}" differs between shards (${known} and ${form}), so equal keys would form different groups. Cast it to one type in the query.`,
+        );
+    }
   }
 
   #addSingle(part: GroupPart): void {

@@ -15,6 +15,8 @@ export interface Dialect {
   /** One for each element of the key. */
   readonly keys: readonly Collation[];
   readonly nulls: Readonly<Record<'asc' | 'desc', 'first' | 'last'>>;
+  /** The form of the values in each column of the key, by its name. Equal values in different forms would be different groups. */
+  readonly forms?: Readonly<Record<string, string>>;
 }
 
 /** The partial result of a group, as jobs yield it for `reduce`. Plain data. */

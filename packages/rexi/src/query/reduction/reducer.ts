@@ -32,6 +32,7 @@ export class Reducer {
   readonly #port: ReducerPort;
   /** What was fetched of buckets that are still to come. */
   readonly #slices: Map<number, Uint8Array[]> = new Map();
+  readonly #forms: Map<string, string> = new Map();
   #fields: readonly GroupField[] | undefined;
 
   constructor(order: ReducerOrder, port: ReducerPort) {
@@ -72,7 +73,7 @@ export class Reducer {
     const due = bundles.filter(({ first, last }) => Math.max(first, from.bucket) === bucket && bucket <= last);
     for (let at = 0; at < due.length; at += fetches)
       await Promise.all(due.slice(at, at + fetches).map(async (bundle) => this.#fetch(bundle, bucket)));
-    const groups = new Groups(job, { maxGroups: Infinity }, selection);
+    const groups = new Groups(job, { maxGroups: Infinity, forms: this.#forms }, selection);
     for (const slice of this.#slices.get(bucket) ?? []) {
       addSlice(groups, slice, codec);
       this.#fields ??= groups.sample && sortFieldsOf(selection.orderBy, groups.sample);

@@ -1,0 +1,125 @@
+// DuckDB gives a parameter the type of its value, not that of its place in the statement.
+import type * as Api from '@duckdb/node-api';
+import { badOptions, isObject, shown } from '@muster/base';
+import { Insert } from './inserts.ts';
+import { numbered, sql, Sql } from './statement.ts';
+
+type Binding = [text: string, values?: Api.DuckDBValue[], types?: Api.DuckDBType[]];
+
+/** With more values than this, an insert binds each column as one list. DuckDB plans each cell of VALUES by itself. */
+const maxCells = 1_000;
+
+export async function bindingOf(api: typeof Api, handle: Api.DuckDBConnection, statement: Sql): Promise<Binding> {
+  const insert = statement.values.length > maxCells ? Insert.of(statement) : undefined;
+  const columns = insert?.columns() ?? [];
+  const fits = columns.every((column) => typeOf(api, column) !== undefined);
+  const chosen = (fits && insert?.withSelect(columns.map((column) => sql`unnest(${column})`))) || statement;
+  // A row of VALUES shows the casts that a list hides.
+  const probe = insert && chosen !== statement ? insert.withRow(columns.map(sampleOf)) : statement;
+  return [numbered(chosen), ...parametersOf(api, chosen, await instantsIn(handle, probe))];
+}
+
+const sampleOf = (list: unknown): unknown => (list as unknown[]).find((item) => item !== null) ?? null;
+
+/** The values, and the types of those that the driver would cut to fit an integer. `instants`: the indexes of Dates that are a timestamptz. */
+export function parametersOf(
+  api: typeof Api,
+  { values }: Sql,
+  instants: ReadonlySet<number> = new Set(),
+): [Api.DuckDBValue[]?, Api.DuckDBType[]?] {
+  if (values.length === 0) return [];
+  const types = values.map((value, at) => {
+    const type = typeOf(api, value, instants.has(at));
+    if (type !== undefined) return type;
+    throw badOptions(`A list of DuckDB needs items of one type; got ${shown(value)}. For JSON, use sql.json.`);
+  });
+  return [values.map((value, at) => valueOf(api, value, types[at] as Api.DuckDBType)), types];
+}
+
+/** Undefined: it is a list whose items have no common type that keeps them exact. */
+function typeOf(api: typeof Api, value: unknown, isInstant = false): Api.DuckDBType | undefined {
+  if (value === null) return api.SQLNULL;
+  if (typeof value === 'string') return api.VARCHAR;
+  if (typeof value === 'boolean') return api.BOOLEAN;
+  if (typeof value === 'number')
+    return !Number.isSafeInteger(value) ? api.DOUBLE : Math.abs(value) < 2 ** 31 ? api.INTEGER : api.BIGINT;
+  if (typeof value === 'bigint')
+    return value === BigInt.asIntN(64, value)
+      ? api.BIGINT
+      : value === BigInt.asIntN(128, value)
+        ? api.HUGEINT
+        : api.VARCHAR;
+  if (value instanceof Date) return isInstant ? api.TIMESTAMPTZ : api.TIMESTAMP;
+  if (!Array.isArray(value)) return api.BLOB;
+  const type = commonTypeOf(
+    api,
+    value.filter((item) => item !== null),
+    isInstant,
+  );
+  return type && api.LIST(type);
+}
+
+function commonTypeOf(api: typeof Api, items: readonly unknown[], isInstant: boolean): Api.DuckDBType | undefined {
+  if (items.length === 0) return api.SQLNULL;
+  if (items.every(Array.isArray)) return typeOf(api, items.flat(), isInstant);
+  const types = new Set<Api.DuckDBType | undefined>();
+  for (const item of items) types.add(typeOf(api, item, isInstant));
+  if (types.size === 1) return [...types][0];
+  if (types.has(api.DOUBLE)) return items.every((item) => typeof item === 'number') ? api.DOUBLE : undefined;
+  const integers = [api.HUGEINT, api.BIGINT, api.INTEGER].filter((type) => types.has(type));
+  return integers.length === types.size ? integers[0] : undefined;
+}
+
+function valueOf(api: typeof Api, value: unknown, type: Api.DuckDBType): Api.DuckDBValue {
+  if (value === null) return null;
+  if (type.typeId === api.DuckDBTypeId.LIST)
+    return api.listValue((value as unknown[]).map((item) => valueOf(api, item, type.valueType)));
+  if (value instanceof Date)
+    return (type === api.TIMESTAMP ? api.timestampValue : api.timestampTZValue)(BigInt(value.getTime()) * 1_000n);
+  if (type === api.BIGINT || type === api.HUGEINT) return BigInt(value as number);
+  if (type === api.VARCHAR) return String(value);
+  return value instanceof Uint8Array ? api.blobValue(value) : (value as Api.DuckDBValue);
+}
+
+const hasDate = (value: unknown): boolean => value instanceof Date || (Array.isArray(value) && value.some(hasDate));
+
+/** Stands for the Date with the index 0 in a plan, in µs. No statement has such a time of its own. */
+const firstMark = 7_777_777_000_000_000;
+
+/**
+ * A Date is bound as a timestamp in UTC. DuckDB would turn that into a timestamptz by the zone of the session, so this finds the Dates that
+ * its plan casts so. The types of a prepared statement would not do: one `$1 - INTERVAL 1 DAY` leaves them all unknown.
+ */
+async function instantsIn(handle: Api.DuckDBConnection, { texts, values }: Sql): Promise<Set<number>> {
+  const instants = new Set<number>();
+  if (!values.some(hasDate)) return instants;
+  const literals = values.map((value, at) => sql.raw(literalOf(value, firstMark + at)));
+  // The plan of ANY casts the items of the list in another place.
+  const text = numbered(new Sql(texts, literals)).replaceAll(
+    /=\s*any\s*\(\s*\[(make_timestamp\(\d+\))[^\]]*]\s*\)/gi,
+    ' IN ($1)',
+  );
+  const zone = await handle.runAndReadAll("SELECT current_setting('TimeZone')");
+  if (zone.value(0, 0) === 'UTC') return instants;
+  const plan = await handle.runAndReadAll('SELECT json_serialize_plan($1::varchar)', [text]);
+  JSON.parse(plan.value(0, 0) as string, (_, node: unknown) => {
+    const { type, return_type: to } = (isObject(node) ? node : {}) as { type?: unknown; return_type?: unknown };
+    if (type !== 'OPERATOR_CAST' || !JSON.stringify(to).includes('TIMESTAMP WITH TIME ZONE')) return node;
+    const cast = JSON.stringify(node);
+    // With a column in it, the Date has met a plain timestamp first.
+    if (!cast.includes('"BOUND_REF"'))
+      for (const [mark] of cast.matchAll(/\b7777777\d{9}\b/g)) instants.add(Number(mark) - firstMark);
+    return node;
+  });
+  return instants;
+}
+
+/** Only for a plan, which never runs. */
+function literalOf(value: unknown, mark: number): string {
+  if (value instanceof Date) return `make_timestamp(${mark})`;
+  if (Array.isArray(value))
+    return `[${(hasDate(value) ? [sampleOf(value)] : value).map((item) => literalOf(item, mark)).join()}]`;
+  if (typeof value === 'string') return `'${value.replaceAll("'", "''").replaceAll('\0', '')}'`;
+  if (value instanceof Uint8Array) return "''::blob";
+  return typeof value === 'number' && !Number.isSafeInteger(value) ? `'${value}'::double` : `(${String(value)})`;
+}

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { formsIn } from './forms.ts';
+import { sql } from './statement.ts';
+
+it.each([
+  ['SELECT k FROM t GROUP BY k HAVING count(*) > 2', 'HAVING'],
+  ['SELECT count(DISTINCT k) FROM t', 'DISTINCT'],
+  ['SELECT AVG (k) FROM t', 'avg()'],
+  ['SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY k) FROM t', 'percentile_cont()'],
+  ['SELECT k FROM t ORDER BY k LIMIT ?', 'LIMIT'],
+  ['SELECT k FROM t FETCH FIRST ROW ONLY', 'LIMIT'],
+  ['SELECT k FROM t OFFSET 5', 'OFFSET'],
+  ['SELECT rank() OVER (ORDER BY k) FROM t', 'a window function'],
+  ['SELECT sum(k) OVER w FROM t WINDOW w AS ()', 'a window function'],
+  ['SELECT k FROM t WHERE k IN (/* all */ SELECT k FROM u)', 'a subquery'],
+  ['SELECT k FROM t UNION SELECT k FROM u', 'UNION'],
+  ['(SELECT k FROM t) UNION (SELECT k FROM u)', 'a subquery'],
+  ['SELECT k FROM t EXCEPT SELECT k FROM u', 'EXCEPT'],
+  [`SELECT "it's" FROM t LIMIT 1 -- it's all`, 'LIMIT'],
+])('The statement %s has a form that shards cannot share', (text, form) => {
+  expect(formsIn(sql.raw(text))).toEqual([form]);
+});
+
+it.each([
+  'SELECT k, count(*), sum(n), min(n) FROM t JOIN u USING (k) GROUP BY k ORDER BY k',
+  'SELECT avg, "having", t.limit, \'(SELECT DISTINCT\' FROM t -- LIMIT 1',
+  'SELECT k FROM t WHERE k IS NOT DISTINCT FROM n UNION ALL SELECT extract(year FROM made) FROM u',
+])('The statement %s has no such form', (text) => {
+  expect(formsIn(sql.raw(text))).toEqual([]);
+});

@@ -1,0 +1,20 @@
+// Muster's own jobs warn their caller in a log line. A coordinator that does not know such lines passes them to `onLog`.
+
+/** A file in the data directory of a node that is removed with it. */
+export const temporaryDataMark = 'muster-temporary';
+
+/** A coordinator passes each on once, however many jobs send it. */
+export interface JobWarning {
+  readonly code: `MUSTER_${string}`;
+  /** It is about this job, and holds only if the request has several shards, which the job cannot know. */
+  readonly overShards?: true;
+}
+
+/** The fields for `ctx.log` that make its message a warning. */
+export const warningFields = (warning: JobWarning): Record<string, unknown> => ({ musterWarning: warning });
+
+export function warningIn(line: unknown): (JobWarning & { readonly message: string }) | undefined {
+  const { message, fields } = (line ?? {}) as { message?: unknown; fields?: { musterWarning?: JobWarning } | null };
+  const warning = fields?.musterWarning;
+  return typeof message === 'string' && typeof warning?.code === 'string' ? { ...warning, message } : undefined;
+}
