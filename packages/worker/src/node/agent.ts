@@ -90,6 +90,8 @@ export interface AgentOptions extends Pick<
   readonly shell?: Shell;
   /** Receives the events of the node. Default: none. */
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
+  /** Whether `note` also hears the start and the end of each job. Default: yes. @internal */
+  readonly notesJobs?: boolean;
   /** Receives the log lines of the node and its jobs. Default: none. */
   readonly log?: Log;
   /** Where the node counts. Default: its own. */
@@ -195,7 +197,7 @@ export class Agent {
     this.jobs = new Jobs({
       ...options,
       constants,
-      port: this.#port(note !== undefined),
+      port: this.#port(note !== undefined && options.notesJobs !== false),
       log,
       metrics: new JobMetrics(clock, metrics),
       polling: options.polling,

@@ -399,6 +399,8 @@ export class NodeTree {
       shell: this.#shell(),
       metrics: this.#registry,
       ...(note && { note }),
+      // The service of local nodes would only drop those lines.
+      notesJobs: this.#options.pool?.localNodes === undefined,
       log: this.#log,
       quiet: () => this.#services?.hurry(),
     });

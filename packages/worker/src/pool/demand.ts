@@ -31,6 +31,12 @@ export class Demand {
     return this.#load.isUnserved && (roomOf(this.#slots, this.#settings.limits) > 0 || this.#makes.size > 0);
   }
 
+  /** Whether no executor is missing. */
+  get isMet(): boolean {
+    const { defaultMake: make } = this;
+    return this.#makes.size === 0 && !this.#load.isUnserved && this.#sparesNow(make) <= this.coming(make);
+  }
+
   /** A job has asked for these start options. */
   note(make: string): void {
     if (make !== this.defaultMake) this.#makes.add(make);

@@ -16,7 +16,7 @@ import type { Waiter, Waiters } from './waiters.ts';
 const slack = 0.3;
 
 /** Time between two looks in ms: at most while jobs wait, and while none does. */
-const pauseMs = { pressed: 25, calm: 250 };
+const pauseMs = { pressed: 100, calm: 250 };
 
 export interface LoadOptions {
   readonly clock: Clock;
@@ -47,6 +47,8 @@ export class Load {
   readonly #habits: Map<string, Habit> = new Map();
   readonly #runs: Map<PoolSlot, Run> = new Map();
   #next: { readonly at: number; readonly timer: Timer } | undefined;
+  /** Whether jobs have waited since the last look. */
+  #isPressed = false;
   #sendsAhead = false;
   #hasHinted = false;
 
@@ -117,18 +119,19 @@ export class Load {
 
   /** A job has begun to wait. */
   pressed(): void {
-    this.#lookIn(lookMs.min);
+    if (!this.#isPressed) this.#lookIn(lookMs.min);
+    this.#isPressed = true;
   }
 
   began(slot: PoolSlot, waiter: Waiter): void {
-    const { clock, neighbours, waiters } = this.#options;
+    const { clock, neighbours } = this.#options;
     const { name } = waiter.wish;
     if (name === undefined) return;
     const now = clock.now();
     const run = new Run(slot, waiter, this.#habitOf(name), now);
     this.#runs.set(slot, run);
     neighbours?.announce(this.#use().processors, now);
-    this.#lookIn(waiters.size > 0 ? run.lookAt - now : pauseMs.calm, now);
+    this.#lookIn(this.#isPressed ? run.lookAt - now : pauseMs.calm, now);
   }
 
   timed(slot: PoolSlot, fit: Fit): void {
@@ -210,10 +213,10 @@ export class Load {
     this.#next = undefined;
     const now = clock.now();
     const runs = [...this.#runs.values()];
-    const isPressed = waiters.size > 0 || this.#sentAhead > 0;
+    this.#isPressed = waiters.size > 0 || this.#sentAhead > 0;
     const room = this.processors - this.#use().processors;
     const aged = runs.filter((run) => run.age(now));
-    if (isPressed) {
+    if (this.#isPressed) {
       for (const run of runs) if (run.lookAt <= now) this.#lookAt(run, runs, now);
       for (const { slot, isAsleep, isLong, isBrief } of runs) if (isAsleep || isLong || !isBrief) stuck(slot);
       this.processors = neighbours?.claim(this.#use().processors, now) ?? this.processors;

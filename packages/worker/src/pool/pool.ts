@@ -275,6 +275,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       else if (this.#closing === undefined) this.#waiters.add(waiter);
       else waiter.applicant.refused(this.#starts.unavailable('The node is closing.'));
     }
+    this.#load.pressed();
     this.#serveSoon();
   }
 

@@ -4,8 +4,8 @@ import type { Habit } from './habit.ts';
 import type { PoolSlot } from './pool-slot.ts';
 import type { Waiter } from './waiters.ts';
 
-/** The shortest and the longest time between two looks at a job, in ms. */
-export const lookMs = { min: 4, max: 1_000 } as const;
+/** The shortest and the longest time between two looks at a job in ms, and how late one with a `known` name may be before the first. */
+export const lookMs = { min: 4, known: 50, max: 1_000 } as const;
 
 /** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
 const coarseMs = 100;
@@ -24,6 +24,7 @@ const overdueMs = 1_000;
 
 /** Time between two samples of a name in ms: of the first ones, and later. Each takes about half a millisecond. */
 const sampleMs = { first: 20, later: 200 };
+const firstSamples = 4;
 
 /** The other running jobs of a name. */
 export interface Company {
@@ -59,11 +60,13 @@ export class Run {
     this.waiter = waiter;
     this.habit = habit;
     this.isBrief = habit.usualMs < startMs;
-    this.lookAt = now + Math.min(longMs.computed, 2 * habit.usualMs + lookMs.min);
+    // Each look wakes the agent, so a name that is well known gets more patience. Short jobs may wait inside the executor.
+    const marginMs = habit.pace === 'long' && habit.samples >= firstSamples ? lookMs.known : lookMs.min;
+    this.lookAt = now + Math.min(longMs.computed, 2 * habit.usualMs + marginMs);
     this.#since = now;
     this.#endsBefore = habit.ends;
     this.#isHeld = waiter.job?.isHeld?.() === true;
-    const isDue = now - habit.sampledAt >= (habit.samples < 8 ? sampleMs.first : sampleMs.later);
+    const isDue = now - habit.sampledAt >= (habit.samples < firstSamples ? sampleMs.first : sampleMs.later);
     if (!isDue || waiter.isSent || habit.pace === 'short') return;
     habit.sampledAt = now;
     this.#before = slot.executor?.times?.();

@@ -82,8 +82,10 @@ export class Starts<E extends PooledExecutor> {
    */
   fill(): void {
     if (this.#opening !== undefined) return;
-    const { clock, demand } = this.#options;
+    const { clock, demand, waiters } = this.#options;
     if (demand.isUrgent) return this.#plan('soon', (run) => clock.soon(run));
+    // While jobs wait for the processors, a timer would wake the agent all the time.
+    if (waiters.size > 0 && !this.#planned.has('later') && demand.isMet) return;
     this.#plan('later', (run) => void clock.after(this.#delayMs, run));
     this.#delayMs = spareDelayMs;
   }
