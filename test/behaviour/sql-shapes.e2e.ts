@@ -227,6 +227,47 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
         expect(await read(checking)).toEqual([{ n: BigInt(count), all: BigInt(count) }]);
       }, 180_000);
 
+      if (kind === 'duckdb')
+        it('store the same values from a long insert as from a short one', async () => {
+          const columns = [
+            ['bigint', 2n ** 63n - 1n, -1, '7'],
+            ['hugeint', 2n ** 100n, 1],
+            ['ubigint', 2n ** 64n - 1n, 0],
+            ['double', 0.1 + 0.2, 1e21, 5e-324, 3],
+            ['double', Number.NaN, -Infinity],
+            ['text', '"\\\0\n😀', 'null', '[1]', ''],
+            ['text', 1, 1.5],
+            ['int', 1, 2.5, -3.5],
+            ['bigint', 2n ** 63n - 1n, -(2n ** 63n), 1.5],
+            ['decimal(30, 2)', 2n ** 63n - 1n, 97.5],
+            ['decimal(9, 2)', 1.005, 3],
+            ['float', 0.1, 16_777_217],
+            ['boolean', 0, 1, 2],
+            ['json', 1, 1.5],
+            ['decimal(9, 2)', '97.50', '-0.01'],
+            ['boolean', true, false],
+            ['blob', Buffer.of(0, 255)],
+            ['date', noon, new Date('+012000-01-01')],
+            ['int[]', [1, null], []],
+            ['json', { a: [1] }],
+            ['int', null],
+          ];
+          const statements = columns.flatMap(([type, ...some], at) =>
+            Object.entries({ short: 1, long: 600 }).flatMap(([name, times]) => {
+              const values = Array.from({ length: times }, () => [null, ...some]).flat();
+              const text = `INSERT INTO ${name}${at} VALUES ${values.map(() => '(?)').join()}`;
+              return [{ text: `CREATE TABLE ${name}${at} (v ${type as string})` }, { text, values }];
+            }),
+          );
+          await cluster.call('duckdb_writeAll', statements, { shard: 0 });
+          const all = (name: string) =>
+            read(
+              columns.map((_, at) => `SELECT DISTINCT ${at} AS c, v::text FROM ${name}${at}`).join(' UNION ALL ') +
+                ' ORDER BY ALL',
+            );
+          expect(await all('long')).toEqual(await all('short'));
+        });
+
       it('leave no setting to the next job', async () => {
         const [change, probe] = {
           sqlite: ['PRAGMA case_sensitive_like = ON', "SELECT 'a' LIKE 'A' AS x"],

@@ -11,12 +11,46 @@ const maxCells = 1_000;
 
 export async function bindingOf(api: typeof Api, handle: Api.DuckDBConnection, statement: Sql): Promise<Binding> {
   const insert = statement.values.length > maxCells ? Insert.of(statement) : undefined;
-  const columns = insert?.columns() ?? [];
-  const fits = columns.every((column) => typeOf(api, column) !== undefined);
-  const chosen = (fits && insert?.withSelect(columns.map((column) => sql`unnest(${column})`))) || statement;
+  const inLists = insert && (await withLists(api, handle, insert));
+  if (inLists) return [numbered(inLists), ...parametersOf(api, inLists)];
+  return [numbered(statement), ...parametersOf(api, statement, await instantsIn(handle, statement))];
+}
+
+async function withLists(api: typeof Api, handle: Api.DuckDBConnection, insert: Insert): Promise<Sql | undefined> {
+  const columns = insert.columns();
   // A row of VALUES shows the casts that a list hides.
-  const probe = insert && chosen !== statement ? insert.withRow(columns.map(sampleOf)) : statement;
-  return [numbered(chosen), ...parametersOf(api, chosen, await instantsIn(handle, probe))];
+  const row = insert.withRow(columns.map(sampleOf));
+  const [instants, prepared] = [await instantsIn(handle, row), await handle.prepare(numbered(row))];
+  const targets = columns.map((_, at) =>
+    instants.has(at) ? api.DuckDBTypeId.TIMESTAMP_TZ : prepared.parameterTypeId(at + 1),
+  );
+  prepared.destroySync();
+  const lists = columns.map((column, at) => listOf(api, column, targets[at]));
+  return lists.includes(undefined) ? undefined : insert.withSelect(lists.map((list) => sql`unnest(${list})`));
+}
+
+/** The driver makes a native object for each item of a list, so one text of JSON is much cheaper. Undefined: the items are too unlike. */
+function listOf(api: typeof Api, items: readonly unknown[], target: Api.DuckDBTypeId | undefined): Sql | undefined {
+  const fromJson = (all: readonly unknown[], type: string): Sql => sql`from_json(${sql.json(all)}, ${`["${type}"]`})`;
+  const areAll = (types: RegExp): boolean => items.every((item) => item === null || types.test(typeof item));
+  // As a double, 1 would become '1.0' in a column of text. In JSON each number keeps its own type, but rounds to a decimal in another way.
+  const type = commonTypeOf(api, items, target === api.DuckDBTypeId.TIMESTAMP_TZ);
+  if (areAll(/number|bigint/) && items.every(isExactInJson))
+    return fromJson(items, type === api.DOUBLE && target === api.DuckDBTypeId.DECIMAL ? 'DOUBLE' : 'JSON');
+  if (type === undefined && !areAll(/number|bigint|string/)) return undefined;
+  if (type === undefined || type === api.VARCHAR)
+    return fromJson(
+      items.map((item) => (item === null ? null : String(item))),
+      'VARCHAR',
+    );
+  const fits = /^(?:BOOLEAN|TIMESTAMP[ A-Z]*)$/.test(String(type)) && items.every(isExactInJson);
+  return fits ? fromJson(items, String(type)) : sql`${items}`;
+}
+
+function isExactInJson(item: unknown): boolean {
+  if (typeof item === 'number') return Number.isFinite(item) && !Object.is(item, -0);
+  if (typeof item === 'bigint') return item === BigInt.asIntN(64, item);
+  return !(item instanceof Date) || (item.getUTCFullYear() > 0 && item.getUTCFullYear() < 10_000);
 }
 
 const sampleOf = (list: unknown): unknown => (list as unknown[]).find((item) => item !== null) ?? null;
@@ -51,15 +85,12 @@ function typeOf(api: typeof Api, value: unknown, isInstant = false): Api.DuckDBT
         : api.VARCHAR;
   if (value instanceof Date) return isInstant ? api.TIMESTAMPTZ : api.TIMESTAMP;
   if (!Array.isArray(value)) return api.BLOB;
-  const type = commonTypeOf(
-    api,
-    value.filter((item) => item !== null),
-    isInstant,
-  );
+  const type = commonTypeOf(api, value, isInstant);
   return type && api.LIST(type);
 }
 
-function commonTypeOf(api: typeof Api, items: readonly unknown[], isInstant: boolean): Api.DuckDBType | undefined {
+function commonTypeOf(api: typeof Api, all: readonly unknown[], isInstant: boolean): Api.DuckDBType | undefined {
+  const items = all.filter((item) => item !== null);
   if (items.length === 0) return api.SQLNULL;
   if (items.every(Array.isArray)) return typeOf(api, items.flat(), isInstant);
   const types = new Set<Api.DuckDBType | undefined>();

@@ -50,7 +50,8 @@ export function duckdb(options: DuckDbOptions = {}): Database {
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'last', desc: 'last' },
     binary: '"binary"',
-    maxValues: 1_000_000,
+    // It has no limit, but needs much memory for each.
+    maxValues: 300_000,
     tables: sql`SELECT schema_name AS schema, table_name AS name FROM duckdb_tables() WHERE database_name = current_database()`,
     isBusy: (error) => /Could not set lock|\.lock\b/.test(messageOf(error)),
     async open(replica, access) {

@@ -7,20 +7,28 @@ export class Sql {
   readonly values: readonly unknown[];
 
   constructor(around: readonly string[], parts: readonly unknown[]) {
-    const texts = [around[0] ?? ''];
-    const values: unknown[] = [];
-    for (const [at, part] of parts.entries()) {
-      const after = around[at + 1] ?? '';
+    // An insert may have a million of these, and an array that grows takes several times its size.
+    const count = parts.reduce((sum: number, part) => sum + (part instanceof Sql ? part.values.length : 1), 0);
+    // oxlint-disable-next-line unicorn/no-new-array -- see above
+    const [texts, values] = [new Array<string>(count + 1), new Array<unknown>(count)];
+    let [end, text] = [0, around[0] ?? ''];
+    for (let at = 0; at < parts.length; at += 1) {
+      const part = parts[at];
       if (part instanceof Sql) {
-        texts.push(`${texts.pop()}${part.texts[0]}`);
-        for (let next = 1; next < part.texts.length; next += 1) texts.push(part.texts[next] as string);
-        for (const value of part.values) values.push(value);
-        texts.push(`${texts.pop()}${after}`);
+        text += part.texts[0];
+        for (let next = 0; next < part.values.length; next += 1) {
+          texts[end] = text;
+          values[end++] = part.values[next];
+          text = part.texts[next + 1] as string;
+        }
       } else {
-        values.push(bindable(part));
-        texts.push(after);
+        texts[end] = text;
+        values[end++] = bindable(part);
+        text = '';
       }
+      text += around[at + 1] ?? '';
     }
+    texts[end] = text;
     this.texts = texts;
     this.values = values;
   }
@@ -84,7 +92,11 @@ export const sql: SqlTag = Object.assign(
   {
     raw: (text: string) => new Sql([text], []),
     json: (value: unknown) => new Sql(['', ''], [jsonOf(value)]),
-    join: (parts: readonly unknown[], separator = ', ') => new Sql(['', ...parts.slice(1).map(() => separator)], parts),
+    join: (parts: readonly unknown[], separator = ', ') =>
+      new Sql(
+        parts.map((_, at) => (at === 0 ? '' : separator)),
+        parts,
+      ),
   },
 );
 
