@@ -113,6 +113,7 @@ const mayImport = {
     sql: [],
     runner: [],
     local: [],
+    start: ['local', 'runner'],
     cli: ['local'],
     bin: ['cli'],
   },
@@ -134,7 +135,7 @@ const mayImport = {
     nested: ['value'],
     channel: ['message'],
     'reverse-dial': ['handshake', 'transport'], // upward: transport
-    transport: ['handshake', 'reverse-dial'],
+    transport: ['handshake', 'type message', 'reverse-dial'],
   },
   store: {
     backend: [],

@@ -85,6 +85,7 @@ export { Errands, warnWithoutMap } from './children/errand.ts';
 export type { ErrandEnd } from './children/errand.ts';
 
 // For the dashboard.
+export { noGuardian } from './guardian/no-guardian.ts';
 export { observerOf, shutdownOf } from './operator/observer-of.ts';
 
 // For `Cluster.local`.

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
  * Refuses a jobs module that starts nodes for itself: each executor would do so, and each of their executors again. A job may do it.
  * @throws ClusterError `bad_options`
  */
-export function expectNoSelfStart(call: 'Cluster.local' | 'startNode', jobs: unknown): void {
+export function expectNoSelfStart(call: 'Cluster.local' | 'Cluster.start' | 'startNode', jobs: unknown): void {
   // An executor sets this, also one of another copy of Muster.
   const module = Reflect.get(globalThis, Symbol.for('muster.moduleOutsideJobs')) as string | undefined;
   if (module === undefined) return;

@@ -166,6 +166,7 @@ export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';
 export type { WsLimits } from './transport/ws-limits.ts';
 export { writeAtOnce } from './transport/fast/write-at-once.ts';
+export { directTransport } from './transport/direct.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
 export { changeRoster, digestOfRoster, isRoster, mergeRosters, sharedStoreOf } from './roster.ts';

@@ -5,6 +5,7 @@
 
 import type { Clock, ClusterError, Entropy, Keys, Timer } from '@muster/base';
 import type { Build, Capability } from './capabilities.ts';
+import type { Message } from './message/message.ts';
 
 export type { Clock, Entropy, Keys, Timer };
 
@@ -46,6 +47,8 @@ export interface LinkHandler {
    * after the call.
    */
   frame(bytes: Uint8Array, isBorrowed?: boolean): void;
+  /** Receives what the peer has given to `pass`. @internal */
+  message?(message: Message): void;
   /** Whether frames may be borrowed. Every handler of the link has to say the same. */
   readonly borrows?: boolean;
   /**
@@ -68,6 +71,11 @@ export interface Link {
   handle(handler: LinkHandler): void;
   /** Sends a frame. Do not change its parts until `queued` is 0. After the end of the link, it does nothing. */
   send(parts: readonly Uint8Array[]): void;
+  /**
+   * Only a link within one process has this, and takes no frames. It calls `take` in a later turn, and gives the message to the peer.
+   * @internal
+   */
+  pass?(take: () => Message): void;
   /** Sends what is waiting now instead of after the running code, so that the peer can start to work. */
   flush?(): void;
   /** Sends these frames, and what is waiting, now. `drained` may be called before it returns. */

@@ -27,6 +27,10 @@ export { checkLimits } from './contract/limits.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
 
+// For `Cluster.start`.
+export { loadServicePool } from './node/load-service-pool.ts';
+export type { RunnerChild } from './node/options.ts';
+
 // The layer below the agent, for tests and simulation.
 export { Agent } from './node/agent.ts';
 export type { AgentOptions } from './node/agent.ts';

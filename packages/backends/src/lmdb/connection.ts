@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { flush, flushPath } from '@muster/base/files';
 import { os } from '@muster/base/os';
 import { BackendError } from '../backend-error.ts';
+import type * as Lmdb from 'lmdb';
 import { importPeer } from '../import-peer.ts';
 import { isFullDisk, reasonOf } from '../reason.ts';
 import type { Database, DatabaseOptions } from './open-file.ts';
@@ -46,7 +47,7 @@ export class LmdbConnection {
    * @throws BackendError `full`, `refused`; ClusterError `bad_options` if `lmdb` is not installed
    */
   static async open(user: string, options: DatabaseOptions): Promise<LmdbConnection> {
-    const library = await importPeer(user, 'lmdb', () => import('lmdb'));
+    const library = await loadClient(user);
     let connection: LmdbConnection | undefined;
     try {
       connection = new LmdbConnection(await hold(library, options), options);
@@ -136,4 +137,9 @@ function translated(cause: unknown, what: string): BackendError {
   if (cause instanceof BackendError) return cause;
   const isFull = isFullDisk(cause) || noSpace.has((cause as { code?: unknown }).code);
   return new BackendError(isFull ? 'full' : 'refused', `${what}: ${reasonOf(cause)}`, { cause });
+}
+
+/** @throws ClusterError `bad_options` if `lmdb` is not installed */
+export function loadClient(user: string): Promise<typeof Lmdb> {
+  return importPeer(user, 'lmdb', () => import('lmdb'));
 }

@@ -1,2 +1,2 @@
-export { LmdbConnection } from './connection.ts';
+export { LmdbConnection, loadClient } from './connection.ts';
 export { otherHolders } from './lock-file.ts';

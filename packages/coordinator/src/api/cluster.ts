@@ -462,7 +462,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
 
   /**
    * Stops taking work, lets it finish for up to `timeout` (20 s), and then closes. First `server` stops listening and answers its requests, then
-   * the requests of this handle finish, and then the background jobs of `Cluster.local`. Until then the handle accepts calls, since unfinished
+   * the requests of this handle finish, and then the background jobs of `Cluster.start` and `Cluster.local`. Until then the handle accepts calls, since unfinished
    * work may need them. Resolves with whether everything has finished in time. A second call joins the first; `close()` cuts it short.
    * @example
    * process.on('SIGTERM', () => cluster.shutdown({ server }));
@@ -475,7 +475,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
 
   /**
    * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end,
-   * and running background jobs of `Cluster.local` get 5 s. The rows that its jobs have claimed go back untried, within 5 s. May be called twice.
+   * and running background jobs of its own nodes get 5 s. The rows that its jobs have claimed go back untried, within 5 s. May be called twice.
    */
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;

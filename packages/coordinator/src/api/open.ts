@@ -29,11 +29,11 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = options.seams ?? {};
   const { id = 'coordinator' } = options;
   const tls = certificates(options);
-  const hold = keepAlive();
+  const hold = options.seams?.isBackground === true ? () => () => undefined : keepAlive();
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note, warn, restartsNodes, willFinish, finishing, willClose, closing } = options.seams ?? {};
+    const { note, warn, restartsNodes, hasOneNode, willFinish, finishing, willClose, closing } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -52,6 +52,7 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
         ...(note && { note }),
         ...(warn && { warn }),
         ...(restartsNodes && { restartsNodes }),
+        ...(hasOneNode && { hasOneNode }),
         ...(willFinish && { willFinish }),
         ...(finishing && { finishing }),
         ...(willClose && { willClose }),

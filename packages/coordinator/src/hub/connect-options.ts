@@ -104,6 +104,10 @@ export interface Seams {
   readonly restartsNodes?: boolean;
   /** Receives the warnings of jobs. Default: they are warnings of the process. @internal */
   readonly warn?: (text: string, code: string) => void;
+  /** There is no other node to take over from a crashed executor, so `idempotent` and `retry` each suffice to run the job again. @internal */
+  readonly hasOneNode?: boolean;
+  /** Its requests do not keep the process alive. @internal */
+  readonly isBackground?: boolean;
   /** Called by `shutdown()` at once. @internal */
   readonly willFinish?: () => void;
   /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. @internal */

@@ -69,6 +69,8 @@ export interface RequestSpec<T> {
   /** It is a message with an idempotency key, which earlier nodes would ignore. */
   readonly isKeyed?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
+  /** See `Seams`. */
+  readonly hasOneNode?: boolean | undefined;
   readonly isChild?: boolean | undefined;
   /** That job is a queued one, or descends from one. */
   readonly ofQueue?: boolean | undefined;
@@ -187,12 +189,15 @@ export function specOf<T>(
       : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
     const escorts = escortsOf(job, packed, overrides.parts);
     const runsOnce = coordinator.seams.restartsNodes === true && 'node' in options && options.node !== undefined;
+    const { hasOneNode } = coordinator.seams;
+    const repeatsCrash = hasOneNode === true && incarnation.members.jobs.declares(job, 'idempotent');
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     return {
       job,
       args: packed,
       escorts,
       isChild,
+      hasOneNode,
       ofQueue: isChild && args.ofQueue,
       onCast: isChild ? args.onCast : undefined,
       onProgress,
@@ -201,7 +206,7 @@ export function specOf<T>(
       explain: coordinator.explainer(explain),
       signal,
       trace,
-      retry: runsOnce ? { down: 0, ...retry } : retry,
+      retry: runsOnce ? { down: 0, ...retry } : repeatsCrash ? { executor_lost: 1, ...retry } : retry,
       exclusive: exclusive || isHeld,
       priority,
       timeout: options.timeout ?? defaultTimeout ?? Infinity,

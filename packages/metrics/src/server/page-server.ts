@@ -1,6 +1,5 @@
 import { ClusterError, isLoopback } from '@muster/base';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 
 export interface PageAddress {
@@ -47,7 +46,8 @@ const maxConnections = 64;
  */
 export async function servePages({ port, host = '127.0.0.1', option, answer }: PageServerOptions): Promise<PageServer> {
   let isLocal = false;
-  const server = createServer(
+  // oxlint-disable-next-line no-restricted-globals -- most nodes serve no page, and need not load this
+  const server = process.getBuiltinModule('node:http').createServer(
     {
       headersTimeout: requestTimeoutMs,
       requestTimeout: requestTimeoutMs,

@@ -6,7 +6,7 @@ import { command, milliseconds } from './command.ts';
 export const chaos = command({
   says: 'kills your service at each step of a job, and looks for what is left',
   about:
-    'starts nodes and your service, and runs your load again and again, with a fault at each step of a job. After each fault, no process, object or temporary file may be left, and your check must pass. The service calls connect() without nodes, or Cluster.local. It needs Linux.',
+    'starts nodes and your service, and runs your load again and again, with a fault at each step of a job. After each fault, no process, object or temporary file may be left, and your check must pass. The service calls connect() without nodes, Cluster.start or Cluster.local. It needs Linux.',
   forms: { 'muster chaos --load COMMAND [options] -- SERVICE...': '' },
   terms: { Arguments: { SERVICE: 'the command of your service, such as node server.js' } },
   flags: {
@@ -22,8 +22,8 @@ export const chaos = command({
     report: option('FILE', 'draws each trial in this HTML page', nonEmptyText, '.muster/chaos.html'),
     junit: option('FILE', 'writes JUnit XML to this file', nonEmptyText, '.muster/chaos.xml'),
     ...group('Its nodes', {
-      jobs: option('FILE', 'the module that exports the jobs (not needed with Cluster.local)'),
-      count: option('N', 'the number of nodes (default 2; Cluster.local has its own)', whole(1, 64)),
+      jobs: option('FILE', 'the module that exports the jobs (only needed with connect)'),
+      count: option('N', 'the number of nodes (default 2; only with connect)', whole(1, 64)),
       'node-arg': repeated('ARG', 'an option of muster-worker, as in --node-arg=--inline', nonEmptyText),
     }),
   },

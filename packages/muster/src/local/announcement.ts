@@ -1,11 +1,12 @@
 /* oxlint-disable no-restricted-globals -- this shell tells where its process runs */
-// How commands find a `Cluster.local`. The file is in the cluster's temporary directory, which is private and goes with the nodes. The
+// How commands find the nodes of `Cluster.local` and `Cluster.start`. The file is in the cluster's temporary directory, which is private and goes with the nodes. The
 // project's folder may be read-only, or watched.
-import { orUndefined } from '@muster/base';
+import { ClusterError, orUndefined } from '@muster/base';
 import { ownUser } from '@muster/base/files';
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { markedIn } from './marks.ts';
 
 export const announcementFile = 'cluster.json';
@@ -14,6 +15,15 @@ interface Announcement {
   readonly pid: number;
   readonly nodes: readonly string[];
   readonly projects: readonly unknown[];
+}
+
+/** Makes the directory of a cluster. @throws ClusterError `unavailable` */
+export function temporaryDirectory(): Promise<string> {
+  const parent = resolve(tmpdir());
+  return mkdtemp(join(parent, 'muster-local-')).catch((cause: NodeJS.ErrnoException) => {
+    const text = `No directory can be made in ${parent} (${cause.code}). Set TMPDIR to one that exists and can be written.`;
+    throw new ClusterError('unavailable', text, { cause });
+  });
 }
 
 /** The text of the file. The cluster belongs to the projects of its jobs module and of the service's main module. */
@@ -42,7 +52,7 @@ function announcedIn(dir: string): Announcement | undefined {
 }
 
 /** The nearest folder with a package.json, or else the folder itself. */
-function projectOf(folder: string): string {
+export function projectOf(folder: string): string {
   for (let dir = folder; dir !== dirname(dir); dir = dirname(dir))
     if (existsSync(join(dir, 'package.json'))) return dir;
   return folder;

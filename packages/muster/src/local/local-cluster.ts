@@ -9,9 +9,7 @@ import {
   isObject,
   messageOf,
   orUndefined,
-  pause,
   shown,
-  systemClock,
   warn,
   warnOfUnknown,
 } from '@muster/base';
@@ -23,20 +21,21 @@ import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { LaneOptions, NodeOptions, Supervisor } from '@muster/worker';
 import { removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import { mkdtemp, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expectNoSelfStart } from '../self-start.ts';
-import { announcement, announcementFile } from './announcement.ts';
+import { announcement, announcementFile, temporaryDirectory } from './announcement.ts';
 import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from './kept-directory.ts';
+import { hasSourceMap, moduleOf } from './jobs-module.ts';
+import { LocalQueues } from './local-queues.ts';
 import type { NodeProcessOptions } from './node-process.ts';
 import { NodeProcess } from './node-process.ts';
 import type { Logger } from './report.ts';
 import { print, report } from './report.ts';
 import { superviseNode } from './supervise-node.ts';
-import { followSaves, watched } from './watcher.ts';
+import { reloadOnSave } from './watcher.ts';
 
 /** Options of `Cluster.local`. */
 export interface LocalOptions {
@@ -117,7 +116,7 @@ const aStore: Rule = {
   holds: (store) => isObject(store) && 'kind' in store,
   is: "the kind of a store with its options, like { kind: 'redis', url }",
 };
-const rules: Rules<LocalOptions> = {
+export const rules: Rules<LocalOptions> = {
   jobs: {
     holds: (jobs) => jobs instanceof URL || aText.holds(jobs),
     is: "the module that exports the jobs, like new URL('jobs.js', import.meta.url)",
@@ -143,9 +142,6 @@ const stores = ['logs', 'snapshots'] as const;
 
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
 const startTime = 35_000;
-const queueLookMs = 100;
-/** How long `close()` lets running background jobs finish: half of what Docker gives a container that stops. */
-const graceMs = 5_000;
 
 /**
  * Starts worker nodes on this machine and connects to them: for tests, scripts and small services. `close()`, or the end of an `await using` scope,
@@ -191,9 +187,9 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
         willFinish: () => nodes.willFinish(keeps),
         ...(keeps && {
           willClose: () => nodes.willClose(),
-          closing: () => nodes.leaveQueues(),
+          closing: () => nodes.queues.leave(),
         }),
-        finishing: (ms: number) => nodes.finishQueues(cluster, ms),
+        finishing: (ms: number) => nodes.queues.finish(cluster, ms),
         closed: () => nodes.stop(),
       },
     };
@@ -203,7 +199,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
     // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
     new LogKeepers(cluster).expectNoOthers();
     await nodes.supervise(cluster);
-    await nodes.watchQueues(cluster);
+    await nodes.queues.watch(cluster);
     return cluster;
   } catch (error) {
     await nodes.stop();
@@ -211,18 +207,10 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   }
 }
 
-/** @throws ClusterError `unavailable` */
-function temporaryDirectory(): Promise<string> {
-  const parent = resolve(tmpdir());
-  return mkdtemp(join(parent, 'muster-local-')).catch((cause: NodeJS.ErrnoException) => {
-    const text = `No directory can be made in ${parent} (${cause.code}). Set TMPDIR to one that exists and can be written.`;
-    throw new ClusterError('unavailable', text, { cause });
-  });
-}
-
 /** Nodes that were started together, and their temporary directory. */
 class LocalNodes {
   readonly secret: string = randomBytes(32).toString('hex');
+  readonly queues: LocalQueues;
   readonly #dir: string;
   readonly #nodes: NodeProcess[] = [];
   readonly #options: LocalOptions;
@@ -234,16 +222,19 @@ class LocalNodes {
   #supervisors: readonly Supervisor[] = [];
   #addresses: readonly string[] = [];
   #module = '';
-  /** Background jobs that would be lost with the directory, as a shutdown has counted them last. */
-  #unfinished = 0;
-  /** It is given once, and not after a shutdown, which has its own time. */
-  #graceMs = 0;
-  #leftQueues: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(dir: string, options: LocalOptions) {
     this.#dir = dir;
     this.#options = { ...options };
+    const { dataDir, logs } = options;
+    this.queues = new LocalQueues({
+      isKept: logs === undefined ? dataDir !== undefined : logs.kind !== 'memory',
+      remedy: 'set dataDir to keep them',
+      ending: this.#ending.signal,
+      leave: (ms) => Promise.all(this.#nodes.map((node) => node.leaveQueues(ms))),
+      warn: (message, facts) => this.#report('warn', message, facts),
+    });
   }
 
   async start(count: number): Promise<void> {
@@ -330,16 +321,11 @@ class LocalNodes {
   }
 
   #followSaves(): void {
-    const answer = watched();
-    if (answer === 'no') return;
-    const what = answer === 'yes' ? 'the nodes load it again' : 'the old code runs until "muster reload --all"';
-    const saved = (): void => {
-      this.#report('warn', `the jobs module has changed; ${what}`, { module: this.#module });
-      if (answer === 'yes') for (const node of this.#nodes) void whenStarted(node).then(() => node.reload());
-    };
-    followSaves(this.#module, this.#ending.signal, saved).catch((error: unknown) =>
-      this.#report('warn', 'changes of the jobs module are no longer noticed', { why: messageOf(error) }),
-    );
+    reloadOnSave(this.#module, {
+      end: this.#ending.signal,
+      warn: (message, facts) => this.#report('warn', message, facts),
+      reload: () => this.#nodes.forEach((node) => void whenStarted(node).then(() => node.reload())),
+    });
   }
 
   #write(path: string, text: string): Promise<void> {
@@ -351,41 +337,9 @@ class LocalNodes {
     report({ level, msg, ...facts }, this.#options.logger);
   }
 
-  /** A program that ends for want of other work takes its queues with it, which nobody expects of a worker. */
-  async watchQueues(cluster: Cluster): Promise<void> {
-    const names = (await import('@muster/queue/client')).queuesAt(cluster.nodes());
-    if (names.length === 0) return;
-    this.#graceMs = graceMs;
-    const tell = async (queue: string): Promise<void> => {
-      const { schedules, waiting, delayed, running } = await cluster.queue(queue, { timeout: 10_000 }).stats();
-      const facts = { queue, schedules: schedules.length, jobs: waiting + delayed + running };
-      if (facts.schedules + facts.jobs > 0)
-        this.#report('warn', 'the program ends although a queue has work; call cluster.keepAlive() to go on', facts);
-    };
-    const ends = (): void => void Promise.allSettled(names.map(tell));
-    process.once('beforeExit', ends);
-    this.#ending.signal.addEventListener('abort', () => process.off('beforeExit', ends));
-  }
-
   willFinish(keeps: boolean): void {
-    this.#graceMs = 0;
+    this.queues.willFinish();
     if (keeps) this.announceEnd();
-  }
-
-  /** Lets running background jobs finish. If the queues go with the nodes, those that wait run too. */
-  async finishQueues(cluster: Cluster, ms: number): Promise<void> {
-    const { dataDir, logs } = this.#options;
-    const { queuesAt } = await import('@muster/queue/client');
-    const isKept = logs === undefined ? dataDir !== undefined : logs.kind !== 'memory';
-    const queues = isKept ? [] : queuesAt(cluster.nodes()).map((name) => cluster.queue(name));
-    while (!this.#ending.signal.aborted) {
-      const all = await Promise.all(queues.map((queue) => queue.stats())).catch(() => undefined);
-      if (all) this.#unfinished = all.reduce((sum, one) => sum + one.waiting + one.delayed + one.running, 0);
-      if (all?.every(({ waiting, running, isPaused }) => running === 0 && (waiting === 0 || isPaused))) break;
-      await pause(queueLookMs, { clock: systemClock });
-    }
-    // The shutdown's own deadline must come first, or killed jobs would count as finished.
-    await (this.#leftQueues ??= this.leaveQueues(ms + 1_000));
   }
 
   /** May be called twice. */
@@ -402,11 +356,6 @@ class LocalNodes {
     for (const node of this.#nodes) node.announceEnd();
   }
 
-  async leaveQueues(ms: number = this.#graceMs): Promise<void> {
-    this.#graceMs = 0;
-    await Promise.all(this.#nodes.map((node) => node.leaveQueues(ms)));
-  }
-
   async #stopRestarting(): Promise<void> {
     this.#ending.abort();
     await Promise.all(this.#supervisors.map((supervisor) => supervisor.close()));
@@ -414,9 +363,7 @@ class LocalNodes {
 
   async #stop(): Promise<void> {
     const unsupervised = this.#stopRestarting();
-    if (this.#unfinished > 0)
-      this.#report('warn', 'unfinished background jobs are lost; set dataDir to keep them', { jobs: this.#unfinished });
-    await this.leaveQueues();
+    await this.queues.close();
     await Promise.all(this.#nodes.map((node) => node.stop()));
     await unsupervised;
     await removeTree(this.#dir);
@@ -424,9 +371,9 @@ class LocalNodes {
 }
 
 /** The jobs module of the nodes, and their flags. */
-async function commandOf({ jobs, ...options }: LocalOptions): Promise<{ module: string; args: string[] }> {
-  const module = sourceOf(jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs);
-  const args = [...sourceMapsOf(module), ...argsOf(options)];
+export async function commandOf({ jobs, ...options }: LocalOptions): Promise<{ module: string; args: string[] }> {
+  const module = moduleOf(jobs);
+  const args = [...(hasSourceMap(module) ? ['--node-options=--enable-source-maps'] : []), ...argsOf(options)];
   for (const [name, { limits }] of Object.entries(options.lanes ?? {}))
     if (limits) args.push(...(await limitArgs(name, limits)));
   return { module, args };
@@ -438,25 +385,8 @@ function withAbsoluteDirectory(name: string, value: unknown): unknown {
   return absolute(value);
 }
 
-function absolute(path: string): string {
+export function absolute(path: string): string {
   return path.startsWith('file://') ? fileURLToPath(path) : resolve(path);
-}
-
-/** A service names its jobs module alike, whether it was compiled or runs from its sources. */
-function sourceOf(module: string): string {
-  const source = module.replace(/js$/, 'ts');
-  return !existsSync(module) && existsSync(source) ? source : module;
-}
-
-/** Source maps slow the start of each executor, so only a module that has one gets them. */
-function sourceMapsOf(module: string): string[] {
-  try {
-    return /^\/\/# sourceMappingURL=/m.test(readFileSync(module, 'utf8'))
-      ? ['--node-options=--enable-source-maps']
-      : [];
-  } catch {
-    return []; // The node says what is wrong with it.
-  }
 }
 
 async function whenStarted(node: NodeProcess): Promise<void> {

@@ -6,17 +6,17 @@ import { connect, type Cluster, type ConnectOptions } from '@muster/coordinator'
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'constants'> &
+type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'constants' | 'seams'> &
   Partial<Record<'logs' | 'snapshots', object>>;
 
 /**
- * `Cluster.local` in a service that `muster chaos` has started. The sweep must stand between the service and its nodes, so it starts them
+ * `Cluster.local` or `Cluster.start` in a service that `muster chaos` has started. The sweep must stand between the service and its nodes, so it starts them
  * itself. The first run of the service only describes them in the sweep's directory, and waits to be replaced.
  */
 export async function connectUnderChaos<Jobs>(
   dir: string,
   wanted: { readonly jobs: string; readonly nodes: number; readonly args: readonly string[] },
-  { shards, timeout, constants, logs, snapshots }: Settings,
+  { shards, timeout, constants, seams, logs, snapshots }: Settings,
 ): Promise<Cluster<Jobs>> {
   const file = join(dir, 'local.json');
   if (existsSync(file)) {
@@ -25,7 +25,7 @@ export async function connectUnderChaos<Jobs>(
       throw badOptions(
         `muster chaos tests one cluster, and has started ${nodes} nodes for ${jobs}; got ${wanted.nodes} for ${wanted.jobs}.`,
       );
-    return connect<Jobs>({ ...defined({ shards, timeout, constants }), minNodes: wanted.nodes });
+    return connect<Jobs>({ ...defined({ shards, timeout, constants, seams }), minNodes: wanted.nodes });
   }
   const args = [...wanted.args];
   for (const [name, store] of Object.entries(defined({ logs, snapshots }))) {

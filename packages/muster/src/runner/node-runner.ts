@@ -1,5 +1,5 @@
 import { systemClock as clock, systemEntropy, within } from '@muster/base';
-import type { Cluster, ErrandEnd } from '@muster/coordinator';
+import type { Cluster, ConnectOptions, ErrandEnd } from '@muster/coordinator';
 import { connect, Errands, LogKeepers } from '@muster/coordinator';
 import { glanceAt, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
@@ -20,10 +20,18 @@ import { Predecessors } from './predecessors.ts';
 
 const lookMs = 100;
 
+/** What a runner needs in the process of its node. */
+export interface Inside {
+  readonly seams: NonNullable<ConnectOptions['seams']>;
+  /** While that process is blocked, its jobs may go on for so many ms beyond a lease. */
+  readonly extraMs: number;
+}
+
 /** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
 export class NodeRunner {
   readonly #setup: RunnerSetup;
   readonly #say: (message: FromRunner) => void;
+  readonly #inside: Inside | undefined;
   readonly #name: string;
   readonly #predecessors: Predecessors;
   readonly #runners: Map<string, Runner> = new Map();
@@ -50,7 +58,8 @@ export class NodeRunner {
   /** Called when all queues were left. */
   #finished: (() => void) | undefined;
 
-  constructor(setup: RunnerSetup, say: (message: FromRunner) => void) {
+  constructor(setup: RunnerSetup, say: (message: FromRunner) => void, inside?: Inside) {
+    this.#inside = inside;
     this.#say = say;
     this.#setup = setup;
     this.#name = `${setup.node}/${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
@@ -59,7 +68,9 @@ export class NodeRunner {
     this.#allowFor(surelyDeadAfter(setup.constants));
     const { all } = this.#predecessors;
     // They have ended, or lost their agent, before this process began.
-    if (all.length > 0) clock.after(Math.max(...all.map(({ dying }) => dying)), () => this.#buryPredecessors());
+    // Inside a service, their jobs had no other node, and have ended with that service.
+    const ms = inside === undefined ? Math.max(...all.map(({ dying }) => dying)) : this.#confirmMs;
+    if (all.length > 0) clock.after(ms, () => this.#buryPredecessors());
   }
 
   /**
@@ -69,7 +80,7 @@ export class NodeRunner {
    */
   get dying(): number {
     const lease = Math.max(0, this.#bound - this.#setup.constants.kill) / 1.1;
-    return Math.ceil(this.#confirmMs + this.#vouch + lease + this.#bound);
+    return Math.ceil(this.#confirmMs + this.#vouch + lease + this.#bound + (this.#inside?.extraMs ?? 0));
   }
 
   get #confirmMs(): number {
@@ -126,7 +137,10 @@ export class NodeRunner {
       minNodes: 0,
       rest: false,
       reminders: this.#setup.wakes === true,
-      seams: { standsBy: (name) => name === node && this.#isUp && !this.#isRedialling && this.#finished === undefined },
+      seams: {
+        ...this.#inside?.seams,
+        standsBy: (name) => name === node && this.#isUp && !this.#isRedialling && this.#finished === undefined,
+      },
     });
     const cluster = await this.#connecting;
     this.#link = { cluster, errands: new Errands(cluster) };

@@ -10,6 +10,7 @@ import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
 import { Inbox } from './inbox.ts';
 import { largestWith } from './large-messages.ts';
 import { Liveness, Pulse } from './liveness.ts';
+import { parcelOf } from './parcel.ts';
 import { Sender } from './sender.ts';
 
 /** Borrowed frames below this size are copied whole, which costs less than a copy of each message. */
@@ -63,6 +64,8 @@ export class Channel {
   readonly peer: Peer;
   /** The most bytes of a message with arguments or a result. @internal */
   readonly largest: number;
+  /** Whether the peer is in this process. Then both stand still together, and silence means nothing. @internal */
+  readonly isDirect: boolean;
   #state: 'open' | 'closing' | 'ended' = 'open';
   /** Undefined while the channel waits for another link. */
   #link: Link | undefined;
@@ -79,6 +82,7 @@ export class Channel {
     const interleaves = link.peer.supports('interleaving');
     this.peer = link.peer;
     this.largest = largestWith(link.peer, constants);
+    this.isDirect = link.pass !== undefined;
     this.#options = options;
     this.#sender = new Sender({
       clock,
@@ -108,7 +112,7 @@ export class Channel {
 
   /** When the last byte was received. */
   get heard(): number {
-    return this.#liveness.heard;
+    return this.isDirect ? this.#options.clock.now() : this.#liveness.heard;
   }
 
   get isSuspect(): boolean {
@@ -117,7 +121,7 @@ export class Channel {
 
   /** Whether there is a link, and no heartbeat or ack is missing. */
   get works(): boolean {
-    return this.linked && !this.#liveness.isQuiet(this.#options.clock.now());
+    return this.linked && (this.isDirect || !this.#liveness.isQuiet(this.#options.clock.now()));
   }
 
   get ended(): boolean {
@@ -161,6 +165,7 @@ export class Channel {
       if (maySkip(type)) return;
       throw tooOld(this.peer, `does not know "${type}"`);
     }
+    if (this.isDirect) return this.#pass(message, atHandOver, sent);
     const parts = encodeMessage(message, supports);
     const again =
       atHandOver &&
@@ -174,6 +179,24 @@ export class Channel {
       { atHandOver: again, sent, flow: flowOf(message), isBorrowed: type === 'rows' },
       following,
     );
+  }
+
+  #pass(message: Message, atHandOver?: () => Message, sent?: () => void): void {
+    const [{ supports }, limit] = [this.peer, this.#options.constants.message];
+    const parcel = parcelOf(message, supports, limit, this.largest);
+    this.#link?.pass?.(() => {
+      const latest = atHandOver?.() ?? message;
+      sent?.();
+      return latest === message ? parcel : parcelOf(latest, supports, limit, this.largest);
+    });
+  }
+
+  #take(message: Message): void {
+    try {
+      if (this.#state === 'open') this.#deliver(message);
+    } catch (error) {
+      this.#violated(error);
+    }
   }
 
   /**
@@ -265,7 +288,7 @@ export class Channel {
       // This process was stopped. The peer's bytes and acks may wait in the socket.
       liveness.wasStopped(now);
       sender.readAt = now;
-    } else if (link !== undefined) {
+    } else if (link !== undefined && !this.isDirect) {
       if (liveness.stalled(now, sender.handedOver, link.queued) && vouched?.() !== true)
         return this.#cut(CloseCode.stalled, `no byte could be written for ${constants.write} ms`);
       if (!this.#isPaused && liveness.gone(now) && vouched?.() !== true)
@@ -317,6 +340,7 @@ export class Channel {
     link.handle({
       borrows: true,
       frame: (bytes, isBorrowed = false) => isMine() && this.#receive(bytes, isBorrowed),
+      message: (message) => isMine() && this.#take(message),
       drained: () => isMine() && this.#sender.linkDrained(),
       ended: (end) => {
         if (!isMine()) return;

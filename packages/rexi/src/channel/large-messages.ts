@@ -1,6 +1,8 @@
+import { ClusterError } from '@muster/base';
 import { defaults, largeMessage, type Constants } from '../constants.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Peer } from '../seams.ts';
+import { sizeOf } from './pending.ts';
 
 /** The tags of the messages that carry the arguments or the result of a job. */
 const carriers: ReadonlySet<number | undefined> = new Set(
@@ -12,6 +14,15 @@ export function largestWith(peer: Peer, { message }: Constants): number {
   const hasJobs = peer.role === 'coordinator' || peer.role === 'worker';
   const isRaised = hasJobs && message >= defaults.message && peer.supports('large-values');
   return isRaised ? Math.max(message, largeMessage) : message;
+}
+
+/** Returns the size of an encoded message. @throws ClusterError `not_serializable` if the peer would reject it together with the link */
+export function expectFits(parts: readonly Uint8Array[], message: number, largest: number): number {
+  const size = sizeOf(parts);
+  const limit = size > message && mayBeLarge(parts[0]) ? largest : message;
+  if (size <= limit) return size;
+  const text = `A message of ${size} bytes exceeds the limit of ${limit} bytes.`;
+  throw new ClusterError('not_serializable', text, { detail: 'message' });
 }
 
 /** Whether the message that begins with these bytes may exceed `message`. */

@@ -1,12 +1,11 @@
-import { ClusterError } from '@muster/base';
 import { defaults, type Constants } from '../constants.ts';
 import type { Traffic } from '../message/layouts.ts';
 import { badState, frameHead, lanes, pieceHead, writeFrameHead } from './frame.ts';
 import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
 import { InFlightLimit } from './in-flight.ts';
-import { mayBeLarge } from './large-messages.ts';
-import { cut, sizeOf, type QueuedMessage } from './pending.ts';
+import { expectFits } from './large-messages.ts';
+import { cut, type QueuedMessage } from './pending.ts';
 import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';
 
@@ -147,13 +146,7 @@ export class Outbox {
     parts: readonly Uint8Array[],
     { atHandOver, sent, flow = 0, isBorrowed = false }: PushOptions = {},
   ): void {
-    const size = sizeOf(parts);
-    const limit = size > this.#message && mayBeLarge(parts[0]) ? this.#largest : this.#message;
-    if (size > limit) {
-      throw new ClusterError('not_serializable', `A message of ${size} bytes exceeds the limit of ${limit} bytes.`, {
-        detail: 'message',
-      });
-    }
+    const size = expectFits(parts, this.#message, this.#largest);
     const copy = isBorrowed ? this.#memory.copy(parts, size) : undefined;
     const message: QueuedMessage = {
       parts: copy === undefined ? parts : [copy],

@@ -21,7 +21,7 @@ import { TlsFront } from './tls-front.ts';
 import { UnixLink } from './unix-link.ts';
 import { needsTls, type WsTools } from './ws-dial.ts';
 import { WsLink } from './ws-link.ts';
-import type { WsLimits } from './ws-limits.ts';
+import { wsDefaults, type WsLimits } from './ws-limits.ts';
 import { maxHeaderSize, socketOptions } from './ws-options.ts';
 import { Lobby } from './ws-lobby.ts';
 
@@ -58,6 +58,20 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
   };
   if (front === undefined) return { address: `ws://${name}`, close, dial };
   return { address: `wss://${name}`, close, dial, reload: async () => void (await front.reload()) };
+}
+
+/** Returns a function that takes the paused connections of a port without TLS, at which the caller listens. */
+export function wsDoor(
+  host: string,
+  port: number,
+  options: ListenOptions,
+  around: Pick<WsTools, 'clock' | 'entropy'>,
+): (socket: Socket) => void {
+  const names = new Set([authority(host, port), ...equivalent(host, port)]);
+  const gate = new Gate({ ...around, ...options, authorities: () => names });
+  const server = createServer(limitsFor(wsDefaults));
+  new Entrance(gate, { ...options, isPlain: false }, { ...around, limits: wsDefaults }, undefined).serve(server);
+  return (socket) => void (server.emit('connection', socket), socket.resume());
 }
 
 async function frontOf(address: string, { identity }: ListenOptions, { tls }: WsTools): Promise<TlsFront> {
@@ -101,7 +115,7 @@ interface DoorOptions extends Pick<ListenOptions, 'accept' | 'refused'> {
 class Entrance {
   readonly #gate: Gate;
   readonly #options: DoorOptions;
-  readonly #tools: WsTools;
+  readonly #tools: Pick<WsTools, 'clock' | 'limits'>;
   readonly #front: TlsFront | undefined;
   readonly #lobby: Lobby;
   readonly #upgrader: WebSocketServer;
@@ -110,7 +124,7 @@ class Entrance {
   /** Headers for the 101 answer. `ws` requests them in an event. */
   readonly #proofs = new WeakMap<IncomingMessage, Readonly<Record<string, string>>>();
 
-  constructor(gate: Gate, options: DoorOptions, tools: WsTools, front: TlsFront | undefined) {
+  constructor(gate: Gate, options: DoorOptions, tools: Pick<WsTools, 'clock' | 'limits'>, front: TlsFront | undefined) {
     this.#gate = gate;
     this.#front = front;
     this.#options = options;

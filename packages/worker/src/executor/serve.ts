@@ -166,6 +166,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     });
     if (!codecs.understands('finish')) refuseFinishing(table.values());
     stopTracking();
+    (process as NodeJS.EventEmitter).emit('muster:loaded'); // See port-guard.ts.
     const unkept = anew ? await keep(imprint, entry) : '';
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
     let blocking: BlockingRequests | undefined;

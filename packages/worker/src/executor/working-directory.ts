@@ -1,8 +1,10 @@
+import { orUndefined } from '@muster/base';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
+import { makeIgnoredDirectory } from '../contract/ignored-directory.ts';
 import { directoryAdvice, lostFiles, tmpPrefix } from '../contract/lost-files.ts';
 import type { Warning } from '../wire/messages.ts';
 
@@ -18,6 +20,7 @@ export interface Directories {
 /** Undefined: this process is no executor. */
 let directories: Directories | undefined;
 let hasLostFiles = false;
+let hasDataDir = false;
 
 export function useDirectories(given: Directories): void {
   directories = given;
@@ -25,6 +28,13 @@ export function useDirectories(given: Directories): void {
 
 export function worksInTemporary(): boolean {
   return directories?.isTemporary === true;
+}
+
+/** Returns the path. `Cluster.start` leaves no folder in a project whose jobs ask for none. If it cannot be made, its first use says so. */
+export function madeDataDir(path: string): string {
+  if (directories !== undefined && !hasDataDir) orUndefined(() => makeIgnoredDirectory(path));
+  hasDataDir = true;
+  return path;
 }
 
 export function makeTmpDir(): string {

@@ -307,8 +307,10 @@ export class Agent {
 
   #coordinator(from: Conversation, message: Message, now: number): void {
     if (message.type === 'session-open') {
-      const { supports } = from.channel.peer;
-      return this.#perform(this.#sessions.opening(from.incarnation, from.id, message.session, now, supports));
+      const { peer, isDirect } = from.channel;
+      return this.#perform(
+        this.#sessions.opening(from.incarnation, from.id, message.session, now, peer.supports, isDirect),
+      );
     }
     if (message.type === 'session-resume') {
       // Earlier messages would belong to another session or none.

@@ -99,6 +99,7 @@ const names = [
     'savesAtClose',
     'hasService',
     'isTemporary',
+    'embedding',
     'seams',
   ] as const),
 ];
@@ -191,8 +192,7 @@ function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
  * @throws ClusterError `bad_options` with the option's name as `detail`.
  */
 export async function prepareFiles({ jobs, dataDir, pool, seams, isTemporary }: NodeOptions): Promise<void> {
-  if (seams?.executors === undefined) await findJobs(jobs);
-  if (pool?.directory !== undefined) await findDirectory(pool.directory);
+  await findJobFiles(seams?.executors === undefined ? jobs : undefined, pool?.directory);
   await makeDirectory(dataDir).catch((error: unknown) => {
     throw bad('dataDir', `"${dataDir}" cannot be used as the node's directory: ${reason(error)}.`, error);
   });
@@ -204,6 +204,12 @@ export async function prepareFiles({ jobs, dataDir, pool, seams, isTemporary }: 
 /** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */
 export function secretBytes(secret: NodeOptions['secret']): Uint8Array {
   return typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
+}
+
+/** @throws ClusterError `bad_options` if the jobs module or the jobs' directory is not there */
+export async function findJobFiles(jobs: string | undefined, directory: string | undefined): Promise<void> {
+  if (jobs !== undefined) await findJobs(jobs);
+  if (directory !== undefined) await findDirectory(directory);
 }
 
 async function findDirectory(path: string): Promise<void> {

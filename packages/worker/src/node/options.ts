@@ -1,6 +1,9 @@
 import type { LogStoreConfig } from '@muster/log';
 import type { SnapshotStore } from '../actor/snapshots/store-snapshots.ts';
-import type { Clock, Constants, Entropy, TlsOptions, Transport } from '@muster/rexi';
+import type { Registry } from '@muster/metrics';
+import type { Clock, Constants, Entropy, TlsOptions, ToRunner, Transport } from '@muster/rexi';
+import type { ChildProcess } from 'node:child_process';
+import type { EventEmitter } from 'node:events';
 import type { Executors } from '../contract/executor.ts';
 import type { PoolOptions } from '../pool/pool-options.ts';
 import type { JobLimits } from '../contract/limits.ts';
@@ -8,6 +11,22 @@ import type { Log } from '../log/log.ts';
 import type { HealthAddress } from './health/health-server.ts';
 import type { Labels } from './labels.ts';
 import type { LaneOptions } from './lanes/lanes.ts';
+
+/** What a node gets from the service in whose process it runs. @internal */
+export interface Embedding {
+  /** They were started first, since their jobs decide where the node keeps its data. The node closes them. */
+  readonly executors: Executors;
+  /** Where they count. */
+  readonly metrics: Registry;
+  readonly startRunner: () => RunnerChild;
+  /** Called after each reload of the jobs module. */
+  readonly reloaded: () => void;
+}
+
+/** A runner of queues, as far as its node uses its process. @internal */
+export interface RunnerChild extends EventEmitter, Pick<ChildProcess, 'pid' | 'connected' | 'kill' | 'stderr'> {
+  send(message: ToRunner, sent: () => void): unknown;
+}
 
 export interface NodeOptions {
   /** The node's name, unique in the cluster: 1 to 64 characters of A-Z a-z 0-9 . _ - */
@@ -120,6 +139,8 @@ export interface NodeOptions {
   readonly hasService?: boolean;
   /** Its data directory is removed when it ends. @internal */
   readonly isTemporary?: boolean;
+  /** The node is that of `Cluster.start`. @internal */
+  readonly embedding?: Embedding;
   /** For tests and simulation. */
   readonly seams?: {
     readonly clock?: Clock;

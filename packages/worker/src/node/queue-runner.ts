@@ -14,7 +14,6 @@ import type {
   ToRunner,
 } from '@muster/rexi';
 import { checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
-import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -29,7 +28,7 @@ import { Respawner } from '../supervisor/respawner.ts';
 import { secretBytes } from './check-options.ts';
 import { FormerQueues } from './former-queues.ts';
 import { QueueGate } from './jobs/queue-gate.ts';
-import type { NodeOptions } from './options.ts';
+import type { NodeOptions, RunnerChild } from './options.ts';
 
 type Table = ReadonlyMap<string, JobEntry>;
 type Seen = Extract<FromRunner, { is: 'seen' }>;
@@ -42,7 +41,7 @@ interface Around {
 
 /** One process of the runner. */
 interface RunnerProcess extends Spawned {
-  readonly child: ChildProcess;
+  readonly child: RunnerChild;
   /** It has finished, or exited. */
   readonly finished: Promise<unknown>;
 }
@@ -160,7 +159,9 @@ export class QueueRunner {
 
   /** Only a node with peers can have had queues. */
   useLogs(logs: ActorLogs): void {
-    if (this.#options.peers !== undefined) this.#former = new FormerQueues(logs, this.#around.log);
+    const { peers, embedding, isTemporary } = this.#options;
+    if (embedding !== undefined && isTemporary === true) return;
+    if (peers !== undefined) this.#former = new FormerQueues(logs, this.#around.log);
   }
 
   /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
@@ -280,7 +281,7 @@ export class QueueRunner {
   }
 
   #spawn(): RunnerProcess {
-    const child = forkRunner();
+    const child = this.#options.embedding?.startRunner() ?? forkRunner();
     const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
     const own = { node, address: this.#address, advertise, dataDir: resolve(dataDir), tls: this.#tls };
     const key = Buffer.from(secretBytes(secret)).toString('base64');
@@ -302,14 +303,16 @@ export class QueueRunner {
     return this.#follow(child);
   }
 
-  #follow(child: ChildProcess): RunnerProcess {
+  #follow(child: RunnerChild): RunnerProcess {
     const { clock } = this.#around;
     const since = clock.now();
     let output = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-maxErrorOutput)));
     const exited = new Promise<string>((ended) => {
-      child.on('error', (error) => child.pid === undefined && ended(error.message));
-      child.once('close', (code, signal) => ended(`it ended with ${signal ?? `code ${code}`}. ${output}`.trim()));
+      child.on('error', (error: Error) => child.pid === undefined && ended(error.message));
+      child.once('close', (code: number | null, signal: string | null) =>
+        ended(`it ended with ${signal ?? `code ${code}`}. ${output}`.trim()),
+      );
     }).finally(() => {
       if (clock.now() - since > soundMs) this.#respawner.resetBackoff();
     });
@@ -376,12 +379,12 @@ function queuesIn(table: Table): string[] {
   );
 }
 
-function send(child: ChildProcess, message: ToRunner): void {
+function send(child: RunnerChild, message: ToRunner): void {
   if (child.connected) child.send(message, () => undefined);
 }
 
 /** The runner is a coordinator, which this package may not import. So its program belongs to the package that users install. */
-function forkRunner(): ChildProcess {
+function forkRunner(): RunnerChild {
   const program = join(dirname(createRequire(import.meta.url).resolve('muster')), 'runner', 'main.js');
   return fork(ownFile(pathToFileURL(program)), [], {
     detached: true,

@@ -43,6 +43,8 @@ export interface Session extends SessionView {
   via: LinkId;
   /** The newest timestamp of this node that was echoed for the session. */
   lastEcho: number;
+  /** Its coordinator is in this process, and needs no lease: the reaper watches both. */
+  readonly isDirect?: boolean;
   state: 'waiting' | 'open' | 'ended';
   /** Whether the coordinator has opened its circuit breaker for this node. */
   avoids: boolean;
@@ -141,6 +143,7 @@ export class Sessions {
     number: number,
     now: number,
     supports: Supports = () => false,
+    isDirect: boolean = false,
   ): SessionEffect[] {
     const effects = this.expire(now);
     const one = this.#know(incarnation, now);
@@ -155,6 +158,7 @@ export class Sessions {
       incarnation,
       number,
       supports,
+      isDirect,
       link,
       via: link,
       lostBy: undefined,
@@ -186,7 +190,7 @@ export class Sessions {
 
   /** When the lease of a session expires, as of now. */
   leaseEnd(session: Session): number {
-    return session.lastEcho + this.#constants.lease;
+    return session.isDirect === true ? Infinity : session.lastEcho + this.#constants.lease;
   }
 
   /** The coordinator or its guardian echoes a timestamp of this node. */

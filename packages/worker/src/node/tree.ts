@@ -86,7 +86,7 @@ export class NodeTree {
   readonly #limits: Limits;
   readonly #watch: LaneWatch;
   readonly #log: Log;
-  readonly #registry: Registry = new Registry();
+  readonly #registry: Registry;
   readonly #runner: QueueRunner;
   #services: DialledServices | undefined;
   #supervisor!: Supervisor;
@@ -98,6 +98,7 @@ export class NodeTree {
     const { clock = systemClock, entropy = systemEntropy, transport } = options.seams ?? {};
     this.#options = options;
     this.#meanwhile = meanwhile;
+    this.#registry = options.embedding?.metrics ?? new Registry();
     this.#clock = clock;
     this.#entropy = entropy;
     this.#transport = transport ?? wsTransport({ clock, entropy, tls: options.tls });
@@ -177,6 +178,7 @@ export class NodeTree {
     this.agent.jobs.actors.renew();
     await this.#runner.reloaded(this.executors.jobs);
     this.#warnOfLimits?.();
+    this.#options.embedding?.reloaded();
     this.#log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
   }
 
@@ -277,7 +279,7 @@ export class NodeTree {
   }
 
   async #startExecutors(): Promise<Running> {
-    const { seams = {}, jobs, id, dataDir, secret } = this.#options;
+    const { seams = {}, embedding, jobs, id, dataDir, secret } = this.#options;
     const warn = this.#options.pool?.warn ?? ((line: string) => this.#log.write('warn', line));
     const { lease } = this.constants;
     const pool = {
@@ -293,7 +295,7 @@ export class NodeTree {
       metrics: this.#registry,
       meanwhile: () => this.#loadRest(),
     };
-    const executors = seams.executors ?? (await this.#withInline(await startPool(pool), pool));
+    const executors = seams.executors ?? embedding?.executors ?? (await this.#withInline(await startPool(pool), pool));
     this.executors = executors;
     if (seams.executors === undefined) {
       // `Cluster.local` shows no log, but passes on the lines with this code.
@@ -302,6 +304,8 @@ export class NodeTree {
       this.#warnOfLimits = () => warnOfLimits(this.#limits.names(executors.jobs.values()), lacks);
     }
     this.#warnOfLimits?.();
+    // Nobody would restart a node inside a service, so its pool keeps trying.
+    if (embedding !== undefined) return { stop: () => executors.close() };
     const watch = new PoolWatch(this.#clock, executors);
     return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };
   }
@@ -486,7 +490,10 @@ export class NodeTree {
       log,
       queues: this.#runner,
       tree: () => this.which(),
-      drain: (ms) => void this.drain(ms),
+      drain: (ms) => {
+        if (this.#options.embedding === undefined) return void this.drain(ms);
+        throw new ClusterError('bad_options', 'This node runs inside its service, and ends with it. Stop the service.');
+      },
       reload: () => this.#reloadAll(),
       config: () => ({
         ...configOf(this.#options, this.listener.address),

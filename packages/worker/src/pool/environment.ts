@@ -52,6 +52,12 @@ function quoted(path: string): string {
   return /[ "]/.test(path) ? `"${path.replaceAll(/["\\]/g, '\\$&')}"` : path;
 }
 
+/** Node loads what `NODE_OPTIONS` requires before anything else. */
+export function withFirstPreload(env: NodeJS.ProcessEnv, path: string | undefined): NodeJS.ProcessEnv {
+  if (path === undefined) return env;
+  return { ...env, NODE_OPTIONS: `--require ${JSON.stringify(path)} ${env['NODE_OPTIONS'] ?? ''}` };
+}
+
 /** Windows ignores case, and spells `Path` so. */
 function isSameVariable(one: string, other: string): boolean {
   return one === other || (sep !== '/' && one.toUpperCase() === other.toUpperCase());

@@ -22,7 +22,17 @@ import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
 import { announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { readEntries } from '../job/job-entries.ts';
-import type { Broken, Capability, Fit, FromExecutor, Init, Loaded, ToExecutor, Warning } from '../wire/messages.ts';
+import type {
+  Broken,
+  Capability,
+  Fit,
+  FromExecutor,
+  Init,
+  Loaded,
+  RunMessage,
+  ToExecutor,
+  Warning,
+} from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType } from '../wire/message-codec.ts';
 import { SoleKeys } from '../contract/sole-keys.ts';
@@ -35,6 +45,8 @@ export interface ExecutorProcessOptions {
   readonly treeKiller: TreeKiller;
   readonly keeper: ExecutorListener;
   readonly warn?: (warning: Warning) => void;
+  /** Called before a task is sent. */
+  readonly sending?: ((message: RunMessage) => void) | undefined;
   /** Lowers its priority. */
   readonly lower?: (() => void) | undefined;
 }
@@ -78,6 +90,7 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #treeKiller: TreeKiller;
   readonly #keeper: ExecutorListener;
   readonly #warn: ExecutorProcessOptions['warn'];
+  readonly #sending: ExecutorProcessOptions['sending'];
   readonly #outbox: Outbox;
   readonly #aside: Outbox;
   /** Before the executor has sent its capabilities, only the messages of the first release are used. */
@@ -101,7 +114,7 @@ export class ExecutorProcess implements PooledExecutor {
   #lastTask: number | undefined;
   #inbox: Inbox | undefined;
 
-  constructor({ id, make, spawned, clock, treeKiller, keeper, warn, lower }: ExecutorProcessOptions) {
+  constructor({ id, make, spawned, clock, treeKiller, keeper, warn, sending, lower }: ExecutorProcessOptions) {
     this.id = id;
     this.#tree = spawned.prey;
     this.#make = make;
@@ -111,6 +124,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#treeKiller = treeKiller;
     this.#keeper = keeper;
     this.#warn = warn;
+    this.#sending = sending;
     this.lower = lower;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the turn.
@@ -266,6 +280,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   #send(message: ToExecutor): void {
+    if (message.type === 'run') this.#sending?.(message);
     this.#codecs.toExecutor.write(this.#outbox, message);
   }
 

@@ -12,12 +12,13 @@ import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
 import type { Make } from '../contract/executor.ts';
 import { lostFiles } from '../contract/lost-files.ts';
-import type { Warning } from '../wire/messages.ts';
+import type { RunMessage, Warning } from '../wire/messages.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';
 import { beginLife } from './life.ts';
 import type { ExecutorListener, ExecutorSource } from './pool-slot.ts';
 import { OwnModules } from './own-modules.ts';
+import { writePortGuard } from './port-guard.ts';
 import { SocketPairs } from './socket-pairs.ts';
 import { currentDirectory, executorModule, spawnExecutor } from './spawn.ts';
 
@@ -42,6 +43,22 @@ export interface LaunchOptions {
   readonly lease?: number;
   /** Called when the process of the first executor exists: the agent has nothing to do until that has loaded the jobs. */
   readonly meanwhile?: () => void;
+  /** The node runs inside a service. Its `dataDir` is then temporary, and is removed when the service ends. @internal */
+  readonly service?: ServiceOptions;
+}
+
+/** @internal */
+export interface ServiceOptions {
+  /** What jobs get as `ctx.dataDir`. */
+  readonly dataDir: string;
+  /** Its environment. */
+  readonly variables: NodeJS.ProcessEnv;
+  /** Whether executors load modules before their own. */
+  readonly hasPreloads: boolean;
+  /** For how long it may block until the reaper ends its executors, in ms. */
+  readonly patience: number;
+  /** Whether another copy may take over a task of a blocked service, so that it must end with the lease. Undefined: there is no copy. */
+  readonly isLeased: ((task: RunMessage) => boolean) | undefined;
 }
 
 interface Around {
@@ -66,6 +83,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #groups: Groups;
   readonly #modules: OwnModules;
   readonly #addon: string | undefined;
+  readonly #guard: string | undefined;
   readonly #from: string | undefined = currentDirectory();
   readonly #pairs: SocketPairs | undefined = processes.handsOnSockets ? new SocketPairs() : undefined;
   /** Directories of the imprints: that of each executor, and the one for new executors. */
@@ -82,15 +100,18 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     life: Life,
     addon: string | undefined,
   ) {
+    const { lease = 5_000, service } = options;
     this.#options = options;
     this.#around = around;
     this.#treeKiller = treeKiller;
     this.#life = life;
     this.#groups = Groups.open(life.scratch);
-    this.#modules = new OwnModules(life.scratch, around.clock);
+    this.#modules = new OwnModules(life.scratch, around.clock, service === undefined);
     this.#addon = addon ?? writeAddon(life.scratch);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
-    this.#reaper = startReaper({ ...around, lease: options.lease ?? 5_000, ...life, addon, pathOf });
+    this.#guard = service?.hasPreloads === true ? writePortGuard(life.scratch) : undefined;
+    const ofService = service && { patience: service.patience, scratch: options.dataDir };
+    this.#reaper = startReaper({ ...around, lease, ...life, ...ofService, addon, pathOf });
   }
 
   /**
@@ -106,7 +127,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async launch(keeper: ExecutorListener, make: Make): Promise<ExecutorProcess> {
-    const { env: names, secrets, execArgv = [], niceness = 10 } = this.#options;
+    const { env: names, secrets, execArgv = [], niceness = 10, service } = this.#options;
     const id = (this.#ids += 1);
     const compiled = join(this.#life.scratch, 'compiled');
     // If this fails, the next time has more to remove.
@@ -128,6 +149,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       env: { names, secrets },
       execArgv,
       make,
+      ofService: service?.variables,
+      guard: this.#guard,
     });
     if (id === 1) this.#options.meanwhile?.();
     if (getPriority() < 0) processes.renice(spawned.prey.pid, 0);
@@ -137,9 +160,16 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       treeKiller: this.#treeKiller,
       keeper,
       warn: this.#warn,
+      sending: service?.isLeased && ((task: RunMessage) => this.#noteLease(spawned.prey.pid, task)),
       lower: niceness > 0 ? lower : undefined,
     };
     return new ExecutorProcess({ id, make, spawned, ...around });
+  }
+
+  /** An executor stays leased until it runs another task alone. */
+  #noteLease(pid: number, task: RunMessage): void {
+    const isLeased = this.#options.service?.isLeased?.(task) === true;
+    if (isLeased || (task.alone && task.ahead !== true)) this.#reaper.setLeased(pid, isLeased);
   }
 
   wasReplaced(): boolean {
@@ -151,7 +181,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
-    const { node, dataDir, jobs } = this.#options;
+    const { node, jobs, service } = this.#options;
+    const { dataDir } = service ?? this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
     // It may be gone already, and then nobody would tell the reaper to forget it.

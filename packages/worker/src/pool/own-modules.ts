@@ -26,14 +26,15 @@ export class OwnModules {
   #lookedAt = -Infinity;
   #hasTold = false;
 
-  constructor(scratch: string, clock: Clock) {
+  /** `dials`: the node may have peers. */
+  constructor(scratch: string, clock: Clock, dials: boolean = true) {
     this.#scratch = scratch;
     this.#clock = clock;
-    clock.after(copyDelayMs, () => void this.#keep());
+    clock.after(copyDelayMs, () => void this.#keep(dials));
   }
 
-  async #keep(): Promise<void> {
-    this.#kept = await KeptBuild.take(import.meta.url, loadDialling);
+  async #keep(dials: boolean): Promise<void> {
+    this.#kept = await KeptBuild.take(import.meta.url, dials ? loadDialling : undefined);
     debuglog('muster')(this.#kept === undefined ? 'The node cannot keep its build.' : 'The node keeps its build.');
   }
 

@@ -10,7 +10,7 @@ import { heapReport } from '../contract/heap-report.ts';
 import { markerName } from '../reaper/markers.ts';
 import { capacity } from './capacity.ts';
 import type { EnvironmentRules } from './environment.ts';
-import { environmentOfJobs, withAbsolutePaths } from './environment.ts';
+import { environmentOfJobs, withAbsolutePaths, withFirstPreload } from './environment.ts';
 import { processes } from '../reaper/processes.ts';
 
 export interface SpawnOptions {
@@ -36,6 +36,10 @@ export interface SpawnOptions {
   readonly env: EnvironmentRules;
   readonly execArgv: readonly string[];
   readonly make: Make;
+  /** For a node inside a service: the variables that jobs may see. They also get its standard output, and do not keep it alive. */
+  readonly ofService?: NodeJS.ProcessEnv | undefined;
+  /** The path of a module that Node loads before all preloads, see `writePortGuard`. */
+  readonly guard?: string | undefined;
 }
 
 /** An executor's process with its socket, and what names it for good. */
@@ -73,17 +77,20 @@ export const executorModule: string = new URL('../executor/main.js', import.meta
  * @throws the system's error where no process can be had.
  */
 export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
-  const { pair, main, mark, from, cwd, addon = '', compiled = '', env, execArgv, make } = wanted;
+  const { pair, main, mark, from, cwd, addon = '', compiled = '', env, execArgv, make, ofService, guard } = wanted;
   const directory = from !== undefined && existsSync(from) ? from : cwd;
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
   const [command, ...args] = commandOf([...options, main, wanted.workIn ?? cwd, addon, compiled, cwd], make);
   const child = spawn(command, args, {
     cwd: directory,
-    env: { ...environmentOfJobs(process.env, directory, env), [markerName]: mark },
+    env: {
+      ...withFirstPreload(environmentOfJobs(ofService ?? process.env, directory, env), guard),
+      [markerName]: mark,
+    },
     // Standard output joins the error stream: a node's own output is for machines. Behind the socket comes the watchdog's:
     // nothing is said there, and its end, which nobody but the agent holds, is the agent's. The last is for
     // questions whose answers its main thread waits for.
-    stdio: ['ignore', 2, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
+    stdio: ['ignore', ofService === undefined ? 2 : 1, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
     ...processes.leading,
   });
   pair?.far.destroy(); // It has its own.
@@ -98,6 +105,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     const receive: Spawned['receive'] = (take) =>
       void (pair === undefined ? socket.on('data', take) : (pair.take = take));
     quiet(leash);
+    if (ofService !== undefined) for (const held of [child, socket, leash, aside]) held.unref();
     try {
       const prey = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
       // Only Linux tells at once whether a job is stuck, or merely waits for a processor.

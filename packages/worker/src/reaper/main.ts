@@ -30,6 +30,7 @@ const treeKiller = processes.killer(clock);
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 let state: ReaperState = newReaper(clock.now());
 let looking: NodeJS.Timeout | undefined;
+let hasEnded = false;
 
 function handle(event: ReaperEvent): void {
   const [next, effects] = reap(state, event);
@@ -39,15 +40,22 @@ function handle(event: ReaperEvent): void {
 
 function perform(effect: ReaperEffect): void {
   if (effect.do === 'answer') pipe.write(`${JSON.stringify(effect.message)}\n`);
-  else void finish(effect);
+  else void (effect.do === 'kill' ? kill(effect) : finish(effect));
 }
 
-async function finish({ trees: charges, dirs, why }: Extract<ReaperEffect, { readonly do: 'reap' }>): Promise<void> {
-  await Promise.all(charges.map(({ prey }) => treeKiller.kill(prey)));
-  await Promise.all(charges.map(({ prey }) => removeGroups(prey, clock)));
+async function kill({ trees, why }: Exclude<ReaperEffect, { readonly do: 'answer' }>): Promise<void> {
+  await Promise.all(trees.map(({ prey }) => treeKiller.kill(prey)));
+  await Promise.all(trees.map(({ prey }) => removeGroups(prey, clock)));
+  // A service need not close its cluster before it ends.
+  const isUsual = state.patience !== undefined && hasEnded;
+  if (trees.length > 0 && !isUsual) process.stderr.write(`The reaper killed ${trees.length} executors: ${why}.\n`);
+}
+
+async function finish(effect: Extract<ReaperEffect, { readonly do: 'reap' }>): Promise<void> {
+  const { dirs } = effect;
+  await kill(effect);
   // The quick way first, since nothing else is left to do. The next start of the node tries again, and says what stays.
   await Promise.allSettled(dirs.map((dir) => rm(dir, { recursive: true, force: true }).catch(() => removeTree(dir))));
-  if (charges.length > 0) process.stderr.write(`The reaper killed ${charges.length} executors: ${why}.\n`);
   process.exit(0);
 }
 
@@ -58,7 +66,10 @@ function handleMessage(word: ToReaper): void {
   looking = setInterval(() => handle({ type: 'tick', now: clock.now() }), interval(word.lease));
 }
 
-const closed = (): void => handle({ type: 'closed' });
+function closed(): void {
+  hasEnded = true;
+  handle({ type: 'closed' });
+}
 
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const) process.on(signal, () => undefined);
 process.stderr.on('error', () => undefined);

@@ -5,8 +5,14 @@ import type { ProcessTree } from './processes.ts';
  * upgrade, agent and reaper can be of different versions, so new fields must be optional, and existing ones stay.
  */
 export type ToReaper =
-  | { readonly type: 'hello'; readonly lease: number; readonly scratch: string }
-  | { readonly type: 'watch'; readonly prey: ProcessTree; readonly dir: string }
+  /** With `patience`, the agent is inside a service, which may block. Then only leased trees are killed after `lease`, the others after that. */
+  | { readonly type: 'hello'; readonly lease: number; readonly scratch: string; readonly patience?: number | undefined }
+  | {
+      readonly type: 'watch';
+      readonly prey: ProcessTree;
+      readonly dir: string;
+      readonly isLeased?: boolean | undefined;
+    }
   | { readonly type: 'forget'; readonly pid: number }
   | { readonly type: 'beat' };
 

@@ -5,12 +5,16 @@ import type { FromReaper, ToReaper } from './messages.ts';
 export interface WatchedTree {
   readonly prey: ProcessTree;
   readonly dir: string;
+  /** Another copy of the service may take its work over. */
+  readonly isLeased?: boolean | undefined;
 }
 
 /** The state of a reaper. Times are ms of its own monotonic clock. */
 export interface ReaperState extends Watch {
   /** L. Infinity until the agent's `hello`; nothing is watched before that. */
   readonly lease: number;
+  /** See `hello`. */
+  readonly patience?: number | undefined;
   readonly scratch: string;
   readonly trees: ReadonlyMap<number, WatchedTree>;
   readonly over: boolean;
@@ -25,6 +29,8 @@ export type ReaperEvent =
 
 export type ReaperEffect =
   | { readonly do: 'answer'; readonly message: FromReaper }
+  /** Kill only these, and go on. */
+  | { readonly do: 'kill'; readonly trees: readonly WatchedTree[]; readonly why: string }
   /** Kill the watched process trees, remove these directories, and exit. */
   | {
       readonly do: 'reap';
@@ -79,14 +85,14 @@ function handleMessage(state: ReaperState, message: ToReaper): [ReaperState, rea
   const trees = new Map(state.trees);
   switch (message.type) {
     case 'hello':
-      return [{ ...state, lease: message.lease, scratch: message.scratch }, []];
+      return [{ ...state, lease: message.lease, patience: message.patience, scratch: message.scratch }, []];
     case 'beat':
       return [state, [{ do: 'answer', message: { type: 'beat' } }]];
     case 'forget':
       trees.delete(message.pid);
       return [{ ...state, trees }, []];
     case 'watch':
-      trees.set(message.prey.pid, { prey: message.prey, dir: message.dir });
+      trees.set(message.prey.pid, { prey: message.prey, dir: message.dir, isLeased: message.isLeased });
       return [{ ...state, trees }, [{ do: 'answer', message: { type: 'watching', pid: message.prey.pid } }]];
   }
 }
@@ -95,9 +101,18 @@ function tick(state: ReaperState, now: number): [ReaperState, readonly ReaperEff
   const silentMs = silence(state, { max: state.lease, every: interval(state.lease) }, now);
   const next = { ...state, checkedAt: now };
   if (silentMs === 0) return [next, []];
+  const why = `the agent was silent for ${Math.round(silentMs)} ms`;
+  if (silentMs <= (state.patience ?? 0)) return killLeased(next, why);
   // A stopped agent may continue and start new executors, so their directories remain.
   const dirs = Array.from(state.trees.values(), ({ dir }) => dir);
-  return act(next, `the agent was silent for ${Math.round(silentMs)} ms`, dirs);
+  return act(next, why, dirs);
+}
+
+function killLeased(state: ReaperState, why: string): [ReaperState, readonly ReaperEffect[]] {
+  const leased = [...state.trees.values()].filter(({ isLeased }) => isLeased === true);
+  if (leased.length === 0) return [state, []];
+  const trees = new Map([...state.trees].filter(([, tree]) => !leased.includes(tree)));
+  return [{ ...state, trees }, [{ do: 'kill', trees: leased, why }]];
 }
 
 function act(state: ReaperState, why: string, dirs: readonly string[]): [ReaperState, readonly ReaperEffect[]] {

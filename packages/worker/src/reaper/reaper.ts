@@ -15,6 +15,8 @@ export interface ReaperOptions {
   readonly clock: Clock;
   /** Silence in ms after which an agent counts as stopped. */
   readonly lease: number;
+  /** For an agent inside a service, see `hello`. Its reaper does not keep the process alive. */
+  readonly patience?: number | undefined;
   /** Identifies the process, see `Life`. */
   readonly mark: string;
   /** Removed when the agent has ended. */
@@ -36,6 +38,8 @@ export interface Reaper {
    * forgotten.
    */
   watch(prey: ProcessTree, dir: string): Promise<void>;
+  /** Whether another copy of the service may take over the work of a watched process, from now on. */
+  setLeased(pid: number, isLeased: boolean): void;
   /** The process and its descendants have ended. */
   forget(pid: number): void;
   /** Whether this process has stood still for a lease since that time, so that the reaper may have killed what it watched. */
@@ -101,6 +105,13 @@ class ReaperClient implements Reaper {
     });
   }
 
+  setLeased(pid: number, isLeased: boolean): void {
+    const watched = this.#watched.get(pid);
+    if (watched === undefined || (watched.isLeased ?? false) === isLeased) return;
+    this.#watched.set(pid, { ...watched, isLeased });
+    this.#send({ type: 'watch', prey: watched.prey, dir: watched.dir, isLeased });
+  }
+
   forget(pid: number): void {
     this.#watched.get(pid)?.acknowledge?.();
     if (this.#watched.delete(pid)) this.#send({ type: 'forget', pid });
@@ -128,6 +139,7 @@ class ReaperClient implements Reaper {
     // Without free file descriptors, there is no process, or no pipe to it.
     const { stdio }: Partial<ChildProcess> = child;
     const pipe = (this.#pipe = (stdio?.[3] as Socket | null | undefined) ?? undefined);
+    if (this.#options.patience !== undefined) for (const held of [child, pipe]) held?.unref();
     pipe?.setEncoding('utf8');
     pipe?.on('error', () => undefined);
     pipe?.on(
@@ -156,9 +168,9 @@ class ReaperClient implements Reaper {
 
   /** Sends the state to a new reaper. It also confirms what the previous one has not. */
   #sendState(): void {
-    const { lease, scratch } = this.#options;
-    this.#send({ type: 'hello', lease, scratch });
-    for (const { prey, dir } of this.#watched.values()) this.#send({ type: 'watch', prey, dir });
+    const { lease, patience, scratch } = this.#options;
+    this.#send({ type: 'hello', lease, patience, scratch });
+    for (const { prey, dir, isLeased } of this.#watched.values()) this.#send({ type: 'watch', prey, dir, isLeased });
     this.#send({ type: 'beat' });
   }
 

@@ -203,7 +203,9 @@ export class Deployment {
       if (this.#wantedNodes() !== undefined) throw new ChaosError('The service has called Cluster.local too late.');
       if (!this.#mustLive || this.service.ending === undefined) return holds();
       const advice =
-        this.listed.length > 0 || this.isLocal ? '' : '\nUnless it uses Cluster.local, name its jobs module (--jobs).';
+        this.listed.length > 0 || this.isLocal
+          ? ''
+          : '\nUnless it uses Cluster.start or Cluster.local, name its jobs module (--jobs).';
       const who = `The service (process ${this.service.pid}, ${this.#options.service.join(' ')})`;
       throw new ChaosError(`${who} ${endOf(this.service)}${advice}`);
     };

@@ -6,6 +6,7 @@ import { overdue, remindOf, trapOf } from '../../contract/orders.ts';
 import type { LoadedJob } from '../../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from '../tasks/failure.ts';
+import { madeDataDir } from '../working-directory.ts';
 import { Gate } from './gate.ts';
 import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
 import { packLine } from '../../wire/notice.ts';
@@ -450,7 +451,9 @@ export class ActorTask extends RunningTask {
     return {
       key,
       node: host.node,
-      dataDir: host.dataDir,
+      get dataDir() {
+        return madeDataDir(host.dataDir);
+      },
       signal: context.signal,
       after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
       record: (...events) => this.record(this, events),

@@ -8,7 +8,7 @@ import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
 import type { HostedActor, HostedTask } from '../host.ts';
 import { packCancellation, packOutgoing, packReminder } from '../actor/reminders.ts';
-import { makeTmpDir, removeTmpDir } from '../working-directory.ts';
+import { madeDataDir, makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { shownLines } from '../../wire/report.ts';
@@ -82,7 +82,7 @@ export class TaskContext implements MessageContext<unknown> {
   }
 
   get dataDir(): string {
-    return this.#task.host.dataDir;
+    return madeDataDir(this.#task.host.dataDir);
   }
 
   get tmpDir(): string {

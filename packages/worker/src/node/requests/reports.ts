@@ -89,7 +89,11 @@ export function sessionFacts(node: RequestedNode, value: unknown): OperationAnsw
   return { sessions: some, more: all.length - some.length };
 }
 
-function sessionOf({ agent, clock, sessions }: RequestedNode, session: Session, peers: readonly Peer[]): SessionFacts {
+function sessionOf(
+  { agent, clock, constants, sessions }: RequestedNode,
+  session: Session,
+  peers: readonly Peer[],
+): SessionFacts {
   return {
     coordinator: session.incarnation,
     name: peers[0]?.id,
@@ -99,7 +103,7 @@ function sessionOf({ agent, clock, sessions }: RequestedNode, session: Session, 
     linked: peers.some(({ role }) => role === 'coordinator'),
     guarded: peers.some(({ role }) => role === 'guardian'),
     circuit: session.avoids ? 'open' : 'closed',
-    lease: Math.max(0, Math.round(sessions.leaseEnd(session) - clock.now())),
+    lease: Math.max(0, Math.round(Math.min(constants.lease, sessions.leaseEnd(session) - clock.now()))),
     jobs: agent.jobs.table.count(session),
   };
 }

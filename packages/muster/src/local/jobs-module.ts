@@ -1,0 +1,15 @@
+import { orUndefined } from '@muster/base';
+import { existsSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+
+/** The file of a jobs module. A service names it alike, whether it was compiled or runs from its sources. */
+export function moduleOf(jobs: string | URL): string {
+  const module = jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs;
+  const source = module.replace(/js$/, 'ts');
+  return !existsSync(module) && existsSync(source) ? source : module;
+}
+
+/** Source maps slow the start of each executor, so only a module that has one gets them. The node says what is wrong with a missing file. */
+export function hasSourceMap(module: string): boolean {
+  return /^\/\/# sourceMappingURL=/m.test(orUndefined(() => readFileSync(module, 'utf8')) ?? '');
+}

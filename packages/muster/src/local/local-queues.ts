@@ -1,0 +1,80 @@
+/* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
+import { pause, systemClock } from '@muster/base';
+import type { Cluster } from '@muster/coordinator';
+
+interface LocalQueuesOptions {
+  /** Whether their jobs outlast the nodes. */
+  readonly isKept: boolean;
+  /** What makes them do so, as the end of a warning. */
+  readonly remedy: string;
+  /** The nodes begin to stop. */
+  readonly ending: AbortSignal;
+  /** Lets all nodes give their jobs back. Running ones first get `ms` to finish. */
+  readonly leave: (ms: number) => Promise<unknown>;
+  readonly warn: (message: string, facts: object) => void;
+}
+
+const lookMs = 100;
+/** How long `close()` lets running background jobs finish: half of what Docker gives a container that stops. */
+const graceMs = 5_000;
+
+/** The queues of nodes that end with their service. */
+export class LocalQueues {
+  readonly #options: LocalQueuesOptions;
+  /** Background jobs that would be lost with the nodes, as a shutdown has counted them last. */
+  #unfinished = 0;
+  /** It is given once, and not after a shutdown, which has its own time. */
+  #graceMs = 0;
+  #left: Promise<void> | undefined;
+
+  constructor(options: LocalQueuesOptions) {
+    this.#options = options;
+  }
+
+  /** A program that ends for want of other work takes its queues with it, which nobody expects of a worker. */
+  async watch(cluster: Cluster): Promise<void> {
+    const names = (await import('@muster/queue/client')).queuesAt(cluster.nodes());
+    if (names.length === 0) return;
+    this.#graceMs = graceMs;
+    const tell = async (queue: string): Promise<void> => {
+      const { schedules, waiting, delayed, running } = await cluster.queue(queue, { timeout: 10_000 }).stats();
+      const facts = { queue, schedules: schedules.length, jobs: waiting + delayed + running };
+      if (facts.schedules + facts.jobs > 0)
+        this.#options.warn('the program ends although a queue has work; call cluster.keepAlive() to go on', facts);
+    };
+    const ends = (): void => void Promise.allSettled(names.map(tell));
+    process.once('beforeExit', ends);
+    this.#options.ending.addEventListener('abort', () => process.off('beforeExit', ends));
+  }
+
+  /** A shutdown begins. */
+  willFinish(): void {
+    this.#graceMs = 0;
+  }
+
+  /** Lets running background jobs finish. If the queues go with the nodes, those that wait run too. */
+  async finish(cluster: Cluster, ms: number): Promise<void> {
+    const { queuesAt } = await import('@muster/queue/client');
+    const queues = this.#options.isKept ? [] : queuesAt(cluster.nodes()).map((name) => cluster.queue(name));
+    while (!this.#options.ending.aborted) {
+      const all = await Promise.all(queues.map((queue) => queue.stats())).catch(() => undefined);
+      if (all) this.#unfinished = all.reduce((sum, one) => sum + one.waiting + one.delayed + one.running, 0);
+      if (all?.every(({ waiting, running, isPaused }) => running === 0 && (waiting === 0 || isPaused))) break;
+      await pause(lookMs, { clock: systemClock });
+    }
+    // The shutdown's own deadline must come first, or killed jobs would count as finished.
+    await (this.#left ??= this.leave(ms + 1_000));
+  }
+
+  async leave(ms: number = this.#graceMs): Promise<void> {
+    this.#graceMs = 0;
+    await this.#options.leave(ms);
+  }
+
+  /** The nodes stop next. */
+  close(): Promise<void> {
+    const { warn, remedy } = this.#options;
+    if (this.#unfinished > 0) warn(`unfinished background jobs are lost; ${remedy}`, { jobs: this.#unfinished });
+    return this.leave();
+  }
+}

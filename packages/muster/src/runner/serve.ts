@@ -1,0 +1,54 @@
+import { messageOf, systemClock as clock, within } from '@muster/base';
+import type { FromRunner, RunnerSetup, ToRunner } from '@muster/rexi';
+import type { Inside } from './node-runner.ts';
+import { NodeRunner } from './node-runner.ts';
+
+/** Where a runner runs. */
+export interface RunnerHost {
+  say(message: FromRunner): void;
+  /** It has ended, or must end because of this error. */
+  exit(error?: unknown): void;
+  /** Undefined: it has a process of its own. */
+  readonly inside?: Inside;
+}
+
+export interface ServedRunner {
+  obey(order: ToRunner): void;
+  /** The agent is gone. */
+  orphaned(): void;
+}
+
+/** Makes a runner, which carries out the orders of its agent and sends it signs of life. */
+export function serveRunner(setup: RunnerSetup, host: RunnerHost): ServedRunner {
+  const say = (message: FromRunner): void => host.say(message);
+  const runner = new NodeRunner(setup, say, host.inside);
+  const { heartbeat, kill } = setup.constants;
+  let isOver = false;
+  const exit = (error?: unknown): void => {
+    const end = (): void => ((isOver = true), host.exit(error));
+    within(runner.close(), { ms: 2 * kill, clock }).then(end, end);
+  };
+  const beat = (): void => {
+    if (isOver) return;
+    runner.tidy();
+    runner.watch();
+    say({ is: 'alive', troubles: runner.troubles, ...runner.names });
+    clock.after(heartbeat, beat);
+  };
+  beat();
+  return {
+    obey(order) {
+      if (order.do === 'peers') runner.meet(order.peers).catch(exit);
+      else if (order.do === 'serve') runner.serve(order.queues, order.jobs, order.messages);
+      else if (order.do === 'look')
+        runner.glance(order.question).then(
+          (value) => say({ is: 'seen', serial: order.serial, value }),
+          (error: unknown) => say({ is: 'seen', serial: order.serial, error: messageOf(error) }),
+        );
+      else if (order.do === 'finish') void runner.finish(order.ms).then(() => say({ is: 'finished' }));
+      else if (order.do === 'hold') runner.hold(order);
+      else if (order.do === 'exit') exit();
+    },
+    orphaned: () => void runner.outlive().then(() => exit()),
+  };
+}

@@ -1,0 +1,244 @@
+/* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the jobs */
+import { holdProcess, orUndefined, systemClock as clock, systemEntropy as entropy } from '@muster/base';
+import { defined } from '@muster/base/cli';
+import { warnOnce } from '@muster/base/files';
+import type { Cluster, ConnectOptions } from '@muster/coordinator';
+import type { Constants } from '@muster/rexi';
+import { constants as tableOf, logLevels } from '@muster/rexi';
+import type { Executors, Log, WorkerNode } from '@muster/worker';
+import { loadServicePool, removeTree } from '@muster/worker';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { announcement, announcementFile, temporaryDirectory } from '../local/announcement.ts';
+import { hasSourceMap, moduleOf } from '../local/jobs-module.ts';
+import { absolute, commandOf } from '../local/local-cluster.ts';
+import { LocalQueues } from '../local/local-queues.ts';
+import { mark } from '../local/marks.ts';
+import { report } from '../local/report.ts';
+import { reloadOnSave } from '../local/watcher.ts';
+import { InsideRunner } from './inside-runner.ts';
+import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
+import type { StartOptions } from './start-cluster.ts';
+import type { State } from './state.ts';
+import { databaseState, defaultFolder, folderState, nodeId, statefulKinds, temporaryState } from './state.ts';
+
+type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
+
+/** More processes for jobs that only wait would cost much memory. Such jobs should share one. */
+const maxWaitingPerProcessor = 4;
+
+/** Does the work of `Cluster.start`. */
+export async function embed<Jobs>(jobs: string | URL, given: StartOptions): Promise<Cluster<Jobs>> {
+  const module = resolve(moduleOf(jobs));
+  const { MUSTER_CHAOS: sweep, MUSTER_CHAOS_DATA: sweepData } = process.env;
+  if (sweep) return connectToSweep(sweep, module, given);
+  // A sweep also kills a service with its real node, which must not get its real state.
+  const options = sweepData ? { ...given, dataDir: sweepData, database: undefined } : given;
+  const constants = tableOf(options.constants);
+  const release = holdProcess();
+  let node: EmbeddedNode | undefined;
+  try {
+    const code = await loadServicePool();
+    node = new EmbeddedNode({ module, options, constants, code, dir: await temporaryDirectory() });
+    return await node.start<Jobs>();
+  } catch (error) {
+    await node?.stop();
+    throw error;
+  } finally {
+    release();
+  }
+}
+
+/** `muster chaos` must stand between a service and its node, so it starts one with the same settings, and with state of its own. */
+async function connectToSweep<Jobs>(sweep: string, jobs: string, options: StartOptions): Promise<Cluster<Jobs>> {
+  const { directory = '.', execArgv = sortFlags(process.execArgv).loading } = options;
+  const { lanes, env, executors, objectBudget, shards, timeout, constants } = options;
+  const { args } = await commandOf({
+    jobs,
+    directory,
+    execArgv,
+    ...defined({ lanes, env, executors, objectBudget, constants }),
+  });
+  const { connectUnderChaos } = await import('../local/under-chaos.ts');
+  const settings = { ...defined({ shards, timeout, constants }), seams: { hasOneNode: true } };
+  return connectUnderChaos<Jobs>(sweep, { jobs, nodes: 1, args }, settings);
+}
+
+interface Setup {
+  readonly module: string;
+  readonly options: StartOptions;
+  readonly constants: Constants;
+  readonly code: PoolCode;
+  /** Its temporary directory, which the reaper removes if this process is killed. */
+  readonly dir: string;
+}
+
+/** A node in this process, and what it holds. */
+class EmbeddedNode {
+  readonly #setup: Setup;
+  readonly #secret: string = Buffer.from(entropy.bytes(32)).toString('hex');
+  readonly #ending: AbortController = new AbortController();
+  readonly #log: Log;
+  readonly #queues: LocalQueues;
+  #executors: Executors | undefined;
+  #state: State | undefined;
+  #node: WorkerNode | undefined;
+  #stopped: Promise<void> | undefined;
+
+  constructor(setup: Setup) {
+    this.#setup = setup;
+    this.#log = logOf(setup);
+    this.#queues = new LocalQueues({
+      isKept: setup.options.temporary !== true,
+      remedy: 'leave out the option temporary to keep them',
+      ending: this.#ending.signal,
+      leave: async (ms) => this.#node?.leaveQueues(ms),
+      warn: this.#warn,
+    });
+  }
+
+  readonly #warn = (message: string, facts: object = {}): void => this.#log.write('warn', message, { ...facts });
+
+  async start<Jobs>(): Promise<Cluster<Jobs>> {
+    const { module, options, constants, dir } = this.#setup;
+    const { shards, timeout, lanes, objectBudget, temporary = false } = options;
+    const database = temporary ? undefined : options.database;
+    const folder = temporary
+      ? dir
+      : absolute(String(options.dataDir ?? orUndefined(() => defaultFolder(module)) ?? dir));
+    const own = join(dir, nodeId);
+    if (database !== undefined) this.#state = await databaseState(own, database);
+    if (database !== undefined && existsSync(join(folder, nodeId, 'log-store')))
+      this.#warn(
+        `the state in ${folder} is not in the database; bring it there with "muster actors move", or remove it`,
+      );
+    const pool = await this.#startPool(join(folder, nodeId), database !== undefined);
+    const { jobs } = (this.#executors = pool.executors);
+    const hasState = statefulKinds(jobs).length > 0;
+    const state = (this.#state ??=
+      hasState && !temporary
+        ? await folderState(folder, { jobs, drainMs: constants.drain, warn: this.#warn })
+        : temporaryState(own));
+    const [{ startNode }, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest();
+    const transport = directTransport({ clock, entropy });
+    const warn = (text: string, code: string): void => this.#warn(text, { code });
+    const inside = { transport, spawn: noGuardian, hasOneNode: true, ...(options.logger && { warn }) };
+    const extraMs = database === undefined ? constants.vouch : 0;
+    const node = (this.#node = await startNode({
+      ...{ id: nodeId, jobs: module, listen: 'ws://127.0.0.1:0', secret: this.#secret, constants, log: this.#log },
+      ...{ peers: 'none', hasService: true, savesAtClose: true, polling: false, seams: { transport } },
+      ...state.options,
+      ...defined({ lanes, objectBudget }),
+      pool: this.#poolOptions,
+      embedding: {
+        ...pool,
+        startRunner: () => new InsideRunner({ seams: { ...inside, isBackground: true }, extraMs }),
+        reloaded: () => {
+          if (state.options.isTemporary && !temporary && statefulKinds(pool.executors.jobs).length > 0)
+            this.#warn('the jobs module now declares state, which lasts only after a restart of this service');
+        },
+      },
+    }));
+    const seams: ConnectOptions['seams'] = {
+      ...inside,
+      willFinish: () => (this.#queues.willFinish(), state.announceEnd?.()),
+      finishing: (ms) => this.#queues.finish(cluster, ms),
+      willClose: () => (this.#ending.abort(), state.announceEnd?.()),
+      closing: () => this.#queues.leave(),
+      closed: () => this.stop(),
+    };
+    const nodes = [node.address];
+    const cluster: Cluster<Jobs> = await connect<Jobs>({
+      ...{ nodes, secret: this.#secret, constants, rest: false, seams },
+      ...defined({ shards, timeout }),
+    });
+    new LogKeepers(cluster).expectNoOthers();
+    this.#announce(nodes);
+    const reload = (): void => void node.reload().catch(() => undefined); // The node logs why.
+    reloadOnSave(module, { end: this.#ending.signal, warn: this.#warn, reload });
+    await this.#queues.watch(cluster);
+    if (hasState && !temporary) this.#closeBeforeExit(cluster);
+    return cluster;
+  }
+
+  get #poolOptions(): { spares: number; limits?: { executors: number } } {
+    const { executors, spares = 1 } = this.#setup.options;
+    return { spares, ...(executors !== undefined && { limits: { executors } }) };
+  }
+
+  #startPool(dataDir: string, hasCopies: boolean): ReturnType<PoolCode['startServicePool']> {
+    const { module, options, constants, code, dir } = this.#setup;
+    const variables = { ...process.env };
+    if (options.execArgv !== undefined && variables['NODE_OPTIONS'] !== undefined)
+      variables['NODE_OPTIONS'] = sortFlags(wordsOf(variables['NODE_OPTIONS'])).others.join(' ');
+    const flags = options.execArgv ?? sortFlags(process.execArgv).loading;
+    const preloads = hasPreloads([...flags, ...wordsOf(variables['NODE_OPTIONS'])]);
+    return code.startServicePool({
+      ...{ jobs: module, node: nodeId, dataDir: dir, lease: constants.lease, warn: this.#warn, hasCopies },
+      ...this.#poolOptions,
+      maxWaitingPerProcessor,
+      ...defined({ env: options.env }),
+      directory: absolute(String(options.directory ?? '.')),
+      execArgv: [...(hasSourceMap(module) ? ['--enable-source-maps'] : []), ...flags],
+      service: { dataDir, variables, hasPreloads: preloads, patience: constants.vouch },
+      meanwhile: () => void loadRest().catch(() => undefined),
+    });
+  }
+
+  /** Lets commands in the project find the node. */
+  #announce(nodes: readonly string[]): void {
+    const { dir, module } = this.#setup;
+    writeFileSync(join(dir, 'secret'), this.#secret, { mode: 0o600 });
+    writeFileSync(join(dir, announcementFile), announcement(nodes, module), { mode: 0o600 });
+    mark(dir, 'serving');
+  }
+
+  /**
+   * A program that has nothing left to do stores its last snapshots, and gives its queued jobs back. That waits for the second event, since
+   * other listeners of the first may still call jobs.
+   */
+  #closeBeforeExit(cluster: Cluster): void {
+    let events = 0;
+    const ends = (): void => ((events += 1) === 1 ? clock.soon(() => undefined) : void cluster.close());
+    process.on('beforeExit', ends);
+    this.#ending.signal.addEventListener('abort', () => process.off('beforeExit', ends));
+  }
+
+  /** May be called twice. */
+  stop(): Promise<void> {
+    return (this.#stopped ??= this.#stop().finally(holdProcess()));
+  }
+
+  async #stop(): Promise<void> {
+    this.#ending.abort();
+    try {
+      await this.#queues.close();
+      await (this.#node ?? this.#executors)?.close();
+    } finally {
+      await this.#state?.release?.();
+      await removeTree(this.#setup.dir);
+    }
+  }
+}
+
+/** Loads the node and the coordinator. The first executor starts meanwhile. */
+function loadRest() {
+  return Promise.all([import('@muster/worker'), import('@muster/coordinator'), import('@muster/rexi')]);
+}
+
+/** The same lines as `Cluster.local` passes on. */
+function logOf({ options: { logger }, code: { tidy, truncate } }: Setup): Log {
+  return {
+    level: logger === undefined ? 'warn' : 'info',
+    has(level) {
+      return logLevels.indexOf(level) >= logLevels.indexOf(this.level);
+    },
+    write(level, message, facts = {}) {
+      const { code } = facts;
+      if (!this.has(level)) return;
+      if (logger === undefined && typeof code === 'string' && code.startsWith('MUSTER_'))
+        warnOnce(message, message, code);
+      else report({ ...tidy(facts), level, msg: truncate(message) }, logger);
+    },
+  };
+}

@@ -1,0 +1,41 @@
+import { messageOf } from '@muster/base';
+import type { ToRunner } from '@muster/rexi';
+import type { RunnerChild } from '@muster/worker';
+import { EventEmitter } from 'node:events';
+import type { Inside } from '../runner/node-runner.ts';
+import type { ServedRunner } from '../runner/serve.ts';
+
+/** A runner of queues in this process. To its node it looks like a child process, whose orders and answers arrive in order and later. */
+export class InsideRunner extends EventEmitter implements RunnerChild {
+  readonly pid: undefined = undefined;
+  readonly stderr: null = null;
+  connected: boolean = true;
+  readonly #inside: Inside;
+  #runner: Promise<ServedRunner | void> | undefined;
+
+  constructor(inside: Inside) {
+    super();
+    this.#inside = inside;
+  }
+
+  send(order: ToRunner): void {
+    if (order.do !== 'begin') return void this.#runner?.then((runner) => runner?.obey(order));
+    const exit = (error?: unknown): void => this.#exit(error);
+    const say = (message: unknown): void => void Promise.resolve().then(() => this.emit('message', message));
+    this.#runner = import('../runner/serve.ts')
+      .then(({ serveRunner }) => serveRunner(order.setup, { say, exit, inside: this.#inside }))
+      .catch(exit);
+  }
+
+  kill(): boolean {
+    this.send({ do: 'exit' });
+    return true;
+  }
+
+  #exit(error: unknown): void {
+    if (!this.connected) return;
+    this.connected = false;
+    if (error === undefined) this.emit('close', 0, null);
+    else this.emit('error', new Error(messageOf(error)));
+  }
+}

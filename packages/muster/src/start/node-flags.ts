@@ -1,0 +1,28 @@
+/** Flags that make Node load a module first. */
+const preloads = /^(?:-r|--require|--import|--loader|--experimental-loader)(?:=|$)/;
+const conditions = /^(?:-C|--conditions)(?:=|$)/;
+/** Flags without a value that change how modules are found, read and shown in stacks. */
+const switches =
+  /^--(?:no-)?(?:enable-source-maps|preserve-symlinks|(?:experimental-)?(?:strip-types|transform-types|require-module|detect-module))$/;
+
+/** Separates the flags that jobs need for loading their code, with their values, from the others. */
+export function sortFlags(flags: readonly string[]): { readonly loading: string[]; readonly others: string[] } {
+  const sorted = { loading: [] as string[], others: [] as string[] };
+  let isValue = false;
+  for (const flag of flags) {
+    const name = flag.replaceAll('_', '-');
+    const takesValue: boolean = !isValue && (preloads.test(name) || conditions.test(name));
+    (isValue || takesValue || switches.test(name) ? sorted.loading : sorted.others).push(flag);
+    isValue = takesValue && !flag.includes('=');
+  }
+  return sorted;
+}
+
+export function hasPreloads(flags: readonly string[]): boolean {
+  return flags.some((flag) => preloads.test(flag.replaceAll('_', '-')));
+}
+
+/** The words of `NODE_OPTIONS`, with their quotes. */
+export function wordsOf(options: string = ''): string[] {
+  return options.match(/(?:[^ "]|"(?:[^"\\]|\\.)*")+/g) ?? [];
+}

@@ -1,0 +1,83 @@
+import { checkOptions, ClusterError, orUndefined } from '@muster/base';
+import type { JobEntry, NodeOptions } from '@muster/worker';
+import { loadServicePool } from '@muster/worker';
+import { realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, sep } from 'node:path';
+import { projectOf } from '../local/announcement.ts';
+import { keptDirectory, sharedSnapshots } from '../local/kept-directory.ts';
+import type { StartOptions } from './start-cluster.ts';
+
+/** The name of the node, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
+export const nodeId = 'n1';
+
+/** Where a node keeps its state. */
+export interface State {
+  readonly options: Pick<NodeOptions, 'dataDir' | 'logs' | 'snapshots' | 'snapshotsInLogs' | 'isTemporary'>;
+  /** The next run of the service waits for this one from now on. */
+  readonly announceEnd?: () => void;
+  readonly release?: () => Promise<void>;
+}
+
+/** It does not depend on the working directory, and outlasts an installation. */
+export function defaultFolder(module: string): string {
+  const [outsidePackages = ''] = `${dirname(realpathSync(module))}${sep}`.split(`${sep}node_modules${sep}`);
+  return join(projectOf(outsidePackages), '.muster', 'state');
+}
+
+/** The kinds of actors whose state lasts. Queues, runs and catalogs are such actors. */
+export function statefulKinds(jobs: ReadonlyMap<string, JobEntry>): NonNullable<JobEntry['actor']>[] {
+  return [...jobs.values()].flatMap(({ actor }) =>
+    actor && (actor.rules.durable || actor.rules.snapshotMs > 0) ? actor : [],
+  );
+}
+
+export function temporaryState(dataDir: string): State {
+  return { options: { dataDir, logs: { kind: 'memory' }, isTemporary: true } };
+}
+
+/** @throws ClusterError `bad_options` for a wrong address, or without the driver */
+export async function databaseState(dataDir: string, database: NonNullable<StartOptions['database']>): Promise<State> {
+  const { loadClient, postgresRules } = await import('@muster/backends/postgres');
+  const given = typeof database === 'string' ? { url: database } : { ...database, url: database.url ?? '' };
+  checkOptions(given, postgresRules, { of: 'Cluster.start', within: 'database.' });
+  await loadClient('option database');
+  return { options: { dataDir, logs: { ...given, kind: 'postgres' }, snapshotsInLogs: true } };
+}
+
+interface FolderOptions {
+  readonly jobs: ReadonlyMap<string, JobEntry>;
+  readonly drainMs: number;
+  readonly warn: (line: string) => void;
+}
+
+/** @throws ClusterError `bad_options` without the driver, and if the folder cannot be written or is in use */
+export async function folderState(folder: string, { jobs, drainMs, warn }: FolderOptions): Promise<State> {
+  const durable = statefulKinds(jobs).find(({ rules }) => rules.durable);
+  if (durable) await (await import('@muster/backends/lmdb')).loadClient(`state of "${durable.kind}"`);
+  const dataDir = join(folder, nodeId);
+  await keptDirectory(folder, 1, 'the number of nodes', drainMs);
+  const { lockDataDir, makeIgnoredDirectory } = await loadServicePool();
+  try {
+    for (const path of [dataDir, join(folder, 'snapshots')]) makeIgnoredDirectory(path);
+    const unlock = await lockDataDir(nodeId, dataDir, warn);
+    const ending = join(dataDir, 'ending');
+    return {
+      options: { dataDir, snapshots: await sharedSnapshots(folder) },
+      // oxlint-disable-next-line no-restricted-globals -- see `markEndIn`
+      announceEnd: () => orUndefined(() => writeFileSync(ending, String(process.pid), { mode: 0o600 })),
+      release: () => (orUndefined(() => rmSync(ending)), unlock()),
+    };
+  } catch (cause) {
+    throw await unusable(folder, cause);
+  }
+}
+
+async function unusable(folder: string, cause: unknown): Promise<unknown> {
+  const pid = await (await import('@muster/worker')).ownerOf(join(folder, nodeId));
+  if (pid === undefined && cause instanceof ClusterError) return cause;
+  const text =
+    pid === undefined
+      ? `The jobs module declares state, but ${folder} cannot be written (${(cause as NodeJS.ErrnoException).code}). Set dataDir to a folder that lasts, or database to the URL of PostgreSQL.`
+      : `Another copy of this service (PID ${pid}) keeps its state in ${folder}. For several copies, set database to the URL of PostgreSQL. Give another service its own dataDir.`;
+  return new ClusterError('bad_options', `${text} Tests can set temporary: true.`, { detail: 'dataDir', cause });
+}
