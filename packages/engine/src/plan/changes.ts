@@ -38,6 +38,8 @@ export interface Completed {
   readonly revision?: number;
   /** Checkpoints that come after it, were completed before it, and have used a part of the document that it has changed. */
   readonly outdates?: readonly string[];
+  /** There is no record of what it has read, since an earlier release has completed it. It is never outdated. */
+  readonly mayHaveRead?: boolean;
 }
 
 /** The facts from which a plan is made. */

@@ -1,6 +1,6 @@
 /** Executes a run: performs what `Execution` decides, and keeps the owner of the run up to date. */
 import { shared } from '@muster/metrics';
-import { ClusterError, messageOf, onAbort, pause, wallClock, type Clock, type Timer } from '@muster/base';
+import { ClusterError, messageOf, onAbort, pause, wallClock, warn, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { Operation } from '../document/operations.ts';
 import { EngineError } from '../errors.ts';
@@ -36,6 +36,8 @@ export interface ConductorOptions {
   readonly codeOf: (job: string) => CodePrint;
   /** New fingerprints of checkpoints that have not changed. */
   readonly renewed: readonly Completed[];
+  /** The completed checkpoints whose readings are not known. */
+  readonly mayHaveRead: ReadonlySet<string>;
   /** Recorded compensations that no node has. */
   readonly missing: ReadonlySet<string>;
   readonly resources: ReadonlyMap<string, ResourceOptions>;
@@ -359,6 +361,7 @@ export class Conductor {
       try {
         const followers = this.#completedBehind(name);
         this.#refuseOutdated(name, await owner.complete({ draft, step: { ...step, read, followers }, lines }));
+        if (draft.operations.length > 0) this.#warnOfDoubted(name, followers ?? []);
       } catch (error) {
         this.#log.giveBack(lines);
         throw error;
@@ -372,6 +375,15 @@ export class Conductor {
     if (kept === 0 || steps.findLast((step) => step.does === 'keep' || step.name === name)?.name === name)
       return undefined;
     return [...followersOf(name, steps)].filter((each) => this.#execution.stateOf(each) === 'done');
+  }
+
+  #warnOfDoubted(name: string, followers: readonly string[]): void {
+    const doubted = followers.filter((each) => this.#options.mayHaveRead.has(each));
+    if (doubted.length === 0) return;
+    const message = `The checkpoint ${name} has changed the document. These later ones stay completed, since there is no record of what they have read: ${doubted.join(', ')}.`;
+    const todo = `If they depend on the change, repeat them with execute({ from: '${name}' }).`;
+    this.#complain(name, { level: 'warn', message, todo });
+    warn(`${message} ${todo}`);
   }
 
   /** Repeating them undoes work and runs `name` a second time, which the plan of this execution has not announced. */

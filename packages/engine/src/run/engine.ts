@@ -290,6 +290,7 @@ export class Engine extends Run {
           secrets: this.secrets,
         },
         ...{ codeOf: survey.codeOf, missing: survey.missing, renewed: survey.changes.renewed },
+        mayHaveRead: new Set(survey.completed.flatMap(({ name, mayHaveRead }) => (mayHaveRead ? name : []))),
         checkpoints: new Map(survey.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint])),
         onStep: (step, percent) => handle.tell(step, percent),
         onLine: (line) => void handle.emit('line', line),

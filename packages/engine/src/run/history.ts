@@ -49,10 +49,13 @@ export class History {
   }
 
   get completed(): CompletedStep[] {
-    return this.#points.map(({ step }) => {
-      const { read: _, ...told } = step;
-      return told;
-    });
+    // To repeat a checkpoint undoes its work, which a guess does not justify. Stored steps may name such a one.
+    const unknown = new Set(this.#points.flatMap(({ step }) => (step.read === undefined ? step.name : [])));
+    return this.#points.map(({ step: { read, outdates, ...told } }) => ({
+      ...told,
+      ...(outdates && { outdates: outdates.filter((name) => !unknown.has(name)) }),
+      ...(read === undefined && { mayHaveRead: true }),
+    }));
   }
 
   get last(): CompletedStep | undefined {

@@ -47,7 +47,7 @@ export interface CompletedStep extends Completed {
   readonly tokens: Tokens;
   /** The facts that undoing it requires. `undefined`: it has changed the document only. */
   readonly undo: Begun | undefined;
-  /** What it has read, which stays with the owner. Earlier releases did not record it, so any change counts. */
+  /** What it has read, which stays with the owner. Earlier releases did not record it. */
   readonly read?: PackedReadings | undefined;
   /** In events: the checkpoints that come after it, and were completed before it. */
   readonly followers?: readonly string[] | undefined;

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import { suiteFolder } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
@@ -45,6 +45,32 @@ describe('A checkpoint that is added in the middle', () => {
     const { said, engine } = await added({ a: 2 });
     await expect(engine.register('say', { args: 'end' }).execute().done).rejects.toMatchObject({ code: 'changed' });
     expect([(await engine.execute().done).status, said]).toEqual(['completed', [undefined, 2, 'end']]);
+  });
+
+  it('only warns of a later one without a record of what it has read, as earlier releases have left it', async () => {
+    const { said, cluster, open } = world();
+    const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    onTestFinished(() => warnings.mockRestore());
+    const first = () => open().register('say', { args: 'mail' });
+    const actor = cluster.actor.bind(cluster);
+    const earlier = vi.spyOn(cluster, 'actor').mockImplementation((...name) => ({
+      ...actor(...name),
+      call(handler, args, options) {
+        Reflect.deleteProperty((args as { step?: object } | undefined)?.step ?? {}, 'read');
+        return actor(...name).call(handler, args, options);
+      },
+    }));
+    await first().execute().done;
+    earlier.mockRestore();
+    const engine = first().register('new', { job: 'write', args: { a: 1 }, insertBefore: 'say' });
+    for (const takesSnapshot of [false, true, false]) {
+      expect([(await engine.execute().done).status, said]).toEqual(['completed', ['mail']]);
+      cluster.restart(takesSnapshot);
+    }
+    expect(await engine.log({ level: 'warn' })).toMatchObject([{ todo: expect.stringContaining("from: 'new'") }]);
+    expect(warnings).toHaveBeenCalledOnce();
+    await engine.execute({ from: 'new' }).done;
+    expect(said).toEqual(['mail', 'mail']);
   });
 
   it('stops the run if it overwrites the result of a later one, until that is accepted', async () => {
