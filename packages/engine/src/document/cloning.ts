@@ -2,7 +2,8 @@
  * Only a proxy can tell a transaction that a missing field or the list of fields was read, and `structuredClone` refuses proxies.
  * Without one, transactions that add different fields to a node would conflict. So a clone that has failed is repeated with plain copies.
  */
-import { types } from 'node:util';
+import { inspect, types } from 'node:util';
+import type { DocumentNode } from './queries.ts';
 import { isPlain } from './values.ts';
 
 const proxies: WeakSet<object> = new WeakSet();
@@ -28,6 +29,33 @@ export function cloneableProxy<T extends object>(target: T, handler: ProxyHandle
   const proxy = new Proxy(target, handler);
   proxies.add(proxy);
   return proxy;
+}
+
+/**
+ * A node that `postMessage` and `v8.serialize` accept, which cannot be told to try again. They read all its properties in their order.
+ * Whoever does that gets a plain copy of the watched `fields`, and so has read all of them.
+ */
+export function cloneableNode(given: DocumentNode, fields: DocumentNode['fields']): DocumentNode {
+  const { fields: _, ...others } = given;
+  const values: Record<string, unknown> = { ...others, fields };
+  const names = Object.keys(values);
+  const node = {};
+  let inOrder = 0;
+  for (const [at, name] of names.entries()) {
+    const get = (): unknown => {
+      inOrder = at === 0 || at === inOrder ? at + 1 : 0;
+      return inOrder === names.length && values[name] === fields ? { ...fields } : values[name];
+    };
+    Object.defineProperty(node, name, {
+      get,
+      set(value) {
+        values[name] = value;
+      },
+      enumerable: true,
+      configurable: true,
+    });
+  }
+  return Object.defineProperty(node, inspect.custom, { value: () => values }) as DocumentNode;
 }
 
 function withoutProxies(value: unknown, copies: Map<unknown, unknown>): unknown {

@@ -28,7 +28,7 @@ export interface DocumentNode {
   readonly name: string;
   /** The id of the node above. */
   readonly parent: string;
-  /** In a transaction, a proxy that notes what you read. `postMessage` and `v8.serialize` need a copy of it. */
+  /** In a transaction, a proxy that notes what you read. `postMessage` and `v8.serialize` take the whole node, or a copy of this. */
   readonly fields: Readonly<Record<string, unknown>>;
   /** The revision in which it was changed last. */
   readonly revision: number;

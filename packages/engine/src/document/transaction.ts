@@ -7,6 +7,7 @@ import type { Assign, Operation } from './operations.ts';
 import type { Draft } from './owner.ts';
 import { nameIn } from './paths.ts';
 import type { DocumentPort, OwnerReply } from './port.ts';
+import { cloneableNode } from './cloning.ts';
 import type { DocumentNode, Question } from './queries.ts';
 import { ensuredId, hasNodes } from './queries.ts';
 import type { NodeRef } from './reader.ts';
@@ -271,7 +272,11 @@ export class Transaction extends Reader {
     const { value, at } = await this.#answer(question, !isReadOnly);
     if (!hasNodes(question)) return value;
     return (value as (DocumentNode | undefined)[]).map(
-      (node) => node && { ...node, fields: isReadOnly ? givenFields(node.fields) : this.#readings.watched(at, node) },
+      (node) =>
+        node &&
+        (isReadOnly
+          ? { ...node, fields: givenFields(node.fields) }
+          : cloneableNode(node, this.#readings.watched(at, node))),
     );
   }
 
