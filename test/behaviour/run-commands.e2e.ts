@@ -130,8 +130,11 @@ describe('An attempt on a node with one executor', () => {
     },
   );
 
-  it('only warns of a child process that is idle', async () => {
-    const engine = new Engine(cluster, { run: 'idle' }).register('goesOn', { args: { kind: 'idle' } });
+  it.each([
+    ['sleeps', 'idle'],
+    ['is an idle server, though it reads and logs', 'server'],
+  ])('only warns of a child process that %s', async (_, kind) => {
+    const engine = new Engine(cluster, { run: kind }).register('goesOn', { args: { kind } });
     expect((await engine.execute().done).status).toBe('completed');
     expect(await engine.log({ level: 'warn' })).toHaveLength(1);
   });

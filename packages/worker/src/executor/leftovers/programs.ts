@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
 import { orUndefined } from '@muster/base';
 import { isObject } from '@muster/rexi';
@@ -14,8 +14,9 @@ import type { Follower } from './belongings.ts';
 /** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
 const starterName = 'MUSTER_STARTED_BY';
 
-/** Seconds of processor time that the timers of an idle server may take while a job's work is watched. */
+/** Seconds of processor time that the timers of an idle program may take while a job's work is watched. A server may take some times more. */
 const idleCpu = 0.05;
+const serverFactor = 5;
 
 /** The method of Node that starts a child. Its types do not contain it. */
 type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?: boolean }): unknown };
@@ -75,10 +76,13 @@ export class Programs {
     let last = { io: '', cpu: 0 };
     const hasWorked = (): boolean => {
       const own = [...this.#children.keys()].filter((pid) => !this.isKept(pid));
-      const pids = own.flatMap((pid) => [pid, ...processes.view().descendantsOf(pid)]);
-      const io = pids.map((pid) => pid + readFileSync(`/proc/${pid}/io`, 'latin1')).join();
-      const cpu = pids.reduce((sum, pid) => sum + (statOf(pid)?.cpuSeconds ?? 0), 0);
-      if (pids.length > 0 && io === last.io && cpu - last.cpu < idleCpu) return false;
+      const trees = own.map((pid) => [pid, ...processes.view().descendantsOf(pid)]);
+      // An idle server reads its statistics, writes its log and collects its garbage.
+      const servers = trees.filter(isServer).flat();
+      const others = trees.flat().filter((pid) => !servers.includes(pid));
+      const io = others.map((pid) => pid + readFileSync(`/proc/${pid}/io`, 'latin1')).join();
+      const cpu = cpuOf(others) + cpuOf(servers) / serverFactor;
+      if (own.length > 0 && io === last.io && cpu - last.cpu < idleCpu) return false;
       last = { io, cpu };
       return true;
     };
@@ -226,6 +230,25 @@ export class Programs {
       return emit(name, ...values);
     };
   }
+}
+
+function cpuOf(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => sum + (statOf(pid)?.cpuSeconds ?? 0), 0);
+}
+
+/** The lines of listening sockets in the kernel's tables, with their inodes. */
+const listening = /^ *\S+ \S+ \S+ 0A(?: +\S+){5} +(\d+)|^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+)/gm;
+
+/** Whether one of these processes listens on a socket. */
+function isServer(pids: readonly number[]): boolean {
+  const tables = ['tcp', 'tcp6', 'unix'].map((name) => orUndefined(() => readFileSync(`/proc/net/${name}`, 'latin1')));
+  const sockets = new Set(
+    Array.from(tables.join('\n').matchAll(listening), ([, tcp, unix]) => `socket:[${tcp ?? unix}]`),
+  );
+  const files = pids.flatMap((pid) =>
+    (orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? []).map((fd) => `/proc/${pid}/fd/${fd}`),
+  );
+  return files.some((file) => sockets.has(orUndefined(() => readlinkSync(file)) ?? ''));
 }
 
 function mayStay(holder: Holder | undefined): boolean {
