@@ -27,6 +27,8 @@ export interface ObjectTableOptions {
   readonly budget?: number;
   /** Number of remembered IDs of dropped objects, so that readers get `evicted`. Default: 16,384. */
   readonly remember?: number;
+  /** Tells the time of reads, for `lastRead`. */
+  readonly now?: () => number;
 }
 
 /** Why an object does not exist. `missing`: unknown or forgotten. `lost`: it belongs to another incarnation. */
@@ -53,6 +55,8 @@ interface HeldObject {
   job: number | undefined;
   /** IDs of the objects that its value refers to. They need no memory besides their keys in the value. */
   refersTo?: readonly string[];
+  /** Infinity: nobody has read it yet. */
+  readAt: number;
 }
 
 /**
@@ -64,6 +68,7 @@ export class ObjectTable {
   readonly incarnation: string;
   readonly #entropy: Entropy;
   readonly #budget: number;
+  readonly #now: () => number;
   readonly #entries = new Map<string, HeldObject>();
   readonly #ofJob = new Map<number, Set<string>>();
   readonly #ofSession = new Map<string, Set<string>>();
@@ -76,7 +81,8 @@ export class ObjectTable {
   #bytes = 0;
   #refused = 0;
 
-  constructor({ incarnation, entropy, budget = 2 ** 30, remember = 16_384 }: ObjectTableOptions) {
+  constructor({ incarnation, entropy, budget = 2 ** 30, remember = 16_384, now = () => 0 }: ObjectTableOptions) {
+    this.#now = now;
     this.incarnation = incarnation;
     this.#entropy = entropy;
     this.#budget = budget;
@@ -130,7 +136,21 @@ export class ObjectTable {
   }
 
   /** Returns the object's bytes without copying. They remain valid for the reader even if the object is dropped. */
-  read({ incarnation, id }: ObjectName): Found {
+  read(name: ObjectName): Found {
+    const entry = this.#entries.get(name.id);
+    if (entry !== undefined) entry.readAt = this.#now();
+    return this.find(name);
+  }
+
+  /** When the last of its objects was read. Infinity: one is unread. -Infinity: it has none. @internal */
+  lastRead(): number {
+    let last = -Infinity;
+    for (const { readAt } of this.#entries.values()) last = Math.max(last, readAt);
+    return last;
+  }
+
+  /** Like `read`, but it does not count as one. @internal */
+  find({ incarnation, id }: ObjectName): Found {
     if (incarnation !== this.incarnation) return { is: 'lost' };
     const entry = this.#entries.get(id);
     return entry ? { is: 'here', bytes: entry.bytes } : { is: this.#absence(id) };
@@ -216,7 +236,7 @@ export class ObjectTable {
   }
 
   #add({ job, session }: ObjectOwner, id: string, bytes: Uint8Array): void {
-    this.#entries.set(id, { bytes: ownBytes(bytes), session, job });
+    this.#entries.set(id, { bytes: ownBytes(bytes), session, job, readAt: Infinity });
     this.#bytes += bytes.length;
     this.#bytesOf.set(session, (this.#bytesOf.get(session) ?? 0) + bytes.length);
     add(this.#ofJob, job, id);

@@ -74,7 +74,7 @@ export class PeerResolver {
   /** Asks the holding node, never the cache. */
   async exists(key: string, options: CallOptions = {}): Promise<boolean> {
     const { parsed, about } = this.#look(key);
-    if (this.#isLocal(parsed)) return this.#options.local?.table.read(parsed).is === 'here';
+    if (this.#isLocal(parsed)) return this.#options.local?.table.find(parsed).is === 'here';
     return bounded(options, { clock: this.#clock, about }, (leaving) =>
       this.#use(parsed, about, (client) => client.exists(key, leaving)),
     );

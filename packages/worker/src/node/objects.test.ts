@@ -28,3 +28,26 @@ it("Fetching an object for an executor ends at the executor's deadline", async (
   await clock.pass(1);
   await expect(answer).rejects.toMatchObject({ code: 'timeout', key });
 });
+
+it('A drain waits for an unread result, and for 5 s after the last read of the others', async () => {
+  const [clock, entropy] = [virtualClock(), seededEntropy('objects')];
+  const identity = newIdentity('worker', 'here', entropy);
+  const rest = { address: 'memory:here', constants: constants(), transport: {} as Transport, secret: Buffer.of() };
+  const objects = new Objects({ identity, clock, entropy, ...rest });
+  objects.table.put({ job: 1, session: 's/1' }, Buffer.of(1));
+  const key = Buffer.from(objects.list()[0]?.key ?? '');
+  const { signal } = new AbortController();
+  let end = 'waits';
+  objects.handOver({ quiet: Promise.resolve(), late: signal, deadline: signal }).catch(({ text }) => (end = text));
+  for (const [operation, ms] of [
+    ['exists', 20_000],
+    ['get', 4_000],
+    ['get', 4_900],
+  ] as const) {
+    await objects.operate({} as Job, operation, key);
+    await clock.pass(ms);
+    expect(end).toBe('waits');
+  }
+  await clock.pass(200);
+  expect(end).toContain('1 results by key end with this node');
+});

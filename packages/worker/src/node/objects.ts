@@ -44,6 +44,8 @@ interface Transfers {
 
 /** Interval for checking whether objects are still being read, in ms. */
 const pollMs = 20;
+/** Milliseconds for which a draining node keeps an object after it was read last. */
+const rereadMs = 5_000;
 
 /** The objects of a node, and the access to those of other nodes. */
 export class Objects implements HandOver {
@@ -61,6 +63,7 @@ export class Objects implements HandOver {
     this.table = new ObjectTable({
       incarnation: identity.incarnation,
       entropy,
+      now: () => clock.now(),
       ...(budget === undefined ? {} : { budget }),
     });
     const local = { node: identity.id, table: this.table };
@@ -161,12 +164,13 @@ export class Objects implements HandOver {
     }
   }
 
-  /** Keys name the node that holds the object, so objects cannot move. The node stays until their owners have dropped them. */
+  /** Keys name the node that holds the object, so objects cannot move. The node stays until they are dropped, or have been read. */
   async handOver({ quiet, deadline }: Draining): Promise<void> {
     await quiet;
     const { clock } = this.#options;
     const held = (): number => this.table.stats().objects;
-    while (!deadline.aborted && (this.#reading || held() > 0)) await pause(pollMs, { clock, signal: deadline });
+    while (!deadline.aborted && (this.#reading || clock.now() < this.table.lastRead() + rereadMs))
+      await pause(pollMs, { clock, signal: deadline });
     if (held() > 0)
       throw new ClusterError(
         'unavailable',
