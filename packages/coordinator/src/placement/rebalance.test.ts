@@ -69,6 +69,14 @@ describe('rebalance', () => {
     expect(rebalance(spread(1), ['a', 'b', 'c', 'd']).moves).toHaveLength(3);
   });
 
+  it('needs no labels where each shard must be on all nodes', () => {
+    const nodes = ['a', 'b', 'c'].map((name) => ({ name, labels: { rack: name } }));
+    const map = ring({ shards: 8, replicas: 3, nodes, spread: 'rack' });
+    expect(rebalance(map, ['a', 'b', 'd']).moves).toHaveLength(8);
+    expect(rebalance(map, ['a', 'b', 'c', 'd', 'e'], { lost: ['b', 'c'] }).moves).toHaveLength(16);
+    expect(() => rebalance(map, ['a', 'b', 'c', 'd'])).toThrow(/only a name/);
+  });
+
   it('names a shard whose replicas are all lost', () => {
     const map = { version: 1, shards: [{ id: 7, nodes: ['a', 'b'] }] };
     expect(rebalance(map, names.slice(0, 3), { lost: ['a'] }).moves).toEqual([{ shard: 7, from: 'a', to: 'c' }]);

@@ -65,7 +65,12 @@ export function rebalance<Given extends ShardMap>(
       names.filter((_, node) => chosen[i]?.includes(node)),
     ),
   );
-  if (spread !== options.spread) checkApart(from, shards, bare);
+  if (spread !== options.spread)
+    checkApart(
+      from,
+      shards.filter((shard) => shard.nodes.length < names.length),
+      bare,
+    );
   const moves = from.shards.flatMap(({ id, nodes: before }, i) =>
     before.flatMap((name, k) => {
       const to = shards[i]?.nodes[k] ?? name;
@@ -93,7 +98,7 @@ function placed(shard: Shard, chosen: readonly string[]): Shard {
   return { ...shard, nodes: shard.nodes.map((name) => (chosen.includes(name) ? name : (fresh.shift() as string))) };
 }
 
-/** Nodes without labels are known to be apart only if the map has put them together before. */
+/** Nodes without labels are known to be apart only if the map has put them together before. `planned`: the shards that had a choice. */
 function checkApart(from: ShardMap, planned: readonly Shard[], bare: readonly string[]): void {
   const groupOf = ({ nodes }: Shard): string => nodes.toSorted().join();
   const known = new Set(from.shards.map(groupOf));
