@@ -59,8 +59,12 @@ export class DiskScene {
   /** The node comes back on another machine. */
   async replace(id: string): Promise<void> {
     await this.stop(id);
-    this.#disks.delete(id);
+    this.loseDisk(id);
     await this.start(id);
+  }
+
+  loseDisk(id: string): void {
+    this.#disks.delete(id);
   }
 
   /** A new service, whose source lists these nodes. */

@@ -149,8 +149,10 @@ export class Actors implements HandOver {
   async #expectLog({ session }: JobView, name: string, { isLink = false }: Entrance): Promise<void> {
     const { logs } = this.#options;
     const isEarlier = !session.supports('actor-homes');
+    // An imported log only counts once a search has found no newer one.
+    const isHere = (await logs.has(name)) && (isEarlier || !(await (await logs.given()).isImported(name)));
     // An earlier coordinator takes a shared store for one that has all logs.
-    if ((await logs.has(name)) || (isEarlier && logs.isShared)) return;
+    if (isHere || (isEarlier && logs.isShared)) return;
     // It would come back here for ever.
     if (isEarlier && logs.isGivenUp) throw givenUp(logs.node);
     // It does not look for the log of a linked actor.

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, warn } from '@muster/base';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasKind, homeOf, mayRun } from './actor-place.ts';
 import { expectOne, hasNoCopies, outdatedOf } from './left-copies.ts';
@@ -52,6 +52,7 @@ export class Holders {
   readonly #searches: Map<string, Promise<string>> = new Map();
   /** The moves that searches wait for, by actor. */
   readonly #moves: Map<string, Promise<unknown>> = new Map();
+  #hasDropped = false;
 
   constructor(options: HoldersOptions) {
     this.#options = options;
@@ -121,7 +122,7 @@ export class Holders {
       answers.map(async ({ node, answer }): Promise<Heard> => (isAway(node) ? { node, reason: 'unknown' } : answer)),
     );
     const late = Promise.all(answers.map(async ({ answer }) => answer));
-    const isFound = early.some((each) => each.reason === 'here' && !rosters.isGivenUp(each));
+    const isFound = early.some((each) => each.reason === 'here' && !each.isImported && !rosters.isGivenUp(each));
     const isWhole =
       first !== undefined &&
       early.every(({ node, reason }) => reason !== 'unknown' || hasNoLogs(node, rosters.entries));
@@ -134,6 +135,8 @@ export class Holders {
     const { rosters } = this;
     const actor = `${name.kind}/${name.key}`;
     const holders = heard.filter(({ reason }) => reason === 'here');
+    const imported = holders.find(({ isImported }) => isImported);
+    if (imported !== undefined) return this.#settleImport(name, heard, imported);
     const resident = residentOf(name, holders);
     const given = heard.filter(({ reason }) => reason === 'given');
     if (resident !== undefined) {
@@ -168,6 +171,26 @@ export class Holders {
         `None of these nodes keeps the queue "${name.kind}", which the nodes begin themselves. List all nodes; if you have, see their logs.`,
       );
     return this.#place(name, heard, holder, round);
+  }
+
+  /**
+   * A backup does not say where its logs were, so an import may bring an older copy of one that another node has. Such a copy is
+   * removed, and any other is confirmed. @throws ClusterError `unavailable` if a node that does not answer may have the log
+   */
+  async #settleImport(name: ActorName, heard: readonly Heard[], { node, store }: Heard): Promise<undefined> {
+    const actor = `${name.kind}/${name.key}`;
+    const rivals = heard.filter((each) => each.store !== store && !each.isImported && !each.isRestored);
+    if (rivals.some(({ reason }) => reason === 'here' || reason === 'given')) {
+      if (!this.#hasDropped) warn(`Imported logs are removed where another node has the actor too, as for ${actor}.`);
+      this.#hasDropped = true;
+      // A node only removes a log that has begun to leave it.
+      const journey = this.#options.journey();
+      await this.ask('give', name, node.name, { after: 0, journey, seen: '' });
+      return void (await this.ask('gone', name, node.name, { seen: journey }));
+    }
+    const silent = this.rosters.doubts(name.kind, heard).filter((doubt) => doubt.why === 'silent' && doubt.store);
+    if (silent.length > 0) throw inDoubt(actor, silent, this.rosters.isFixed, this.#options.patience !== undefined);
+    await this.rosters.ask('where', name, node, { doubtsImport: false });
   }
 
   /** A node has brought a log to a shared store that had begun to leave it, and has arrived nowhere. It counts again where it is. */

@@ -13,6 +13,8 @@ export interface LogAnswer {
   readonly isShared?: boolean;
   /** Its store is an older copy of itself, whose logs do not count. */
   readonly isRestored?: boolean;
+  /** The log comes from a backup, and has not been used since. */
+  readonly isImported?: boolean;
   /** The answers for the logs of a batch, in their order. */
   readonly answers?: readonly LogAnswer[];
   readonly roster?: Roster;

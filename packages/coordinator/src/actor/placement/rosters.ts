@@ -101,6 +101,7 @@ export class Rosters {
   async ask(order: 'where' | 'roster', name: ActorName, node: ActorHost, args: object = {}): Promise<Heard> {
     const ours = this.#roster;
     const answer = await this.#options.ask(order, name, node.name, {
+      ...(order === 'where' && { doubtsImport: true }),
       ...args,
       ...(order === 'roster' && { address: node.address }),
       digest: digestFor(node, ours),

@@ -29,6 +29,8 @@ const leaving = (actor: string): string => `/leaving/${actor}`;
 const arriving = (actor: string): string => `/arriving/${actor}`;
 /** Its last entry lists the departures of older copies that other nodes may still have. It outlasts a deletion of the actor. */
 const replacing = (actor: string): string => `/replaces/${actor}`;
+/** Its last entry is the end that an import has given the log. */
+const imported = (actor: string): string => `/imported/${actor}`;
 /** The journey of a coordinator that does not tell the giving node its name. */
 const nameless = 'leaving';
 /** With the node's name, the journey on which a node brings its own logs to a new store. No ticket orders it among the others. */
@@ -79,6 +81,17 @@ export class GivenLogs {
   /** Whether the log has begun to arrive, and is not whole. */
   async isHalf(actor: string): Promise<boolean> {
     return this.#has(arriving(actor));
+  }
+
+  /** Whether the log is as an import has written it. Another node may have a newer one. */
+  async isImported(actor: string): Promise<boolean> {
+    const end = this.#store.names && (await this.#newest(imported(actor)));
+    return end !== undefined && Number(end) === (await withLog(this.#store, actor, (log) => log.end()));
+  }
+
+  /** From now on, an imported log counts like any other. */
+  async confirm(actor: string): Promise<void> {
+    if (await this.isImported(actor)) await this.#store.remove(imported(actor));
   }
 
   /** Keys of the actors of a kind. */
@@ -135,13 +148,13 @@ export class GivenLogs {
     return this.part(actor, after);
   }
 
-  /** Gives a log in one part. Undefined, and nothing changes: it is not here, or has more than `maxBytes`. */
+  /** Gives a log in one part. Undefined, and nothing changes: it is not here, needs a search after its import, or has more than `maxBytes`. */
   async giveWhole(
     actor: string,
     journey: string,
     maxBytes: number,
   ): Promise<Pick<LogPart, 'values' | 'replaces'> | undefined> {
-    if ((await this.holding(actor)) !== 'here') return undefined;
+    if ((await this.holding(actor)) !== 'here' || (await this.isImported(actor))) return undefined;
     const { values, isLast } = await this.part(actor, 0, maxBytes);
     if (!isLast || values.reduce((sum, { length }) => sum + length, 0) > maxBytes) return undefined;
     await this.depart(actor, journey);
@@ -221,6 +234,8 @@ export class GivenLogs {
   async restore(actor: string, parts: readonly (readonly Uint8Array[])[]): Promise<boolean> {
     await this.#clear(actor);
     if (parts.flat().some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
+    // Only the embedded store of a node can have rivals.
+    if (this.#store.names !== undefined) await this.#append(imported(actor), [Buffer.from(`${parts.flat().length}`)]);
     if (parts.length > 1) await this.#append(arriving(actor), [Buffer.from('import 0')]);
     let after = 0;
     try {
@@ -253,13 +268,13 @@ export class GivenLogs {
 
   /** Removes this copy of the log, with its marks. */
   async drop(actor: string): Promise<void> {
-    for (const name of [actor, leaving(actor), replacing(actor)])
+    for (const name of [actor, leaving(actor), replacing(actor), imported(actor)])
       if (await this.#has(name)) await this.#store.remove(name);
   }
 
   /** Removes what is left of a log that does not count. */
   async #clear(actor: string): Promise<void> {
-    if (await this.#has(leaving(actor))) await this.#store.remove(leaving(actor));
+    for (const name of [leaving(actor), imported(actor)]) if (await this.#has(name)) await this.#store.remove(name);
     await this.dropHalf(actor);
   }
 

@@ -52,6 +52,8 @@ interface Args extends Partial<LogPart> {
   readonly address?: string;
   readonly ifIdle?: boolean;
   readonly step?: 'expect' | 'give' | 'take' | 'gone' | 'drop';
+  /** Of `where`: an imported log stays in doubt. Earlier coordinators never say that, and take it as it is. */
+  readonly doubtsImport?: boolean;
   readonly logs?: readonly (Args & { readonly actor: string })[];
 }
 
@@ -193,6 +195,7 @@ export class LogOrders {
     const ticket = this.#ticketFor(actor, args.isHome === true);
     const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
     const given = await logs.given();
+    if (args.doubtsImport !== true) await given.confirm(actor);
     const leaves = reason === 'given' && {
       journey: await given.journeyOf(actor),
       departure: await given.departureOf(actor),
@@ -201,6 +204,7 @@ export class LogOrders {
     return {
       reason,
       ...leaves,
+      ...(reason === 'here' && (await given.isImported(actor)) && { isImported: true }),
       ...(replaces.length > 0 && { replaces }),
       ...this.#facts(args, session),
       ...(ticket !== undefined && { ticket }),
