@@ -110,6 +110,25 @@ it('Each public path has the names in exports.txt; after a change on purpose, ru
   await expect(lists.join('\n')).toMatchFileSnapshot('exports.txt');
 });
 
+/** Interfaces that users implement, or write as literals or test doubles. Options are found by their names. */
+const handWritten =
+  /^(\w+(Options|Config|Settings|Context)|Backend|BlockStore|ByteStore|CatalogHandle|ChildSpec|Choice|Clock|Connector|Delivery|DurablePublisher|Entropy|Http(Request|Response|Reply)|JobLimits|Log|LogBackend|LogStore|NewNode|NodeSource|Publisher|RefHook|Resolver|Ring|RingNode|RingShard|Sampler|Serializer|Shard|ShardMap|StorageEngine|Subscriber|Subscription|TestTools|Timer|Trace|Transport|UnitCluster|UnitPlace)$/;
+
+it('An interface that users write by hand gains no required member; after a new interface, run this test with -u', async () => {
+  const lines = paths.flatMap(({ file: types }) =>
+    checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(types)!)!).flatMap((symbol) => {
+      if (!handWritten.test(symbol.name)) return [];
+      const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+      const members = checker.getDeclaredTypeOfSymbol(target).getProperties();
+      const required = members.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));
+      // The name of a symbol ends in a number that changes.
+      const names = required.map(({ name }) => name.replace(/@\d+$/, '')).toSorted();
+      return names.length === 0 ? [] : `${symbol.name}: ${names.join(' ')}\n`;
+    }),
+  );
+  await expect([...new Set(lines)].toSorted().join('')).toMatchFileSnapshot('required-members.txt');
+});
+
 it('No path passes on all names of a dependency, which exports.txt would not list', () => {
   const passing = program.getSourceFiles().filter(({ text }) => /^export (type )?\* from ['"][^.]/m.test(text));
   expect(passing.map(({ fileName }) => fileName)).toEqual([]);
