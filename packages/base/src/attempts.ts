@@ -12,7 +12,18 @@ export function isInterruption(error: unknown): error is ClusterError {
   if (!(error instanceof ClusterError)) return false;
   // The data may have killed the process. But an actor refuses with `crashed` those messages that had not started.
   if (error.code === 'executor_lost') return error.detail === 'crashed';
-  return error.retryable || error.code === 'unknown_job';
+  // The data may name a job that does not exist, or an actor whose `init` refuses it. No wait cures that, unless a deployment is under way.
+  if (error.code === 'unknown_job') return error.detail === 'deployment';
+  return error.retryable && !(error.detail === 'gave up' && error.cause !== undefined);
+}
+
+/**
+ * The exit of a job as it is told while a node is away, drains or reloads. The code that comes next may have the job, or a working
+ * `init`, so the exit blames neither.
+ */
+export function duringDeployment<Exit extends { code: string; detail: string; error: Uint8Array }>(exit: Exit): Exit {
+  if (exit.code === 'unknown_job') return { ...exit, detail: 'deployment' };
+  return exit.detail === 'gave up' ? { ...exit, error: new Uint8Array(0) } : exit;
 }
 
 /** Returns a function that warns of each subject at most once a minute, since failures come in thousands. */

@@ -1,6 +1,6 @@
 // Executors load this entry, as one file. What they do not need has entries of its own, such as `cli`, `files` and `text`.
 export { onAbort, whenAborted } from './abort.ts';
-export { delayAfter, isInterruption, spacedWarnings, type SpacedWarnings } from './attempts.ts';
+export { delayAfter, duringDeployment, isInterruption, spacedWarnings, type SpacedWarnings } from './attempts.ts';
 export { authority, hostAndPort, isLoopback } from './authority.ts';
 export { CallerContext } from './caller-context.ts';
 export { badOptions, ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';

@@ -193,9 +193,10 @@ export class BatchClient {
     this.#check('stage', options, { rules: stageRules, needed: ['reads'] });
     if (typeof work !== 'function') throw new BatchError('bad_request', `a stage needs a function; got ${shown(work)}`);
     const { reads, size = 32, concurrency = 1, lease = 60_000, partition, signal, onError = warnOnce(task) } = options;
-    const columns = [...reads];
+    const [columns, { ordered }] = [[...reads], options];
+    const waits = `Later rows of the stage "${task}" wait while a row is retried`;
     const claim = (own: AbortSignal): Promise<Claim | undefined> =>
-      this.#claim(columns, size, { task, partition, lease, signal: own }, concurrency > 1);
+      this.#claim(columns, size, { task, partition, lease, signal: own }, concurrency > 1 || ordered === false);
     return await new Stage({
       clock: this.#link.clock,
       storage: this.#storage,
@@ -203,6 +204,10 @@ export class BatchClient {
       closed: this.#closing.signal,
       concurrency,
       backoff: options.backoff,
+      isOrdered: ordered !== false,
+      onWait: () =>
+        ordered ??
+        this.#link.warn(waits, 'Let them pass with `ordered: false`, or confirm the wait with `ordered: true`.'),
       signal,
       work,
       onError,

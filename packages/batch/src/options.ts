@@ -49,10 +49,14 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
   /** Calls at the same time. Default: 1. */
   readonly concurrency?: number | undefined;
   /**
-   * Milliseconds before a row's second attempt; twice as many before each further one, up to a minute. The wait takes the place of a call,
-   * so later claims pass the row only with more `concurrency`. Default: 1,000.
+   * Milliseconds before a row's second attempt; twice as many before each further one, up to a minute. Default: 1,000.
    */
   readonly backoff?: number | undefined;
+  /**
+   * Whether the wait of a row that has failed takes the place of a call, so that later claims pass it only with more `concurrency`.
+   * With false they pass it, except while nothing succeeds. Default: true, with a warning.
+   */
+  readonly ordered?: boolean | undefined;
   /** Hears of each failure. If it throws, the stage ends with that error. Default: the first failure is a warning of the process. */
   readonly onError?: ((error: unknown, rows: readonly number[]) => unknown) | undefined;
 }
@@ -221,6 +225,7 @@ export const stageRules: Rules<StageOptions> = {
   size: positive,
   concurrency: positive,
   backoff: count,
+  ordered: { holds: (value) => typeof value === 'boolean', is: 'true or false' },
   onError: { holds: (value) => typeof value === 'function', is: 'a function' },
   partition: aText,
   lease: positive,

@@ -1,9 +1,12 @@
 import { ClusterError } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
+import { StoreError } from '@muster/store';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Partition } from './catalog/partition.ts';
 import { defaultKept, isAtDefaultLimit } from './catalog/tokens.ts';
-import { BatchClient, memoryCatalog } from './index.ts';
+import { BatchClient, memoryCatalog, type BlockStore } from './index.ts';
+import { openStorage } from './storage/open-storage.ts';
+import { SpreadBlocks } from './storage/spread-blocks.ts';
 
 async function lab(rows: number) {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
@@ -17,7 +20,7 @@ async function lab(rows: number) {
   return { clock, batches, seconds, said: () => warnings.mock.calls.map(([text]) => text) };
 }
 
-const quiet = { reads: ['x'], size: 1, onError: () => undefined };
+const quiet = { reads: ['x'], size: 1, ordered: true, onError: () => undefined };
 
 it.each(['stage', 'stream'])('A %s waits for a service that is away, and keeps the order', async (kind) => {
   const { clock, batches, seconds } = await lab(2);
@@ -69,10 +72,88 @@ it.each(['maintenance', 'down', 'unknown_job'] as const)('A stage counts no atte
   const { clock, batches, seconds } = await lab(1);
   await batches.open({ attempts: 1 });
   const stage = batches.stage('t', quiet, () => {
-    if (seconds() < 2) throw new ClusterError(code, 'Not now.');
+    if (seconds() < 2) throw new ClusterError(code, 'Not now.', { detail: 'deployment' });
   });
   await clock.pass(4_000);
   expect(await stage).toEqual({ done: 1, dropped: 0, failed: 0 });
+});
+
+it('The other rows of a claim are done while the cluster keeps interrupting one', async () => {
+  const { clock, batches, seconds } = await lab(8);
+  await batches.open({ attempts: 1 });
+  const stage = batches.stage('t', { ...quiet, size: 8 }, (_, { rows }) => {
+    if (rows.includes(2) && seconds() < 60) throw new ClusterError('down', 'Its node is away.');
+  });
+  await clock.pass(4_000);
+  expect((await batches.status()).partitions['main']?.tasks['t']).toMatchObject({ done: 7, setAside: [] });
+  await clock.pass(60_000);
+  expect(await stage).toEqual({ done: 8, dropped: 0, failed: 0 });
+});
+
+it('A stage names the option that lets rows pass, unless it is set', async () => {
+  const { clock, batches, said } = await lab(1);
+  await Promise.all([batches.stage('t', { ...quiet, ordered: undefined }, () => JSON.parse('{')), clock.pass(16_000)]);
+  expect(said()).toEqual([expect.stringContaining('`ordered: false`'), expect.stringContaining('set aside')]);
+});
+
+it.each([1, 32])('Without order, bad rows wait side by side, and claims of %i pass them', async (size) => {
+  const { clock, batches } = await lab(300);
+  const stage = batches.stage('t', { ...quiet, size, ordered: false }, (_, { rows }) => {
+    if (rows.some((row) => row % 50 === 49)) throw new Error('bad');
+  });
+  const task = async () => (await batches.status()).partitions['main']?.tasks['t'];
+  await clock.pass(900);
+  expect((await task())?.done).toBe(294);
+  await clock.pass(15_000);
+  expect((await task())?.setAside).toHaveLength(6);
+  expect(await stage).toEqual({ done: 294, dropped: 0, failed: 30 });
+});
+
+it.each([0, 10])('Without order, an outage from row %i on stops the claims, and sets nothing aside', async (first) => {
+  const { clock, batches, seconds } = await lab(100);
+  const refused = new Set<number>();
+  const stage = batches.stage('t', { ...quiet, ordered: false }, (_, { rows: [row = 0] }) => {
+    if (row < first || seconds() >= 14) return;
+    refused.add(row);
+    throw new Error('refused');
+  });
+  await clock.pass(30_000);
+  expect((await stage).done).toBe(100);
+  expect([...refused]).toEqual(first === 0 ? [0] : [10, 11]);
+});
+
+it('A put and a read wait for the node of a unit that restarts, but not for ever', async () => {
+  const clock = virtualClock();
+  const [catalog, unit] = [memoryCatalog({ clock }), await openStorage({ kind: 'memory' })];
+  let backAt = 0;
+  const error = new StoreError('lost', { cause: new ClusterError('maintenance', 'The node is draining.') });
+  const refuse = (blocks: readonly unknown[]) => Promise.resolve(blocks.map(() => ({ ok: false as const, error })));
+  const restarting: BlockStore = {
+    putMany: (blocks) => (clock.now() < backAt ? refuse(blocks) : unit.putMany(blocks)),
+    getMany: (blocks) => (clock.now() < backAt ? refuse(blocks) : unit.getMany(blocks)),
+    deleteMany: (blocks) => unit.deleteMany(blocks),
+    close: () => unit.close(),
+  };
+  const [writer, reader] = [0, 1].map(() => BatchClient.open({ catalog, storage: restarting, clock }));
+  await Promise.all([writer, reader]);
+  backAt = clock.now() + 10_000;
+  const [meta] = await Promise.all([(await writer!).put({ x: [7] }), clock.pass(11_000)]);
+  backAt = clock.now() + 10_000;
+  const [cells] = await Promise.all([(await reader!).get(meta), clock.pass(11_000)]);
+  expect([...cells['x']!]).toEqual([7]);
+  backAt = Infinity;
+  await Promise.all([
+    expect((await writer!).put({ x: [8] })).rejects.toMatchObject({ code: 'storage' }),
+    clock.pass(31_000),
+  ]);
+});
+
+it('The failure of a spread put keeps the absence of a node as its cause, also while the unit is left out', async () => {
+  const down = new ClusterError('down', 'The node restarts.');
+  const away = { putMany: () => Promise.reject(down) } as unknown as BlockStore;
+  const spread = new SpreadBlocks({ units: { a: await openStorage({ kind: 'memory' }), b: away }, copies: 2 });
+  for (const name of ['first', 'second'])
+    expect(await spread.putMany([{ name, bytes: Buffer.of(1) }])).toMatchObject([{ error: { cause: down } }]);
 });
 
 it('A loader that runs again stores nothing, although a task has removed its 1,200 puts', async () => {

@@ -34,6 +34,9 @@ export interface StageParts {
   readonly closed: AbortSignal;
   readonly concurrency: number;
   readonly backoff: number | undefined;
+  readonly isOrdered: boolean;
+  /** A row begins its backoff. */
+  readonly onWait: () => unknown;
   readonly signal: AbortSignal | undefined;
   readonly work: StageWork;
   readonly onError: (error: unknown, rows: readonly number[]) => unknown;
@@ -53,7 +56,13 @@ interface Progress {
   readonly ended: Set<number>;
   /** Rows that have failed stay in the claim during their backoff, so that no other process tries them sooner. */
   readonly backoffs: Promise<void>[];
+  /** Rows that the cluster has interrupted in this round. */
+  readonly interrupted: BatchMeta[];
+  round: number;
 }
+
+/** Rounds in which an interrupted claim stays whole, and so in order. Later, its other rows no longer wait for those that are affected. */
+const wholeRounds = 2;
 
 /** The function has failed on some rows, or its cells were refused. */
 class RowsFailed extends Error {}
@@ -68,6 +77,12 @@ export class Stage {
   /** Its reason is the first error that is no failure of rows. */
   readonly #over: AbortController = new AbortController();
   readonly #turn: () => Promise<void> | undefined;
+  /** The claims that are not over, also those that have left their slot to wait for a backoff. */
+  readonly #open: Set<Promise<unknown>> = new Set();
+  /** The rows that had succeeded when new ones failed last. */
+  #succeeded = 0;
+  /** Whether none had succeeded since the failure before that. This looks like an outage, in which further rows would fail too. */
+  #wasInVain = true;
 
   constructor(parts: StageParts) {
     this.#turn = turns(parts.clock);
@@ -85,10 +100,10 @@ export class Stage {
     try {
       for (;;) {
         await slots.take(over.signal);
-        const isLast = running.size === 0;
+        const isLast = this.#open.size === 0;
         const claim = await this.#parts.claim(over.signal);
         if (claim === undefined) {
-          await Promise.all(running);
+          await Promise.all(this.#open);
           // Otherwise `onError` may have given rows back meanwhile.
           if (isLast || this.#counts.failed === 0) break;
           slots.give();
@@ -96,28 +111,31 @@ export class Stage {
         }
         // Rows that have failed may kill this process, so no others are in work beside them.
         const before = isRetry(claim) ? Promise.all(running) : undefined;
-        const working = this.#finish(claim, before).finally(() => (running.delete(working), slots.give()));
+        const working = new Promise<void>((leave) => {
+          const whole = this.#finish(claim, before, leave).finally(() => (this.#open.delete(whole), leave()));
+          this.#open.add(whole);
+        }).finally(() => (running.delete(working), slots.give()));
         running.add(working);
         if (before !== undefined) await working;
       }
     } catch (error) {
       over.abort(error);
     }
-    await Promise.all(running);
+    await Promise.all(this.#open);
     for (const forget of forgets) forget?.();
     over.signal.throwIfAborted();
     return this.#counts;
   }
 
-  /** Never rejects. */
-  async #finish(claim: Claim, before: Promise<unknown> | undefined): Promise<void> {
+  /** Never rejects. `leave` gives the claim's slot to the next one. */
+  async #finish(claim: Claim, before: Promise<unknown> | undefined, leave: () => void): Promise<void> {
     const renewal = renew(claim, this.#parts);
-    const progress: Progress = { ended: new Set(), backoffs: [] };
+    const progress: Progress = { ended: new Set(), backoffs: [], interrupted: [], round: 1 };
     try {
       await before;
       const begun = beginRetry(claim, this.#parts.lease);
       await begun
-        .then(() => this.#settle(claim, claim.meta, progress))
+        .then(() => this.#settleAll(claim, progress))
         .catch((error: unknown) => {
           if (!hasCode(error, 'expired')) throw error;
           const open = [...claim].filter((row) => !progress.ended.has(row));
@@ -128,9 +146,27 @@ export class Stage {
       await Promise.all(progress.backoffs);
       await claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
     }
-    // The claim keeps its slot, so that later rows do not pass those that have failed.
+    if (progress.backoffs.length > 0 && this.#letsPass(claim)) leave();
     await Promise.all(progress.backoffs);
     renewal.end();
+  }
+
+  /** Whether later rows pass those of this claim that have failed. */
+  #letsPass(claim: Claim): boolean {
+    const succeeded = this.#counts.done + this.#counts.dropped;
+    const hasGoneOn = succeeded > this.#succeeded;
+    // Bad rows fail again, which says nothing about an outage.
+    if (!isRetry(claim)) [this.#succeeded, this.#wasInVain] = [succeeded, !hasGoneOn];
+    return !this.#parts.isOrdered && (hasGoneOn || !this.#wasInVain);
+  }
+
+  async #settleAll(claim: Claim, progress: Progress): Promise<void> {
+    for (let open = [claim.meta]; open.length > 0; progress.round += 1) {
+      if (progress.round > 1) await this.#pause(progress.round - 1);
+      for (const meta of open) await this.#settle(claim, meta, progress);
+      open = progress.interrupted.splice(0);
+      for (const row of open.flatMap((meta) => BatchMeta.rows(meta))) progress.ended.delete(row);
+    }
   }
 
   #pause(failures: number): Promise<void> {
@@ -139,7 +175,7 @@ export class Stage {
   }
 
   /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
-  async #settle(claim: Claim, meta: BatchMeta, progress: Progress, tries = 1): Promise<void> {
+  async #settle(claim: Claim, meta: BatchMeta, progress: Progress): Promise<void> {
     await this.#turn();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
@@ -151,10 +187,9 @@ export class Stage {
       if (hasCode(error, 'gone'))
         return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
       if (!(error instanceof RowsFailed)) throw error;
-      if (isInterruption(error.cause)) {
+      if (isInterruption(error.cause) && (count === 1 || progress.round <= wholeRounds)) {
         await this.#parts.onError(error.cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));
-        await this.#pause(tries);
-        return this.#settle(claim, BatchMeta.slice(meta), progress, tries + 1);
+        return void progress.interrupted.push(BatchMeta.slice(meta));
       }
       if (count === 1) return this.#blame(claim, BatchMeta.rows(meta)[0] as number, error, progress);
       for (const half of BatchMeta.chunk(meta, 2)) {
@@ -170,6 +205,7 @@ export class Stage {
     if (this.#parts.backoff === 0 || isLastAttempt(claim, row)) await nack();
     else progress.backoffs.push(this.#pause(claim.attempt(row)).then(nack).catch(stop));
     await this.#failed(cause, claim, [row]);
+    if (progress.backoffs.length === 1) this.#parts.onWait();
   }
 
   async #work(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {

@@ -46,15 +46,15 @@ it.each([
   expect(calls.join(' ')).toBe(expected);
 });
 
-it.each([2, undefined])('The backoff of a retry changes no order with the window %s', async (window) => {
+it('The backoff of a retry changes no order with a window of 1', async () => {
   const orderWith = async (backoff: number | undefined): Promise<number[]> => {
     const [lab, calls] = [new Lab(), [] as number[]];
     await lab.fill(12);
     const work: Work = async (event) => {
       calls.push(await event.get());
-      if (calls.at(-1) === 1 && event.attempt < 3) throw new Error('refused');
+      if (calls.at(-1) === 5 && event.attempt < 3) throw new Error('refused');
     };
-    await lab.within(4_000, ways.retry(await lab.consumer({ backoff, window }), work));
+    await lab.within(4_000, ways.retry(await lab.consumer({ backoff, window: 1 }), work));
     return calls;
   };
   expect(await orderWith(undefined)).toEqual(await orderWith(0));
@@ -64,9 +64,43 @@ it.each(['retry', 'dispatch'] as const)('A %s counts no attempt while its job is
   const [lab, said, attempts] = [new Lab(), warnings(), [] as number[]];
   await lab.fill(1);
   const work: Work = ({ attempt }) =>
-    attempts.push(attempt) < 3 ? Promise.reject(new ClusterError('unknown_job', 'No such job.')) : Promise.resolve();
+    attempts.push(attempt) < 3
+      ? Promise.reject(new ClusterError('unknown_job', 'No such job.', { detail: 'deployment' }))
+      : Promise.resolve();
   await lab.within(4_000, ways[way](await lab.consumer({ attempts: 1 }), work, lab));
   expect([attempts, said]).toEqual([[1, 1, 1], [expect.stringContaining('wait for their job')]]);
+});
+
+it.each(['loop', 'retry'] as const)('In a %s, later events pass bad ones, which wait side by side', async (way) => {
+  const [lab, said, done] = [new Lab(), warnings(), [] as number[]];
+  await lab.fill(60);
+  const [start, tries] = [lab.clock.now(), [] as number[]];
+  const work: Work = async (event) => {
+    const n = await event.get();
+    if (n === 15) tries.push(Math.floor((lab.clock.now() - start) / 1_000));
+    if (n % 10 === 5) throw new Error('bad');
+    done.push(n);
+  };
+  const working = ways[way](await lab.consumer({ backoff: undefined }), work);
+  await lab.clock.pass(900);
+  expect(done).toHaveLength(54);
+  await lab.within(16_000, working);
+  expect([tries, said.length]).toEqual([[0, way === 'loop' ? 0 : 1, 3, 7, 15], 1]);
+});
+
+it.each(['loop', 'retry'] as const)('A %s takes few new events during an outage, and loses none', async (way) => {
+  const [lab, refused, done] = [new Lab(), new Set<number>(), new Set<number>()];
+  await lab.fill(100);
+  const start = lab.clock.now();
+  const work: Work = async (event) => {
+    const n = await event.get();
+    if (n <= 10 || lab.clock.now() - start >= 14_000) return void done.add(n);
+    refused.add(n);
+    throw new Error('refused');
+  };
+  await lab.within(60_000, ways[way](await lab.consumer({ backoff: undefined, window: 8 }), work));
+  expect(done.size).toBe(100);
+  expect(refused.size).toBeLessThan(20);
 });
 
 it('A consumer warns of dead letters once a minute', async () => {

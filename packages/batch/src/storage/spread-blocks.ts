@@ -16,10 +16,25 @@ export interface SpreadOptions {
 /** Milliseconds for which a unit is left out after it did not answer. */
 const awayMs = 5_000;
 
-const lost = (detail: string): { ok: false; error: StoreError } => ({
+const lost = (detail: string, cause?: unknown): { ok: false; error: StoreError } => ({
   ok: false,
-  error: new StoreError('lost', { detail }),
+  error: new StoreError('lost', { detail, cause }),
 });
+
+/** The error of the cluster behind a failure, if the node of a unit may be back soon. */
+export function absenceBehind(error: unknown): ClusterError | undefined {
+  if (error instanceof ClusterError) return absences.includes(error.code) ? error : undefined;
+  return error instanceof Error ? absenceBehind(error.cause) : undefined;
+}
+
+const absences: readonly string[] = ['maintenance', 'down', 'unreachable', 'lease_lost'];
+
+type Failure = readonly [unit: string, error: unknown];
+
+function lostAt(failures: readonly Failure[] = []): { ok: false; error: StoreError } {
+  const detail = failures.map(([unit, error]) => `unit ${unit}: ${reasonOf(error)}`).join('; ');
+  return lost(detail, failures.map(([, error]) => absenceBehind(error)).find(Boolean));
+}
 
 /**
  * Spreads blocks over units by rendezvous hashing: each block has an order of all units, and is kept by the first ones
@@ -35,7 +50,7 @@ export class SpreadBlocks implements BlockStore {
   /** Units that are left out, and may still have blocks. */
   #former: readonly string[] = [];
   /** Units that did not answer, and until when they are left out, so that not every call waits for them. */
-  readonly #away: Map<string, number> = new Map();
+  readonly #away: Map<string, { readonly until: number; readonly cause: unknown }> = new Map();
 
   /** @throws ClusterError `bad_options` */
   constructor(options: SpreadOptions) {
@@ -82,7 +97,7 @@ export class SpreadBlocks implements BlockStore {
     const orders = this.#ordersOf(blocks).map((order, at) =>
       blocks[at]?.replaces === true ? order.slice(0, this.#copies) : order,
     );
-    const errors = blocks.map((): string[] => []);
+    const errors = blocks.map((): Failure[] => []);
     const call = async (unit: string, items: readonly number[]): Promise<void> => {
       const replies = await this.#ask(unit, items.length, options, (store) =>
         store.putMany(
@@ -92,9 +107,9 @@ export class SpreadBlocks implements BlockStore {
       );
       items.forEach((at, index) => {
         const reply = replies[index];
-        if (reply?.ok === true && reply.value !== undefined) errors[at]?.push(`unit ${unit} chooses keys itself`);
+        if (reply?.ok === true && reply.value !== undefined) errors[at]?.push([unit, 'it chooses keys itself']);
         else if (reply?.ok === true) (left[at] as number) -= 1;
-        else errors[at]?.push(`unit ${unit}: ${reasonOf(reply?.error)}`);
+        else errors[at]?.push([unit, reply?.error]);
       });
     };
     // The units that a block prefers first, then, for those that failed, the next.
@@ -103,15 +118,13 @@ export class SpreadBlocks implements BlockStore {
       rank = from === 0 ? this.#copies : from + 1;
       await each(orders, (order, at) => (left[at] === 0 ? [] : order.slice(from, rank)), call);
     }
-    return blocks.map((_, at) =>
-      left[at] === 0 ? { ok: true, value: undefined } : lost(errors[at]?.join('; ') ?? ''),
-    );
+    return blocks.map((_, at) => (left[at] === 0 ? { ok: true, value: undefined } : lostAt(errors[at])));
   }
 
   async getMany(blocks: readonly BlockName[], options?: CallOptions): Promise<Reply<Uint8Array | undefined>[]> {
     const found: (Uint8Array | undefined)[] = blocks.map(() => undefined);
     const orders = this.#ordersOf(blocks);
-    const errors = blocks.map((): string[] => []);
+    const errors = blocks.map((): Failure[] => []);
     const call = async (unit: string, items: readonly number[]): Promise<void> => {
       const replies = await this.#ask(unit, items.length, options, (store) =>
         store.getMany(
@@ -122,7 +135,7 @@ export class SpreadBlocks implements BlockStore {
       items.forEach((at, index) => {
         const reply = replies[index];
         if (reply?.ok === true) found[at] = reply.value;
-        else errors[at]?.push(`unit ${unit}: ${reasonOf(reply?.error)}`);
+        else errors[at]?.push([unit, reply?.error]);
       });
     };
     // Twice, since a block that is being moved may have left the second unit after the first one was asked.
@@ -133,7 +146,7 @@ export class SpreadBlocks implements BlockStore {
       await each(orders, (order, block) => (found[block] ? [] : order.slice(at, at + 1)), call);
     }
     return found.map((value, at) =>
-      value === undefined && errors[at]?.length ? lost(errors[at].join('; ')) : { ok: true, value },
+      value === undefined && errors[at]?.length ? lostAt(errors[at]) : { ok: true, value },
     );
   }
 
@@ -159,7 +172,7 @@ export class SpreadBlocks implements BlockStore {
           .deleteMany(blocks, options)
           .catch((error: unknown): Reply<void>[] => {
             // Otherwise the next put waits for it too, and may lose its lease over that again and again.
-            this.#away.set(unit, systemClock.now() + awayMs);
+            this.#away.set(unit, { until: systemClock.now() + awayMs, cause: error });
             return blocks.map(() => lost(`unit ${unit}: ${reasonOf(error)}`));
           }),
       ),
@@ -250,13 +263,15 @@ export class SpreadBlocks implements BlockStore {
     options: CallOptions | undefined,
     work: (store: BlockStore) => Promise<Reply<T>[]>,
   ): Promise<Reply<T>[]> {
-    const all = (detail: string): Reply<T>[] => Array.from({ length: count }, () => lost(detail));
-    if ((this.#away.get(unit) ?? 0) > systemClock.now()) return all('it did not answer a moment ago');
+    const all = (detail: string, cause: unknown): Reply<T>[] =>
+      Array.from({ length: count }, () => lost(detail, cause));
+    const away = this.#away.get(unit);
+    if (away !== undefined && away.until > systemClock.now()) return all('it did not answer a moment ago', away.cause);
     try {
       return await work(this.#storeOf(unit));
     } catch (error) {
-      if (options?.signal?.aborted !== true) this.#away.set(unit, systemClock.now() + awayMs);
-      return all(reasonOf(error));
+      if (options?.signal?.aborted !== true) this.#away.set(unit, { until: systemClock.now() + awayMs, cause: error });
+      return all(reasonOf(error), error);
     }
   }
 

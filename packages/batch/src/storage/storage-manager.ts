@@ -1,4 +1,4 @@
-import { LruCache } from '@muster/base';
+import { LruCache, pause } from '@muster/base';
 import type { Begun, BlockList, Change, ColumnForm, Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
@@ -15,7 +15,7 @@ import { shakeHands } from './handshake.ts';
 import { proveUnits, whileUnitsStay, withOwnUnits } from './own-units.ts';
 import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } from './packed.ts';
 import { moveAll, settle, type Mover } from './settle.ts';
-import { SpreadBlocks } from './spread-blocks.ts';
+import { absenceBehind, SpreadBlocks } from './spread-blocks.ts';
 import { ChangedRows } from './changed-rows.ts';
 import { rowFigures } from '../row-figures.ts';
 import { handedOut } from '../some-rows.ts';
@@ -66,6 +66,8 @@ export interface StorageManagerOptions {
 
 /** Milliseconds for writing the blocks of a put. After it, what was written is removed. */
 const putLease = 60_000;
+/** Milliseconds for which a call waits for a node that restarts, at most: as long as for the catalog. */
+const restartMs = 30_000;
 /** Blocks that `sweep` deletes at a time. */
 const mostSwept = 1_000;
 /** Milliseconds for which a cancelled put deletes what it has written. */
@@ -335,11 +337,17 @@ export class StorageManager {
       return this.#gather({ ...meta, columns }, new Map());
     }
     const version = this.#units?.version;
-    const blocks = await this.#read(meta, bounds).catch(async (error: unknown) => {
-      const isStorage = error instanceof BatchError && error.code === 'storage';
-      if (isStorage && (await this.#hasNewerUnits(version, bounds))) return undefined;
-      throw error;
-    });
+    const waits = this.#patience(bounds);
+    const read = (): Promise<Map<number, ReadBlock> | undefined> =>
+      this.#read(meta, bounds).catch(async (error: unknown) => {
+        if (!(error instanceof BatchError && error.code === 'storage')) throw error;
+        if (await this.#hasNewerUnits(version, bounds)) return undefined;
+        if (await waits(error)) return read();
+        throw this.#options.closed.aborted || bounds.signal?.aborted === true
+          ? this.#failure(error, bounds.signal)
+          : error;
+      });
+    const blocks = await read();
     if (blocks !== undefined) return this.#gather(meta, blocks);
     // Cells were replaced, removed or moved since the rows were listed.
     const [current, units] = await Promise.all([
@@ -503,7 +511,13 @@ export class StorageManager {
     return { name: `${this.#born}.${block}`, note: notes?.[block] };
   }
 
-  async #write(blocks: readonly Block[], begun: Begun, { signal }: CallBounds): Promise<(string | undefined)[]> {
+  async #write(
+    blocks: readonly Block[],
+    begun: Begun,
+    bounds: CallBounds,
+    waits = this.#patience(bounds),
+  ): Promise<(string | undefined)[]> {
+    const { signal } = bounds;
     const named = blocks.map((block, at) => ({
       ...this.#nameOf(begun.block + at),
       bytes: giveRows(block, sliceRuns(begun.rows, block.start, block.start + block.count)),
@@ -516,9 +530,21 @@ export class StorageManager {
     const notes = replies.map((reply) => (reply.ok ? reply.value : undefined));
     const failed = replies.find((reply) => !reply.ok);
     if (failed === undefined || failed.ok) return notes;
-    if (await this.#hasNewerUnits(version, { signal })) return this.#write(blocks, begun, { signal });
+    if ((await this.#hasNewerUnits(version, { signal })) || (await waits(failed.error)))
+      return this.#write(blocks, begun, bounds, waits);
     await this.#undo(begun.put, notes, signal);
     throw this.#failure(failed.error, signal);
+  }
+
+  /** Returns a function that pauses after an error, and says whether to try again since a node may be restarting. */
+  #patience({ timeout = restartMs, signal }: CallBounds): (error: unknown) => Promise<boolean> {
+    const { link, closed } = this.#options;
+    const until = link.clock.now() + Math.min(timeout, restartMs);
+    return async (error) => {
+      if (absenceBehind(error) === undefined || link.clock.now() >= until) return false;
+      await pause(250, { clock: link.clock, signal, holdsProcess: true });
+      return !closed.aborted && signal?.aborted !== true;
+    };
   }
 
   /** The storage is not to blame for a call that its caller has ended. */

@@ -355,7 +355,7 @@ export const stage: Step = (scene) => {
       const isAway = world.clock.now() < (backAt ??= world.clock.now() + 3_000);
       if (isAway && fault === 'outage') throw new Error('refused');
       if (isAway && fault === 'deployment')
-        throw new ClusterError(world.pick('maintenance', 'unknown_job'), 'Not now.');
+        throw new ClusterError(world.pick('maintenance', 'unknown_job'), 'Not now.', { detail: 'deployment' });
       if (rows.some((row) => bad.includes(row))) throw new Error('bad');
       for (const [at, row] of rows.entries()) if (drops.includes(row)) drop(at);
       return made(rows);

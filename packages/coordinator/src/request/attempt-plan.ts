@@ -144,6 +144,8 @@ export class AttemptPlan {
   failed(ordinal: number, error: ClusterError): PlanEffect[] {
     if (!this.#forget(ordinal) || this.#over) return [];
     this.#cause ??= error;
+    // One node that reloads is enough to hope for the job.
+    if (this.#cause.code === error.code && error.detail === 'deployment') this.#cause = error;
     if (this.#chosen === ordinal) this.#chosen = undefined;
     if (this.#isFinal(error)) return this.#fail(error, true);
     if (this.#handed && !this.#resumable)

@@ -36,6 +36,7 @@ function bench(): {
     memory: new WindowBudget(table),
     clock,
     trace: () => undefined,
+    areAllUp: () => true,
     ref: (counter: number) => `ref-${counter}`,
     events: {
       ready: note('ready'),

@@ -1,5 +1,5 @@
 import type { Clock, ErrorContext, Timer, Trace } from '@muster/base';
-import { ClusterError, ProtocolError } from '@muster/base';
+import { ClusterError, duringDeployment, ProtocolError } from '@muster/base';
 import type { Constants, Exit, FrameMemory, Rows, ValueCodec } from '@muster/rexi';
 import { CloseCode, shownJobs } from '@muster/rexi';
 import { failpoint } from '#failpoint';
@@ -11,6 +11,7 @@ import type { CastHandler, FreeCast } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { acking } from './acking.ts';
 import { exitError } from './exit-error.ts';
+import { warnOfReturnedRows } from './returned-rows.ts';
 
 /** A batch of rows that waits to be read. */
 interface Batch {
@@ -69,6 +70,7 @@ export interface AttemptOptions<P extends TriedPart> {
   readonly ref: (counter: number) => string;
   /** The trace of the cast of a counter. */
   readonly trace: (counter: number) => Trace | undefined;
+  readonly areAllUp: () => boolean;
   readonly events: AttemptEvents<P>;
   readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
 }
@@ -247,13 +249,16 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     if (rows !== this.received) {
       throw new ProtocolError(CloseCode.badState, `The peer ended after ${rows} rows, of which ${this.received} came.`);
     }
-    if (value !== undefined) this.#options.onReturn?.(value);
+    const { onReturn, job, codec } = this.#options;
+    if (value !== undefined && onReturn !== undefined) onReturn(value);
+    else if (value !== undefined && rows === 0) warnOfReturnedRows(job, value, codec);
     this.#complete();
   }
 
   exit(exit: Exit): void {
+    const told = this.#options.areAllUp() ? exit : duringDeployment(exit);
     const known = exit.code === 'unknown_job' ? shownJobs(this.node.jobs.keys()) : [];
-    this.#failed(exitError(exit, this.#context(), { codec: this.#options.codec, known }));
+    this.#failed(exitError(told, this.#context(), { codec: this.#options.codec, known }));
   }
 
   down(error: ClusterError): void {

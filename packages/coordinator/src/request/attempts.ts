@@ -443,6 +443,7 @@ export class Attempts {
       batches: windows.batches,
       memory: windows,
       onReturn: request.spec.onReturn,
+      areAllUp: () => incarnation.nodes.every(({ state }) => state === 'up' || state === 'resting'),
       clock,
       ref: (counter) => incarnation.ref(counter),
       trace: (counter) => trace && traceOf(trace, counter),

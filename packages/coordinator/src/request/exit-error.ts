@@ -17,6 +17,8 @@ export function exitError(
   const known = { ...context, detail: exit.detail || undefined };
   if (code === 'unknown_job' && jobs.length > 0)
     return new ClusterError(code, unknownJob(context.job ?? '?', jobs), known);
+  if (exit.detail === 'gave up')
+    return new ClusterError(code, exit.message, { ...known, cause: rebuild(exit.error, codec) });
   if (code !== 'job_failed') return new ClusterError(code, exit.message || codes[code].says, known);
   const cause = rebuild(exit.error, codec);
   return new JobError(cause instanceof Error ? cause.message : exit.message, { ...known, cause });

@@ -201,7 +201,7 @@ export interface Exit {
   /** Who killed it, which limit, which timeout; empty if the code is enough. */
   readonly detail: string;
   readonly message: string;
-  /** The packed error of a job that threw, otherwise empty. */
+  /** The packed error of a job that threw or an actor that failed to start, otherwise empty. */
   readonly error: Uint8Array;
 }
 

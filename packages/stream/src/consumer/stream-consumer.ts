@@ -85,8 +85,8 @@ export interface StreamConsumerOptions {
   /** How often an event is tried before it goes to the dead letters. Default 5. */
   readonly attempts?: number | undefined;
   /**
-   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. The events behind it wait
-   * too, except under `dispatch`. Default 1,000.
+   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. Later events pass it,
+   * unless nothing succeeds or `window` is 1. Default 1,000.
    */
   readonly backoff?: number | undefined;
   /**
@@ -141,6 +141,8 @@ const closePatience = 6_000;
 const loopPatience = 1_000;
 /** Milliseconds for which a loop that is left waits until its events are handed back. */
 const leavePatience = 5_000;
+/** So many events that fail in a row look like an outage. */
+const outageAfter = 3;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
 
@@ -199,6 +201,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /** Without a group: retries of the user and of `dispatch` that have not come again. `close` buries them. */
   readonly #owed: OwedRetries<T>;
   readonly #warn: SpacedWarnings = spacedWarnings(() => this.#clock.now(), warn);
+  /** Events that have failed for the first time since one has succeeded. */
+  #failedInARow = outageAfter;
   #usesRetry = false;
   #hasWarned = false;
   #hasDropped = false;
@@ -539,13 +543,13 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /**
-   * A loop that fails hands its event back at once, to keep the order. So the loop that gets it waits, maybe in another process.
+   * In an outage, a loop that fails hands its event back at once, so that no other is tried. So the loop that gets it waits, maybe in another process.
    * `before`: the attempt of this loop's last event, or 0. @returns whether the consumer is still open
    */
   async #backOff(event: StreamEvent<T>, before: number): Promise<boolean> {
     const [{ backoff }, { signal }] = [this.#options, this.#leaving];
     // After a repeated event the outage is over, and one that comes from `retry` has waited already.
-    if (backoff === 0 || before > 1 || (before === 1 && this.#usesRetry)) return true;
+    if (backoff === 0 || this.#letsPass || before > 1 || (before === 1 && this.#usesRetry)) return true;
     const owed = this.#owed.before(event);
     if (owed) this.#owe(event, owed.error);
     await pause(delayAfter(event.attempt - 1, backoff), { clock: this.#clock, signal, holdsProcess: true });
@@ -554,9 +558,14 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return !signal.aborted;
   }
 
+  /** Whether later events pass one that waits for its retry. In an outage, they would only lose their attempts too. */
+  get #letsPass(): boolean {
+    return this.#failedInARow < outageAfter && this.window > 1;
+  }
+
   #excuses(error: unknown): boolean {
     if (!isInterruption(error)) return false;
-    // Its name may also be misspelt, and then no deployment ends the wait.
+    // A node may also stay away, and then nothing ends the wait.
     if (error.code === 'unknown_job') this.#warn(`Events of "${this.topic}" wait for their job`, error.message);
     return true;
   }
@@ -590,7 +599,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   async #leave(event: StreamEvent<T>, error: unknown): Promise<void> {
     // An error and `break` look the same here. Only a user who has asked for letters wants one, or a warning, for each `break`.
     const isOwed = this.#options.deadLetters !== undefined;
-    const stored = this.#retry(event, { error, after: 0 }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
+    // After a `break`, the next loop begins with the same event. One that fails again makes way, and waits for both attempts.
+    const { cameWith } = event;
+    const waited = (failures: number): number => delayAfter(failures, this.#options.backoff);
+    const after = cameWith > 1 && this.#letsPass ? waited(cameWith) + (cameWith === 2 ? waited(1) : 0) : 0;
+    const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
     await endsWithin(Promise.all([stored, this.#intake.handBack([], stored)]), leavePatience, this.#clock);
   }
 
@@ -611,6 +624,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
     this.#figures.acknowledged.add();
+    if (event.state.is === 'handed') this.#failedInARow = 0;
     const stored = this.#decisions.acknowledge(event.arrival);
     this.#intake.settle(event, stored, 'acknowledged');
     this.#intake.release();
@@ -627,9 +641,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (outcome) return outcome;
     this.#figures.retried.add();
     const delay = after ?? delayAfter(event.cameWith, this.#options.backoff);
-    const staysFirst = after === undefined && (this.#isBroadcast || this.window === 1);
+    if (event.cameWith === 1) this.#failedInARow += 1;
+    const holdsOthers = after === undefined && !this.#letsPass;
+    const staysFirst = holdsOthers && (this.#isBroadcast || this.window === 1);
     if (staysFirst) this.#intake.rest(delay);
-    const waitsHere = staysFirst || (after === undefined && this.#intake.keepPlace(event, delay));
+    const waitsHere = staysFirst || (holdsOthers && this.#intake.keepPlace(event, delay));
     const ms = delay > 0 && !waitsHere ? delay : 0;
     const stored = this.#decisions.tell(() =>
       counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms),

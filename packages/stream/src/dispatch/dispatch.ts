@@ -66,7 +66,7 @@ export interface DispatchOptions<T, Args, Result> {
    */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
   /**
-   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room or the job, do not count; the death of
+   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room or a deployment is under way, do not count; the death of
    * the job's process does. Default 5.
    *
    * They are counted in memory, so a restart forgets them.
@@ -459,8 +459,9 @@ function isCrash(error: Error): boolean {
 
 /** Errors of the cluster that say that the same call may well succeed later. */
 function isPassing(error: Error): boolean {
+  if (error instanceof ClusterError) return isInterruption(error);
   // A store that stays full or lost must not keep an event from the dead letters for ever. Their own mark is hidden; a user's is not.
   const isHidden = Object.getOwnPropertyDescriptor(error, 'retryable')?.enumerable === false;
-  if (error instanceof MusterError && !(error instanceof ClusterError) && isHidden) return false;
+  if (error instanceof MusterError && isHidden) return false;
   return 'retryable' in error && error.retryable === true;
 }

@@ -143,7 +143,8 @@ export class Member {
       const outcome =
         taken.n % 11 === 3 ? 'fail' : this.#dice.pick('fail', 'no room', 'deployment', 'done', 'done', 'done', 'done');
       if (program.hasDefaults ? !this.#options.isServiceAway() : outcome === 'done') return;
-      if (outcome === 'deployment') throw new ClusterError(this.#dice.pick('maintenance', 'unknown_job'), 'Not now.');
+      if (outcome === 'deployment')
+        throw new ClusterError(this.#dice.pick('maintenance', 'unknown_job'), 'Not now.', { detail: 'deployment' });
       if (outcome === 'no room') throw Object.assign(new Error('no room'), { retryable: true });
       if (taken.attempt < program.attempts) taken.attempt += 1;
       else if (!stopping.aborted) settle(event, 'reject');

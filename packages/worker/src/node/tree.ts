@@ -166,12 +166,16 @@ export class NodeTree {
 
   /** @throws ClusterError `unavailable` if the jobs module cannot be loaded; then the old module stays in use */
   async reload(): Promise<void> {
+    const { exits } = this.agent.jobs;
+    exits.reloads += 1;
     try {
       await this.executors.reload?.();
     } catch (error) {
       const why = messageOf(error);
       this.#log.write('error', 'the jobs module was not reloaded; the previous one stays in use', { why });
       throw error;
+    } finally {
+      exits.reloads -= 1;
     }
     await this.#addLanes();
     this.agent.announceJobs();

@@ -11,7 +11,7 @@ import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
 import type { KeepingOptions } from '../snapshots/keeping.ts';
 import type { InstanceOptions } from './instance.ts';
-import { Crash } from './crash.ts';
+import { crashBehind, type Crash } from './crash.ts';
 import { Instance, maxOwedMs } from './instance.ts';
 import type { Lives } from '../journal/lives.ts';
 import type { Message, MessageListener } from './message.ts';
@@ -462,7 +462,7 @@ export class LiveActor {
     this.#instance = undefined;
     this.#overstay.over();
     const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
-    this.#fatal = error?.cause instanceof Crash ? error.cause : undefined;
+    this.#fatal = error && crashBehind(error, end.why === 'start-failed');
     const shortage =
       error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
     if (shortage !== undefined && othersHaveStarted && this.#core.isWanted) return this.#start();

@@ -1,3 +1,4 @@
+import { duringDeployment } from '@muster/base';
 import type { AttemptEnd, Clock, FailureFacts, QueuedPart } from '@muster/rexi';
 import { ClusterError, queuedOf, rowsName, shownName, verdictOf } from '@muster/rexi';
 import type { Executors, Failure, Task } from '../../contract/executor.ts';
@@ -34,6 +35,8 @@ const nothing = new Uint8Array(0);
 /** Tells coordinators and operators of jobs that end without a value. Every failure of the node is judged and counted here. */
 export class Exits {
   readonly failures: Failures = new Failures();
+  /** Reloads of the jobs module that are under way. */
+  reloads = 0;
   readonly #options: ExitsOptions;
 
   constructor(options: ExitsOptions) {
@@ -44,10 +47,11 @@ export class Exits {
     const { code, error = nothing } = reason;
     // Both texts may come from a job. If they were too long for their field, they would end the agent.
     const [detail, message] = [reason.detail.slice(0, 256), reason.message.slice(0, 1024)];
-    const exit = { type: 'exit', counter, code, detail, message } as const;
+    const plain = { type: 'exit' as const, counter, code, detail, message, error };
+    const exit = this.reloads > 0 ? duringDeployment(plain) : plain;
     const { port } = this.#options;
     try {
-      port.send(session, { ...exit, error });
+      port.send(session, exit);
     } catch (cause) {
       if (!(cause instanceof ClusterError)) throw cause;
       port.send(session, { ...exit, error: nothing }); // The error that the job threw is too large for a message, or too new for its reader.
