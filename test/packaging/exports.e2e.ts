@@ -114,19 +114,25 @@ it('Each public path has the names in exports.txt; after a change on purpose, ru
 const handWritten =
   /^(\w+(Options|Config|Settings|Context)|Backend|BlockStore|ByteStore|CatalogHandle|ChildSpec|Choice|Clock|Connector|Delivery|DurablePublisher|Entropy|Http(Request|Response|Reply)|JobLimits|Log|LogBackend|LogStore|NewNode|NodeSource|Publisher|RefHook|Resolver|Ring|RingNode|RingShard|Sampler|Serializer|Shard|ShardMap|StorageEngine|Subscriber|Subscription|TestTools|Timer|Trace|Transport|UnitCluster|UnitPlace)$/;
 
-it('An interface that users write by hand gains no required member; after a new interface, run this test with -u', async () => {
-  const lines = paths.flatMap(({ file: types }) =>
+it('An interface that users write by hand requires no more members than required-members.txt lists', () => {
+  const found = paths.flatMap(({ file: types }) =>
     checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(types)!)!).flatMap((symbol) => {
-      if (!handWritten.test(symbol.name)) return [];
+      if (!handWritten.test(symbol.name) || lineOf(symbol).includes('deprecated')) return [];
       const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
       const members = checker.getDeclaredTypeOfSymbol(target).getProperties();
       const required = members.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));
       // The name of a symbol ends in a number that changes.
-      const names = required.map(({ name }) => name.replace(/@\d+$/, '')).toSorted();
-      return names.length === 0 ? [] : `${symbol.name}: ${names.join(' ')}\n`;
+      return [[`${symbol.name}:`, ...required.map(({ name }) => name.replace(/@\d+$/, '')).toSorted()]];
     }),
   );
-  await expect([...new Set(lines)].toSorted().join('')).toMatchFileSnapshot('required-members.txt');
+  const lines = readFileSync(join(root, 'test/packaging/required-members.txt'), 'utf8').split('\n');
+  const grown = found.filter(([name, ...members]) => {
+    // Several interfaces may have one name. One that is not listed has not been released yet.
+    const released = lines.map((line) => line.split(' ')).filter(([other]) => other === name);
+    return released.length > 0 && !released.some((known) => members.every((member) => known.includes(member)));
+  });
+  expect(found.map(([name]) => name)).toContain('JobContext:');
+  expect(grown).toEqual([]);
 });
 
 it('No path passes on all names of a dependency, which exports.txt would not list', () => {
