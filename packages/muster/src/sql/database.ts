@@ -44,6 +44,11 @@ export class Database {
     this.moves = movesOf(driver, this.#connections);
   }
 
+  /** For `declareTables`. Users get only the type of this class. */
+  static connectionsOf(database: Database): Connections {
+    return database.#connections;
+  }
+
   /**
    * Declares an order for `select` and `merge`. Together, its columns must be unique across all shards.
    * @example

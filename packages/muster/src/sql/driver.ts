@@ -56,12 +56,15 @@ export interface Connection {
   /** Stops the statement that runs, if there is one. The connection is then no longer usable. */
   interrupt?(): void;
   close(): void;
+  /** The driver's own connection, if that is DuckDB's. It has no type here, since users may not have that package. */
+  readonly handle?: unknown;
 }
 
 export type Access = 'read' | 'write';
 
 /** What differs between the kinds of databases. */
 export interface Driver {
+  readonly dialect: 'duckdb' | 'postgres' | 'sqlite';
   readonly isolation: Readonly<Record<Access, 'shared' | 'exclusive'>>;
   /** Where ORDER BY puts null by default, and so where an index has it. */
   readonly nulls: Readonly<Record<'asc' | 'desc', 'first' | 'last'>>;

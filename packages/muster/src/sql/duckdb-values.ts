@@ -14,7 +14,7 @@ function decimalText({ value, scale }: Api.DuckDBDecimalValue): string {
   return `${value < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
 }
 
-function readerOf(api: typeof Api, name: string, type: Api.DuckDBType): Reader {
+export function readerOf(api: typeof Api, name: string, type: Api.DuckDBType): Reader {
   const id = api.DuckDBTypeId[type.typeId];
   if (/^(U?(TINYINT|SMALLINT|INTEGER|BIGINT|HUGEINT)|FLOAT|DOUBLE|BOOLEAN|SQLNULL)$/.test(id)) return ['plain', same];
   if (id === 'VARCHAR') return ['text', same];

@@ -28,7 +28,7 @@ interface Instance {
   isSpoiled?: boolean;
 }
 
-async function load(): Promise<typeof Api> {
+export async function load(): Promise<typeof Api> {
   const api = await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api'));
   if (!/^v[01]\./.test(api.version())) return api;
   throw badOptions(`The duckdb adapter needs @duckdb/node-api 2; got DuckDB ${api.version()}.`);
@@ -46,6 +46,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
   const readers = new Map<string, Instance & { readonly isUnchanged: () => boolean }>();
   return new Database({
     ...files,
+    dialect: 'duckdb',
     // File locks belong to a process, so each writer needs its own. A statement holds one of the four threads of its process, so each reader does too.
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'last', desc: 'last' },
@@ -179,6 +180,7 @@ function connectionOf(
       isInterrupted = true;
       handle.interrupt();
     },
+    handle,
     close() {
       handle.closeSync();
       onClose();

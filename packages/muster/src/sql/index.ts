@@ -7,3 +7,6 @@ export { postgres } from './postgres.ts';
 export { sqlite } from './sqlite.ts';
 export { sql } from './statement.ts';
 export type { Sql } from './statement.ts';
+export { declareTables } from './tables/declare.ts';
+export { query } from './tables/query.ts';
+export type { QueryRows } from './tables/query.ts';

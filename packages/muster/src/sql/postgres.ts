@@ -41,6 +41,7 @@ const nameIn = (url: URL): string => decodeURI(url.pathname.slice(1));
 export function postgres(options: PostgresOptions): Database {
   checkOptions(options, { url: anything, timeZone: aText }, { of: 'postgres' });
   return new Database({
+    dialect: 'postgres',
     isolation: { read: 'shared', write: 'shared' },
     nulls: { asc: 'last', desc: 'first' },
     binary: '"C"',

@@ -35,6 +35,7 @@ export function sqlite(options: FileOptions = {}): Database {
   const files = inFiles(options, 'sqlite', ['-wal', '-shm', '-journal']);
   return new Database({
     ...files,
+    dialect: 'sqlite',
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'first', desc: 'last' },
     binary: 'BINARY',

@@ -1,0 +1,20 @@
+import type { Connections } from '../connections.ts';
+import type { Replica } from '../driver.ts';
+
+export type Paths = string | readonly string[];
+
+/** The shard column of a table. Null: it has none. Undefined: the table is whole. */
+export type Sharding = string | null | undefined;
+
+/** The options of `declareTables`, checked. */
+export interface Declaration {
+  /** Keeps apart what a process remembers for each declaration. */
+  readonly id: string;
+  readonly tables: ReadonlyMap<string, Sharding>;
+  readonly files: ReadonlyMap<string, Paths | ((replica: Replica) => Paths)>;
+  readonly connections: Connections | undefined;
+  /** False: all tables are files that every node sees, so their shares are `parts` that run anywhere. */
+  readonly needsShards: boolean;
+  readonly maxBytes: number;
+  readonly settings: Readonly<Record<string, string>>;
+}

@@ -1,0 +1,83 @@
+import { anInteger, anObject, aText, badOptions, checkOptions, isObject, type Rules } from '@muster/base';
+import { job, type Job, type JobContext } from '@muster/worker/jobs';
+import { Database } from '../database.ts';
+import type { Replica } from '../driver.ts';
+import type { Declaration, Paths } from './declaration.ts';
+import type { Request } from './messages.ts';
+
+/** Options of `declareTables`. */
+export interface TablesOptions {
+  /** Has the tables and views that are not in `files`. Default: none. */
+  readonly database?: Database;
+  /**
+   * The tables whose rows are spread over the shards, each with its shard column, or null if any row may be anywhere. Rows with equal
+   * values in these columns must be on the same shard, also across tables. With a ring, write each row with `key: String(value)`.
+   */
+  readonly sharded?: Readonly<Record<string, string | null>>;
+  /** The tables of which each shard has all rows. */
+  readonly whole?: readonly string[];
+  /**
+   * The tables that are Parquet or CSV files. A path may have wildcards, and begins at the working directory of jobs. All nodes must see
+   * the same files there, and Muster shares them out; if all tables are like this, it needs no shard map. A function returns the files of one
+   * replica, from `dataDir` on. A table that is named only here is sharded by no column.
+   */
+  readonly files?: Readonly<Record<string, Paths | ((replica: Replica) => Paths)>>;
+  /** How many bytes of Parquet a statement may gather for its last stage. Default 1 GiB. */
+  readonly maxBytes?: number;
+  /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: one thread, and UTC. */
+  readonly settings?: Readonly<Record<string, string>>;
+}
+
+const isPath = (path: unknown): boolean => typeof path === 'function' || [path].flat().every(aText.holds);
+const eachValue = (holds: (value: unknown) => boolean) => (value: unknown) =>
+  isObject(value) && !Array.isArray(value) && Object.values(value).every(holds);
+
+const rules: Rules<TablesOptions> = {
+  database: { holds: (value) => value instanceof Database, is: 'what duckdb(), sqlite() or postgres() returns' },
+  sharded: {
+    holds: eachValue((column) => column === null || aText.holds(column)),
+    is: "an object like { orders: 'customer', events: null }",
+  },
+  whole: { holds: (value) => Array.isArray(value) && value.every(aText.holds), is: 'a list of names' },
+  files: { holds: eachValue(isPath), is: "an object like { events: 'events/*.parquet' }" },
+  maxBytes: anInteger(1),
+  settings: anObject,
+};
+
+/**
+ * Declares the tables that `query` may read. Export the result from your jobs module as `tables`. The nodes need `@duckdb/node-api` 2.
+ * @example
+ * export const tables = declareTables({ database: duckdb(), sharded: { orders: 'customer' }, whole: ['countries'] });
+ */
+export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerator<unknown, void>> {
+  checkOptions(options, rules, { of: 'declareTables' });
+  const { database, sharded = {}, whole = [], maxBytes = 2 ** 30, settings = {} } = options;
+  const files = new Map(Object.entries(options.files ?? {}));
+  const listed = [...Object.keys(sharded), ...whole];
+  const names = [...listed, ...[...files.keys()].filter((name) => !listed.includes(name))];
+  const twice = names.find((name, at) => names.findIndex((other) => other.toLowerCase() === name.toLowerCase()) !== at);
+  const nowhere = database === undefined ? names.find((name) => !files.has(name)) : undefined;
+  if (names.length === 0) throw badOptions('declareTables needs a table in sharded, whole or files.');
+  if (twice !== undefined) throw badOptions(`The table "${twice}" is declared twice; it is either sharded or whole.`);
+  if (nowhere !== undefined) throw badOptions(`The table "${nowhere}" needs a database, or a path in files.`);
+  const columns = new Map(Object.entries(sharded));
+  const declaration: Declaration = {
+    id: crypto.randomUUID(),
+    tables: new Map(names.map((name) => [name, whole.includes(name) ? undefined : (columns.get(name) ?? null)])),
+    files,
+    connections: database && Database.connectionsOf(database),
+    needsShards: database !== undefined || [...files.values()].some((path) => typeof path === 'function'),
+    maxBytes,
+    settings,
+  };
+  return job({
+    // DuckDB holds a thread of its process, and SQLite the process itself.
+    isolation: 'exclusive',
+    idempotent: true,
+    resumable: true,
+    async *run(request: unknown, ctx: JobContext) {
+      const { runStage } = await import('./stages.ts');
+      yield* runStage(declaration, request as Request, ctx);
+    },
+  });
+}

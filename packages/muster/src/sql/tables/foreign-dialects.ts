@@ -1,0 +1,160 @@
+// The types of SQLite and PostgreSQL as DuckDB's, and which comparisons mean the same in both.
+import { badOptions, shown } from '@muster/base';
+import type { Connection } from '../driver.ts';
+import { identifier, sql, type Sql } from '../statement.ts';
+import type { Dialect, ForeignColumn } from './foreign-tables.ts';
+import { isInteger } from './schema.ts';
+import { literal } from './tree.ts';
+
+/** Equal texts are equal in every collation. The database may find more of them, which DuckDB drops. */
+const textOperand: ForeignColumn['operandOf'] = ({ kind, text }, isOrder) =>
+  kind === 'text' && !isOrder && !text.includes('\0') ? sql`${text}` : undefined;
+
+const numberOperand =
+  (kinds: RegExp): ForeignColumn['operandOf'] =>
+  ({ kind, text }) =>
+    kinds.test(kind) && /^-?\d+(\.\d+)?$/.test(text) ? sql.raw(text) : undefined;
+
+const noOperand = (): undefined => undefined;
+
+/** In the order in which SQLite finds an affinity. */
+const sqliteTypes: readonly (readonly [declared: RegExp, type: string])[] = [
+  [/INT/, 'BIGINT'],
+  [/CHAR|CLOB|TEXT/, 'VARCHAR'],
+  [/BLOB|BYTEA/, 'BLOB'],
+  [/REAL|FLOA|DOUB/, 'DOUBLE'],
+  [/^BOOL/, 'BOOLEAN'],
+  [/^DATE$/, 'DATE'],
+  [/^TIMESTAMP(TZ| WITH TIME ZONE)$/, 'TIMESTAMP WITH TIME ZONE'],
+  [/^(DATETIME|TIMESTAMP)/, 'TIMESTAMP'],
+];
+
+export const sqliteDialect: Dialect = async (connection, table) => {
+  const { rows } = await connection.run(sql`SELECT name, upper(type) AS declared,
+    NOT ("notnull" OR (upper(type) = 'INTEGER' AND pk = 1 AND sum(pk) OVER () = 1)) AS nullable
+    FROM pragma_table_xinfo(${table}) WHERE hidden <> 1 ORDER BY cid`);
+  const columns: ForeignColumn[] = [];
+  for (const { name, declared, nullable } of rows as { name: string; declared: string; nullable: bigint }[]) {
+    const [, digits, scale = '0'] = /^(?:DECIMAL|NUMERIC) ?\( ?(\d+)(?: ?, ?(\d+))? ?\)$/.exec(declared) ?? [];
+    const known =
+      Number(digits) <= 38
+        ? `DECIMAL(${digits},${scale})`
+        : sqliteTypes.find(([pattern]) => pattern.test(declared))?.[1];
+    const type = known ?? (await storedType(connection, table, name));
+    const operands = { BIGINT: numberOperand(/integer/), VARCHAR: textOperand } as Record<
+      string,
+      ForeignColumn['operandOf']
+    >;
+    columns.push({
+      name,
+      type,
+      isNullable: nullable !== 0n,
+      selected: sql`+${identifier(name)}`,
+      ...(type === 'BLOB' && { decoded: (cell: string) => `unhex(${cell})` }),
+      operandOf: (known && operands[known]) || noOperand,
+      textOf(value) {
+        if (type === 'BLOB' && typeof value === 'string') return Buffer.from(value).toString('hex');
+        if (type === 'BLOB' && value instanceof Uint8Array) return Buffer.from(value).toString('hex');
+        const fits = type === 'BIGINT' ? typeof value === 'bigint' : type !== 'BLOB' && !(value instanceof Uint8Array);
+        if (fits && (typeof value !== 'string' || !/^(DOUBLE|DECIMAL)/.test(type))) return String(value);
+        throw badOptions(
+          `The column "${name}" of "${table}" counts as ${type}, but has the value ${shown(value)}; correct it, or cast it in a view.`,
+        );
+      },
+    });
+  }
+  return columns;
+};
+
+/** A column without a known type, as in many views, has that of its values. */
+async function storedType(connection: Connection, table: string, name: string): Promise<string> {
+  const { rows } = await connection.run(
+    sql`SELECT DISTINCT typeof(${identifier(name)}) AS stored FROM ${identifier(table)}`,
+  );
+  const types = Object.entries({ blob: 'BLOB', text: 'VARCHAR', real: 'DOUBLE', integer: 'BIGINT' });
+  return types.find(([stored]) => rows.some((row) => row['stored'] === stored))?.[1] ?? '"NULL"';
+}
+
+/** Any other type is the text that PostgreSQL prints. */
+const postgresTypes = new Map(
+  Object.entries({
+    bool: 'BOOLEAN',
+    int2: 'SMALLINT',
+    int4: 'INTEGER',
+    int8: 'BIGINT',
+    float4: 'FLOAT',
+    float8: 'DOUBLE',
+    numeric: 'DOUBLE',
+    date: 'DATE',
+    time: 'TIME',
+    timestamp: 'TIMESTAMP',
+    timestamptz: 'TIMESTAMP WITH TIME ZONE',
+    interval: 'INTERVAL',
+    uuid: 'UUID',
+    bytea: 'BLOB',
+    json: 'JSON',
+    jsonb: 'JSON',
+  }),
+);
+
+interface PostgresColumn {
+  readonly name: string;
+  /** Of the items, if it is an array. */
+  readonly base: string;
+  readonly modifier: number;
+  readonly list: boolean;
+  readonly nullable: boolean;
+  /** Of an enum, as JSON. */
+  readonly labels: string | null;
+}
+
+export const postgresDialect: Dialect = async (connection, table) => {
+  const { rows } =
+    await connection.run(sql`SELECT a.attname::text AS name, item.typname::text AS base, item.oid <> own.oid AS list,
+      greatest(a.atttypmod, named.typtypmod) AS modifier, NOT a.attnotnull AS nullable,
+      (SELECT json_agg(enumlabel ORDER BY enumsortorder)::text FROM pg_enum WHERE enumtypid = item.oid) AS labels
+    FROM pg_attribute a JOIN pg_type named ON named.oid = a.atttypid
+      JOIN pg_type own ON own.oid = coalesce(nullif(named.typbasetype, 0), named.oid)
+      JOIN pg_type item ON item.oid = CASE own.typcategory WHEN 'A' THEN own.typelem ELSE own.oid END
+    WHERE a.attrelid = to_regclass(quote_ident(${table})) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`);
+  return (rows as unknown as PostgresColumn[]).map(postgresColumn);
+};
+
+function postgresColumn({ name, base, modifier, list, nullable, labels }: PostgresColumn): ForeignColumn {
+  const [digits, scale] = [(modifier - 4) >> 16, (modifier - 4) & 0xffff];
+  const isDecimal = base === 'numeric' && modifier >= 0 && digits <= 38 && scale <= digits;
+  const labelled = labels && `ENUM(${(JSON.parse(labels) as string[]).map(literal).join(', ')})`;
+  const type = isDecimal ? `DECIMAL(${digits},${scale})` : (labelled ?? postgresTypes.get(base) ?? 'VARCHAR');
+  const value = identifier(name);
+  const column = { name, type, isNullable: nullable, selected: sql`${value}::text`, operandOf: noOperand };
+  if (list && /^(BLOB|INTERVAL)$/.test(type)) return { ...column, type: 'VARCHAR' };
+  if (list)
+    return {
+      ...column,
+      type: `${type}[]`,
+      selected: sql`to_json(${value}${sql.raw(isDecimal ? '::text[]' : '')})::text`,
+      decoded: (cell) => `${cell}::JSON`,
+    };
+  if (type === 'BLOB')
+    return { ...column, selected: sql`encode(${value}, 'hex')`, decoded: (cell) => `unhex(${cell})` };
+  if (type === 'INTERVAL') return { ...column, selected: intervalText(value) };
+  if (isInteger(type) || isDecimal) return { ...column, operandOf: numberOperand(/integer|decimal/) };
+  if (/^(text|varchar|bpchar|citext)$/.test(base)) return { ...column, operandOf: textOperand };
+  const form = {
+    uuid: /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/,
+    date: /^[1-9]\d{3}-\d\d-\d\d$/,
+    timestamp: /^[1-9]\d{3}-\d\d-\d\d( \d\d:\d\d:\d\d)?$/,
+  }[base as 'uuid'];
+  if (!(form instanceof RegExp)) return column;
+  return {
+    ...column,
+    operandOf: ({ kind, text }) =>
+      form.test(text) && (kind === 'text' || text.length === 10) ? sql`${text}` : undefined,
+  };
+}
+
+function intervalText(value: Sql): Sql {
+  const part = (unit: string): Sql => sql`extract(${sql.raw(unit)} FROM ${value})::bigint`;
+  return sql`(${part('year')} * 12 + ${part('month')}) || ' months ' || ${part('day')} || ' days ' ||
+    ((${part('hour')} * 60 + ${part('minute')}) * 60000000 + ${part('microseconds')}) || ' microseconds'`;
+}

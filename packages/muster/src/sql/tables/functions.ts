@@ -1,0 +1,59 @@
+// What the rewrites must know about DuckDB's own functions.
+import { type Expression, folded } from './tree.ts';
+
+export const functionsQuery = `SELECT DISTINCT function_name AS name, function_type AS type, macro_definition AS definition,
+  coalesce(stability <> 'CONSISTENT', false) AS varies FROM duckdb_functions()`;
+
+export interface FunctionRow {
+  readonly name: string;
+  readonly type: string;
+  readonly definition: string | null;
+  readonly varies: boolean;
+}
+
+/** DuckDB calls these consistent, but they read the clock, or depend on the place where they run. */
+const alsoVarying = ['age', 'ago', 'alias', 'current_localtime', 'current_localtimestamp', 'version'];
+
+/** Functions that are written like columns. */
+const keywords = /^(current_(catalog|date|role|schema|time|timestamp|user)|localtime(stamp)?|(session_)?user)$/;
+
+export class Functions {
+  readonly #all: ReadonlySet<string>;
+  readonly #aggregates: ReadonlySet<string>;
+  readonly #varying: ReadonlySet<string>;
+
+  constructor(rows: readonly FunctionRow[]) {
+    const namesOf = (some: readonly FunctionRow[]): string[] => some.map(({ name }) => folded(name));
+    this.#all = new Set(namesOf(rows));
+    this.#aggregates = withMacros(namesOf(rows.filter(({ type }) => type === 'aggregate')), rows);
+    const reading = rows.filter(
+      ({ varies, definition }) => varies || /\b(select|current_\w+)\b/i.test(definition ?? ''),
+    );
+    this.#varying = withMacros([...alsoVarying, ...namesOf(reading)], rows);
+  }
+
+  isAggregate({ class: kind, function_name: name = '' }: Expression): boolean {
+    return kind === 'FUNCTION' && this.#aggregates.has(folded(name));
+  }
+
+  /** Whether this node, apart from its parts, gives the same value on every shard as in the last stage. */
+  isPortable({ function_name: name, qualified_name: qualified, column_names: path }: Expression): boolean {
+    if (path !== undefined) return path.length > 1 || !keywords.test(folded(path[0] ?? ''));
+    if (name === undefined) return true;
+    // In `x.f()`, x may be a column or a schema.
+    return (qualified?.path.length ?? 1) === 1 && this.#all.has(folded(name)) && !this.#varying.has(folded(name));
+  }
+}
+
+/** These names, and those of the macros that call one of them. */
+function withMacros(names: readonly string[], rows: readonly FunctionRow[]): Set<string> {
+  const found = new Set(names);
+  const macros = rows.flatMap(({ name, type, definition }) =>
+    type === 'macro' ? [{ name, calls: folded(definition ?? '').match(/\w+(?="?\()/g) ?? [] }] : [],
+  );
+  for (let size = 0; size < found.size;) {
+    size = found.size;
+    for (const { name, calls } of macros) if (calls.some((called) => found.has(called))) found.add(folded(name));
+  }
+  return found;
+}

@@ -1,0 +1,124 @@
+// The requests of the last stage to the shards. They are child jobs, so they end with it, and replicas take over.
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { badOptions, ClusterError } from '@muster/base';
+import type { JobContext } from '@muster/worker/jobs';
+import type { Declaration } from './declaration.ts';
+import type { Description, Fragment, Request, Sent, ShardId, ShardReply } from './messages.ts';
+import { errorOf, overBudget } from './messages.ts';
+import { digestOf } from './schema.ts';
+import { describeShard } from './shard-stage.ts';
+
+/** The shards or their tables are no longer those for which the statement was planned. */
+export class Stale extends ClusterError {
+  constructor() {
+    super(
+      'unavailable',
+      'The shards or the columns of their tables keep changing, or differ between replicas; repeat the request.',
+    );
+  }
+}
+
+/** The rows of one fragment. */
+export interface Gathered {
+  readonly files: readonly string[];
+  readonly shards: readonly Sent[];
+}
+
+interface Asker {
+  unordered(job: string, args: Request, options: object): AsyncIterable<ShardReply>;
+}
+
+export class Shards {
+  readonly #declaration: Declaration;
+  readonly #job: string;
+  readonly #ctx: JobContext;
+
+  constructor(declaration: Declaration, job: string, ctx: JobContext) {
+    this.#declaration = declaration;
+    this.#job = job;
+    this.#ctx = ctx;
+  }
+
+  async describe(tables: readonly string[]): Promise<Description[]> {
+    if (!this.#declaration.needsShards) {
+      const description = await describeShard(this.#declaration, tables, this.#ctx);
+      const files = Math.max(1, ...description.tables.map(({ sharedFiles = [] }) => sharedFiles.length));
+      return Array.from({ length: Math.min(files, Math.max(8, availableParallelism())) }, (_, shard) => ({
+        ...description,
+        shard,
+      }));
+    }
+    const all: Description[] = [];
+    for await (const reply of this.#ask({ stage: 'describe', tables }))
+      if (reply.is === 'description') all.push(reply.description);
+    all.sort((a, b) => String(a.shard).localeCompare(String(b.shard), 'en', { numeric: true }));
+    for (const { shard, settings } of all)
+      for (const [name, value] of Object.entries(all[0]?.settings ?? {}))
+        if (settings[name] !== value)
+          throw badOptions(
+            `The setting ${name} is "${value}" on shard ${all[0]?.shard}, and "${settings[name]}" on shard ${shard}; give it one value.`,
+          );
+    return all;
+  }
+
+  async gather(
+    tables: readonly string[],
+    shards: readonly Description[],
+    fragments: readonly Fragment[],
+    maxBytes: number,
+  ): Promise<Gathered[]> {
+    if (fragments.length === 0) return [];
+    const ids = shards.map(({ shard }) => shard);
+    const asked = ids.filter((id) => fragments.some((fragment) => fragment.shards?.includes(id) ?? true));
+    const isForAll = this.#declaration.needsShards && fragments.some((fragment) => fragment.shards === undefined);
+    const known = shards.map((description) => [description.shard, digestOf(description)] as const);
+    const directory = mkdtempSync(join(this.#ctx.tmpDir, 'rows-'));
+    const fileOf = (shard: ShardId, fragment: number): string =>
+      join(directory, `${fragment}-${ids.indexOf(shard)}.parquet`);
+    const written = new Map<ShardId, readonly (Sent | undefined)[]>();
+    const sentOf = (fragment: number): Sent[] => ids.flatMap((id) => written.get(id)?.[fragment] ?? []);
+    const [done, progress] = [new Set<ShardId>(), { total: asked.length, bytes: 0 }];
+    this.#ctx.progress({ done: 0, ...progress });
+    for await (const reply of this.#ask(
+      { stage: 'fragments', tables, known, fragments, maxBytes },
+      isForAll ? undefined : asked,
+    )) {
+      if (reply.is === 'bytes') {
+        appendFileSync(fileOf(reply.shard, reply.fragment), reply.bytes);
+        progress.bytes += reply.bytes.length;
+      } else if (reply.is === 'written') {
+        if (written.has(reply.shard))
+          for (const at of fragments.keys()) rmSync(fileOf(reply.shard, at), { force: true });
+        written.set(reply.shard, reply.files);
+        const sizes = fragments.map((_, at) => sentOf(at).reduce((sum, { bytes }) => sum + bytes, 0));
+        if (sizes.reduce((sum, size) => sum + size) > maxBytes)
+          throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, maxBytes);
+      } else throw new Stale();
+      if (reply.isLast) done.add(reply.shard);
+      this.#ctx.progress({ done: done.size, ...progress });
+    }
+    if (!asked.every((id) => done.has(id))) throw new Stale();
+    return fragments.map((_, at) => ({
+      files: sentOf(at).flatMap(({ shard, bytes }) => (bytes > 0 ? fileOf(shard, at) : [])),
+      shards: sentOf(at),
+    }));
+  }
+
+  /** `some`: these shards, and not all that the map has by now. */
+  async *#ask(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
+    const options = some && (this.#declaration.needsShards ? { over: some } : { parts: some });
+    try {
+      for await (const reply of (this.#ctx.cluster as Asker).unordered(this.#job, request, options ?? {})) {
+        if (reply.is === 'failed') throw errorOf(reply);
+        yield reply;
+      }
+    } catch (error) {
+      // The map no longer has one of them.
+      throw some && error instanceof ClusterError && error.code === 'bad_options' && error.shard !== undefined
+        ? new Stale()
+        : error;
+    }
+  }
+}

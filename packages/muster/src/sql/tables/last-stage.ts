@@ -1,0 +1,152 @@
+// Plans a statement, gathers what the shards send, and runs the rest. It is a job, so a node removes its files however it ends.
+import { createHash } from 'node:crypto';
+import { serialize } from 'node:v8';
+import { ClusterError, LruCache } from '@muster/base';
+import type { JobContext } from '@muster/worker/jobs';
+import { readsClock, withTime } from './clock.ts';
+import type { Declaration } from './declaration.ts';
+import { Engine, type Session } from './engine.ts';
+import { type Gathered, Shards, Stale } from './gather.ts';
+import { check } from './guard.ts';
+import type { Description, LastRequest, Rows, TableFacts, Typed } from './messages.ts';
+import { type Fetch, type Plan, Planner } from './plan.ts';
+import { batchesOf } from './results.ts';
+import { noRows, projection, type Table, unified } from './schema.ts';
+import { gathered } from './splits.ts';
+import { literal, type Query, quoted } from './tree.ts';
+
+interface Parsed {
+  readonly tree: Query;
+  readonly tables: readonly string[];
+  readonly readsClock: boolean;
+}
+
+type Planned = Plan & { readonly columns: readonly Typed[] };
+
+// What this process has found out. Each shard checks that its description still holds before it runs a fragment.
+const statements = new LruCache<string, Parsed>(2 ** 19);
+const descriptions = new LruCache<string, readonly Description[]>(2 ** 22, 2 ** 22);
+const plans = new LruCache<string, Planned>(2 ** 22);
+
+const maxTries = 4;
+
+export async function* lastStage(
+  declaration: Declaration,
+  request: LastRequest,
+  ctx: JobContext,
+): AsyncGenerator<Rows, void> {
+  const parsed = await parse(declaration, request.text, ctx);
+  const shards = new Shards(declaration, request.job, ctx);
+  const key = JSON.stringify([declaration.id, parsed.tables]);
+  /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
+  let fault: ClusterError | undefined;
+  for (let tries = 1; ; tries += 1) {
+    const kept = tries === 1 ? descriptions.get(key) : undefined;
+    const described = kept ?? (await shards.describe(parsed.tables));
+    if (kept === undefined) descriptions.set(key, described, serialize(described).length);
+    const engine = await Engine.of(ctx, { ...declaration.settings, ...described[0]?.settings }, { isSealed: true });
+    using session = await engine.connect(ctx.signal);
+    let [plan, fetched]: [Planned | undefined, Gathered[]] = [undefined, []];
+    try {
+      plan = await planOf({ declaration, request, parsed, described, engine, session, isPlain: fault !== undefined });
+      const fragments = plan.fetches.map(({ fragment }) => fragment);
+      fetched = await shards.gather(parsed.tables, described, fragments, request.maxBytes ?? declaration.maxBytes);
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
+      const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
+      if (tries === maxTries || !(mayBeOutdated || isFault))
+        throw error instanceof ClusterError && error.code === 'limit' ? (fault ?? error) : error;
+      if (isFault) fault = error;
+      continue;
+    }
+    const { fetches, last, columns } = plan;
+    if (fetches.length > 0)
+      await session.run(fetches.map((fetch, at) => viewOf(fetch, fetched[at]?.files ?? [])).join('; '));
+    const queries = fetches.map(({ view: name, sql }, at) => ({ name, sql, shards: fetched[at]?.shards ?? [] }));
+    const explanation = request.explain ? { queries, last: { node: ctx.node, sql: last.text } } : undefined;
+    return yield* batchesOf(session.api, await session.stream(last), { columns, explanation }, ctx);
+  }
+}
+
+async function parse({ id, settings, tables }: Declaration, text: string, ctx: JobContext): Promise<Parsed> {
+  let parsed = statements.get(id + text);
+  if (parsed === undefined) {
+    using session = await (await Engine.of(ctx, settings, { isSealed: false })).connect();
+    const tree = await session.parse(text);
+    parsed = { tree, tables: check(tree, [...tables.keys()]).tables, readsClock: readsClock(tree) };
+    statements.set(id + text, parsed, 100 + text.length);
+  }
+  return parsed;
+}
+
+interface Situation {
+  readonly declaration: Declaration;
+  readonly request: LastRequest;
+  readonly parsed: Parsed;
+  readonly described: readonly Description[];
+  readonly engine: Engine;
+  /** It will run the last stage. */
+  readonly session: Session;
+  readonly isPlain: boolean;
+}
+
+async function planOf(situation: Situation): Promise<Planned> {
+  const { declaration, request, parsed, described, isPlain } = situation;
+  if (parsed.readsClock) return makePlan(situation);
+  const all = serialize([
+    declaration.id,
+    request.text,
+    request.values,
+    request.without,
+    isPlain,
+    JSON.stringify(described, (_, part: unknown) => (typeof part === 'bigint' ? `${part}` : part)),
+  ]);
+  const key = createHash('sha256').update(all).digest('base64');
+  let plan = plans.get(key);
+  if (plan === undefined) plans.set(key, (plan = await makePlan(situation)), serialize(plan).length);
+  return plan;
+}
+
+async function makePlan({
+  declaration,
+  request,
+  parsed,
+  described,
+  engine,
+  session: running,
+  isPlain,
+}: Situation): Promise<Planned> {
+  const { text, values, without = [] } = request;
+  // A statement that does not bind would spoil the transaction of the other session.
+  using session = await engine.connect();
+  const tables = new Map<string, Table>();
+  for (const [at, name] of parsed.tables.entries()) {
+    const facts = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
+    const table = await unified(session, name, declaration.tables.get(name), facts);
+    await session.run(`CREATE TEMP VIEW ${quoted(name)} AS ${noRows(table.columns)}`);
+    tables.set(name, table);
+  }
+  // DuckDB finds its own errors before any row is sent.
+  const columns = await session.describe(text, values);
+  let { tree } = parsed;
+  if (parsed.readsClock) {
+    await running.run('BEGIN');
+    tree = await withTime(
+      tree,
+      running,
+      [...tables.values()].flatMap((table) => table.columns.map(({ name }) => name)),
+    );
+  }
+  const statement = { text, values, ...check(tree, [...declaration.tables.keys()]) };
+  const planning = { session, functions: await session.functions(), statement, tables, shards: described, without };
+  const rewritten = isPlain || without.includes('all') ? undefined : await new Planner(planning).rewritten(columns);
+  return { ...(rewritten ?? (await new Planner(planning).plain())), columns };
+}
+
+function viewOf({ view, columns, sent }: Fetch, files: readonly string[]): string {
+  const valueOf = ({ name }: Typed): string | undefined =>
+    sent.includes(name) ? gathered(sent.indexOf(name)) : undefined;
+  const rows = `${projection(columns, valueOf)} FROM read_parquet([${files.map(literal).join(', ')}], hive_partitioning = false)`;
+  return `CREATE TEMP VIEW ${quoted(view)} AS ${files.length > 0 ? rows : noRows(columns)}`;
+}

@@ -1,0 +1,206 @@
+import { anInteger, anything, aText, checkOptions, ClusterError, Slots, whenAborted } from '@muster/base';
+import { RowReader, type RowSource, type Trace } from '@muster/rexi';
+import { checked, numbered, type Sql } from '../statement.ts';
+import { errorOf, type Explanation, type Failed, type LastRequest, type Rows } from './messages.ts';
+
+/** What a statement has done. `String(plan)` prints it. */
+export interface QueryPlan extends Explanation {
+  toString(): string;
+}
+
+/** Options of `query`. */
+export interface QueryOptions {
+  /** The name under which the jobs module exports its tables. Default `tables`. */
+  readonly tables?: string;
+  /** How many bytes the statement may gather for its last stage. Default: as the tables declare. */
+  readonly maxBytes?: number;
+  /** Records what each shard ran and sent. A function gets that before the first row; with `true` it is the stream's `plan`. */
+  readonly explain?: true | ((plan: QueryPlan) => void);
+  /** Gets how many of the shards that were asked have answered, and the bytes that have arrived. */
+  readonly onProgress?: (progress: { readonly done: number; readonly total: number; readonly bytes: number }) => void;
+  /** Aborting it stops every stage. */
+  readonly signal?: AbortSignal;
+  /** Milliseconds from the first read until the statement fails with `deadline`. Default: none. */
+  readonly timeout?: number;
+  /** As for any request. */
+  readonly priority?: number;
+  /** As for any request. */
+  readonly trace?: Trace;
+}
+
+/** A `Cluster`, or `ctx.cluster`. */
+interface Streams {
+  stream(job: string, args: unknown, options: never): AsyncIterableIterator<unknown>;
+  nodes?(): readonly unknown[];
+}
+
+const rules = {
+  tables: aText,
+  maxBytes: anInteger(1),
+  explain: { holds: (value: unknown) => value === true || typeof value === 'function', is: 'true or a function' },
+  signal: { holds: (value: unknown) => value instanceof AbortSignal, is: 'an AbortSignal' },
+  timeout: { holds: (value: unknown) => typeof value === 'number' && value > 0, is: 'a positive number' },
+  onProgress: { holds: (value: unknown) => typeof value === 'function', is: 'a function' },
+  priority: anInteger(0, 255),
+  trace: anything,
+};
+
+/**
+ * Runs one SELECT over all shards, and returns the rows that one DuckDB with all the data would give. It begins with the first read.
+ * The jobs module must export `declareTables(…)`.
+ * @example
+ * const rows = await query(cluster, sql`SELECT country, avg(total) FROM orders WHERE day >= ${day} GROUP BY country`).toArray();
+ * @throws ClusterError `bad_options` with DuckDB's message; `limit` if the statement would gather more than `maxBytes`
+ */
+export function query<Row = Record<string, unknown>>(
+  cluster: Streams,
+  statement: Sql,
+  options: QueryOptions = {},
+): QueryRows<Row> {
+  checkOptions(options, rules, { of: 'query' });
+  return new QueryRows(new Statement<Row>(cluster, checked(statement), options));
+}
+
+/** The rows of a statement. Read them once: with `for await`, in batches, or all at once. Leaving the loop stops every stage. */
+export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
+  readonly #source: Pick<QueryRows, 'columns' | 'plan'>;
+
+  /** Made by `query`. */
+  constructor(source: RowSource<Row> & Pick<QueryRows, 'columns' | 'plan'>) {
+    super(source);
+    this.#source = source;
+  }
+
+  /** The keys of each row in order, with DuckDB's types. The second column `a` is called `a:1`. Empty until the first read returns. */
+  get columns(): readonly { readonly name: string; readonly type: string }[] {
+    return this.#source.columns;
+  }
+
+  /** With `explain`, once the first read has returned. */
+  get plan(): QueryPlan | undefined {
+    return this.#source.plan;
+  }
+}
+
+/** A last stage holds a process while it waits for the shards. So a burst of statements waits here, where that costs nothing. */
+const turns = new WeakMap<Streams, Slots>();
+
+class Statement<Row> implements RowSource<Row> {
+  readonly job: string;
+  columns: QueryRows['columns'] = [];
+  plan: QueryPlan | undefined;
+  readonly #cluster: Streams;
+  readonly #statement: Sql;
+  readonly #options: QueryOptions;
+  readonly #ended = new AbortController();
+  #replies: AsyncIterableIterator<unknown> | undefined;
+
+  constructor(cluster: Streams, statement: Sql, options: QueryOptions) {
+    this.job = options.tables ?? 'tables';
+    this.#cluster = cluster;
+    this.#statement = statement;
+    this.#options = options;
+  }
+
+  async pull(): Promise<readonly Row[] | undefined> {
+    if (this.#ended.signal.aborted) return undefined;
+    try {
+      const next = await (this.#replies?.next() ?? this.#begin());
+      if (next.done) return undefined;
+      const reply = next.value as Rows | Failed;
+      if (reply.is === 'failed') throw errorOf(reply);
+      if (reply.head !== undefined) this.#learn(reply.head);
+      return reply.rows.length > 0 ? reply.rows.map((values) => this.#rowOf(values)) : await this.pull();
+    } catch (error) {
+      if (this.#ended.signal.aborted as boolean) return undefined;
+      this.end();
+      if (!(error instanceof ClusterError) || error.code !== 'unknown_job') throw error;
+      throw new ClusterError(
+        'unknown_job',
+        `The jobs module declares no tables; add: export const ${this.job} = declareTables({ … }).`,
+        { cause: error },
+      );
+    }
+  }
+
+  end(): void {
+    this.#ended.abort();
+    void this.#replies?.return?.();
+  }
+
+  async #begin(): Promise<IteratorResult<unknown>> {
+    const { tables: _, maxBytes, explain, timeout, ...passed } = this.#options;
+    const slots = turns.get(this.#cluster) ?? new Slots(Math.max(4, 2 * (this.#cluster.nodes?.().length ?? 0)));
+    turns.set(this.#cluster, slots);
+    const began = performance.now();
+    if (!slots.tryTake()) await this.#awaitTurn(slots);
+    try {
+      const [text, { values }] = [numbered(this.#statement), this.#statement];
+      const request: LastRequest = {
+        stage: 'last',
+        job: this.job,
+        text,
+        values,
+        maxBytes,
+        explain: explain !== undefined,
+      };
+      const left =
+        timeout === undefined ? {} : { timeout: Math.max(1, Math.ceil(timeout - (performance.now() - began))) };
+      this.#ended.signal.throwIfAborted();
+      this.#replies = this.#cluster.stream(this.job, request, { ...passed, ...left } as never);
+      return await this.#replies.next();
+    } finally {
+      slots.give();
+    }
+  }
+
+  async #awaitTurn(slots: Slots): Promise<void> {
+    const { signal, timeout = Infinity } = this.#options;
+    const waiting = new AbortController();
+    const cancel = (): void =>
+      waiting.abort(new ClusterError('cancelled', 'The statement was cancelled.', { cause: signal?.reason }));
+    const late = (): void =>
+      waiting.abort(new ClusterError('deadline', `The statement has waited ${timeout} ms behind others.`));
+    const timer = timeout < 2 ** 31 ? setTimeout(late, timeout) : undefined;
+    const listeners = [whenAborted(signal, cancel), whenAborted(this.#ended.signal, cancel)];
+    await slots.take(waiting.signal).finally(() => {
+      clearTimeout(timer);
+      for (const forget of listeners) forget();
+    });
+  }
+
+  #learn({ columns, explanation }: NonNullable<Rows['head']>): void {
+    const names = new Set<string>();
+    this.columns = columns.map(({ name, type }) => {
+      let unique = name;
+      for (let count = 1; names.has(unique); count += 1) unique = `${name}:${count}`;
+      names.add(unique);
+      return { name: unique, type };
+    });
+    if (explanation === undefined) return;
+    this.plan = Object.defineProperty(explanation, 'toString', { value: () => printed(explanation) });
+    if (typeof this.#options.explain === 'function') this.#options.explain(this.plan);
+  }
+
+  #rowOf(values: readonly unknown[]): Row {
+    const row: Record<string, unknown> = {};
+    for (let at = 0; at < values.length; at++) {
+      const { name } = this.columns[at] as { name: string };
+      if (name === '__proto__')
+        Object.defineProperty(row, name, { value: values[at], enumerable: true, writable: true, configurable: true });
+      else row[name] = values[at];
+    }
+    return row as Row;
+  }
+}
+
+function printed({ queries, last }: Explanation): string {
+  const lines = queries.flatMap(({ name, sql, shards }) => [
+    `${name}: ${sql}`,
+    ...shards.map(
+      ({ shard, node, rows, bytes, ms }) =>
+        `  shard ${shard} on ${node}: ${rows} rows, ${bytes} bytes, ${Math.round(ms)} ms`,
+    ),
+  ]);
+  return [...lines, `last stage on ${last.node}: ${last.sql}`].join('\n');
+}

@@ -1,0 +1,161 @@
+// What a statement needs of each table: which columns, and which conditions concern that table alone.
+import type { Condition, Read, Typed } from './messages.ts';
+import { type Names, resolve, rootOf, type Scope, type Source } from './names.ts';
+import { optionsOf } from './spread.ts';
+import type { Expression, From, Query, Select } from './tree.ts';
+import {
+  conjunctsOf,
+  folded,
+  isColumn,
+  isJoin,
+  isKnown,
+  isQuery,
+  isSelect,
+  isTable,
+  nodesIn,
+  ownNodesIn,
+  valueOf,
+} from './tree.ts';
+
+/** One use of a table or view, and a test of whether the statement may read a column of it. */
+export interface Use {
+  readonly from: From & { readonly table_name: string };
+  readonly query: Query;
+  readonly reads: (column: Typed) => boolean;
+}
+
+/** A column counts as read if its name occurs anywhere in the SELECT that has the table. */
+export function usesIn(tree: Query): Use[] {
+  const nodes = nodesIn(tree);
+  const tested = new Set(nodes.map((node) => node.subquery_type === 'EXISTS' && node.subquery?.node));
+  return nodes.filter(isQuery).flatMap((query) => {
+    const own = ownNodesIn(Object.values(query));
+    const tables = own.filter((node) => isTable(node)) as Use['from'][];
+    if (tables.length === 0) return [];
+    const inner = nodesIn(query);
+    // EXISTS (SELECT * …) reads nothing.
+    const isIdle =
+      tested.has(query) && isSelect(query) && query.modifiers.length === 0 && query.group_sets.length === 0;
+    const idle = isIdle ? query.select_list.filter((item) => !item.columns && !item.exclude_list?.length) : [];
+    const readsAll =
+      !isSelect(query) ||
+      !inner.every(isKnown) ||
+      own.some(
+        (node) =>
+          (node.class === 'STAR' && !node.relation_name && !idle.includes(node)) ||
+          (isJoin(node) && node.ref_type === 'NATURAL'),
+      );
+    const names = new Set(inner.flatMap(namesIn).map(folded));
+    const asValues = new Set(inner.flatMap(wholeRowsIn).map(folded));
+    return tables.map((from) => {
+      const isWhole = readsAll || Boolean(from.column_name_alias?.length) || asValues.has(folded(from.alias ?? ''));
+      return { from, query, reads: ({ name }) => isWhole || names.has(folded(name)) };
+    });
+  });
+}
+
+/** In `x.f()`, x may be a column or a table. */
+const receiversOf = (node: Expression): readonly string[] =>
+  node.function_name ? (node.qualified_name?.path.slice(0, -1) ?? []) : [];
+
+const namesIn = (node: Expression): readonly string[] =>
+  isJoin(node) ? node.using_columns : [...(node.column_names ?? []), ...receiversOf(node), node.relation_name ?? ''];
+
+const wholeRowsIn = (node: Expression): readonly string[] => [
+  ...(node.column_names?.slice(-1) ?? []),
+  ...receiversOf(node).slice(-1),
+  ...(node.relation_name ? [node.relation_name] : []),
+];
+
+/** A part of WHERE or ON, with the sources whose rows it may drop before they are joined. */
+export interface Placed {
+  readonly condition: Expression;
+  readonly scope: Scope;
+  readonly sources: readonly Source[];
+}
+
+export function conditionsOf(query: Select, names: Names, outer?: Scope): Placed[] {
+  const isPlain = ({ ref_type: kind }: { ref_type: string }): boolean => kind === 'REGULAR' || kind === 'CROSS';
+  /** The sources whose rows are never replaced by nulls. */
+  const kept = (from: From): readonly Source[] => {
+    if (!isJoin(from)) return names.of(from).sources;
+    const sides = {
+      INNER: [from.left, from.right],
+      LEFT: [from.left],
+      SEMI: [from.left],
+      ANTI: [from.left],
+      RIGHT: [from.right],
+    };
+    return isPlain(from) ? (sides[from.join_type as 'INNER'] ?? []).flatMap(kept) : [];
+  };
+  const place = (tree: Expression | null, scope: Scope, sides: readonly From[]): Placed[] =>
+    conjunctsOf(tree).map((condition) => ({ condition, scope, sources: sides.flatMap(kept) }));
+  const ofJoins = (from: From): Placed[] => {
+    if (!isJoin(from)) return [];
+    const sides = {
+      INNER: [from.left, from.right],
+      LEFT: [from.right],
+      SEMI: [from.right],
+      ANTI: [from.right],
+      RIGHT: [from.left],
+    };
+    const own = isPlain(from)
+      ? place(from.condition, names.inCondition(from), sides[from.join_type as 'INNER'] ?? [])
+      : [];
+    return [...own, ...ofJoins(from.left), ...ofJoins(from.right)];
+  };
+  return [...place(query.where_clause, names.inSelect(query, outer), [query.from_table]), ...ofJoins(query.from_table)];
+}
+
+/** The declared table that a condition can filter, because it names no other. */
+export function filteredBy({ condition, scope, sources }: Placed): Source | undefined {
+  const nodes = ownNodesIn(condition);
+  const [source, ...others] = nodes.filter(isColumn).map((node) => rootOf(scope, node)?.source);
+  const isAlone = others.every((other) => other === source) && !nodes.some((node) => node.class === 'STAR');
+  return source?.table && isAlone && sources.includes(source) ? source : undefined;
+}
+
+/** What SQLite, PostgreSQL and CSV files must provide for a query. */
+export function readsOf(tree: Query, names: Names, values: readonly unknown[]): Read[] {
+  return usesIn(tree).flatMap(({ from, query, reads }) => {
+    const table = names.tables.get(from.table_name);
+    if (table === undefined) return [];
+    const placed = isSelect(query) ? conditionsOf(query, names).filter((each) => filteredBy(each)?.from === from) : [];
+    const conditions = placed.flatMap((each) => simplified(each, values));
+    return [{ table: table.name, columns: table.columns.filter(reads), conditions }];
+  });
+}
+
+const comparisons = new Map<string | undefined, Condition['operator']>([
+  ['COMPARE_LESSTHAN', '<'],
+  ['COMPARE_LESSTHANOREQUALTO', '<='],
+  ['COMPARE_GREATERTHAN', '>'],
+  ['COMPARE_GREATERTHANOREQUALTO', '>='],
+]);
+
+/** The comparisons of a column with values that a condition consists of. */
+function simplified({ condition, scope }: Placed, values: readonly unknown[]): Condition[] {
+  const of = (
+    operator: Condition['operator'],
+    [tested, ...others]: readonly (Expression | undefined)[],
+  ): Condition[] => {
+    const column = tested && resolve(scope, tested)?.name;
+    const operands = others.flatMap((other) => (other && operandOf(other, values)) ?? []);
+    return column !== undefined && operands.length === others.length ? [{ column, operator, operands }] : [];
+  };
+  const { type, left, right, input, lower, upper, children = [] } = condition;
+  const comparison = comparisons.get(type);
+  if (comparison !== undefined) return of(comparison, [left, right]);
+  if (type === 'COMPARE_BETWEEN') return [...of('>=', [input, lower]), ...of('<=', [input, upper])];
+  if (type === 'OPERATOR_IS_NULL') return of('IS NULL', children);
+  return type === 'OPERATOR_IS_NOT_NULL' ? of('IS NOT NULL', children) : of('IN', optionsOf(condition));
+}
+
+function operandOf(node: Expression, values: readonly unknown[]): Condition['operands'][number] | undefined {
+  const isDate = node.class === 'CAST' && folded(node.type_expr?.type_name ?? '') === 'date';
+  const value = valueOf((isDate && node.child) || node, values);
+  if (typeof value === 'string') return { kind: isDate ? 'date' : 'text', text: value };
+  if (value !== undefined && !isDate) return { kind: 'integer', text: String(value) };
+  const { kind, text = '' } = node.literal ?? {};
+  return kind === 'NUMERIC' && /^-?\d{1,9}\.\d{1,6}$/.test(text) ? { kind: 'decimal', text } : undefined;
+}

@@ -1,0 +1,132 @@
+// Makes one table of what the shards have said about theirs, and says how its values travel.
+import { createHash } from 'node:crypto';
+import { badOptions } from '@muster/base';
+import type { Sharding } from './declaration.ts';
+import type { Session } from './engine.ts';
+import type { Description, ShardId, TableFacts, Typed } from './messages.ts';
+import { folded, quoted } from './tree.ts';
+
+/** The shard column: rows with equal values in columns of one `domain` are on the same shard. Nulls may be anywhere. */
+export interface ShardKey {
+  readonly column: string;
+  readonly domain: string;
+  readonly hasNulls: boolean;
+  /** The ring says where each value is. */
+  readonly followsRing: boolean;
+}
+
+export interface Table {
+  readonly name: string;
+  readonly columns: readonly Typed[];
+  readonly isSharded: boolean;
+  readonly key: ShardKey | undefined;
+  /** Every shard has exactly these columns. */
+  readonly isUniform: boolean;
+}
+
+export const digestOf = (description: Description): string =>
+  createHash('sha256')
+    .update(JSON.stringify(description, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)))
+    .digest('base64');
+
+export const isInteger = (type: string): boolean => /^(U?(TINYINT|SMALLINT|INTEGER|BIGINT)|HUGEINT)$/.test(type);
+
+export const cast = (value: string, { type, collation }: Omit<Typed, 'name'>): string =>
+  `CAST(${value} AS ${type})${collation ? ` COLLATE ${collation.split('.').map(quoted).join('.')}` : ''}`;
+
+/** A query with these columns. Those for which `valueOf` has nothing are null. */
+export const projection = (columns: readonly Typed[], valueOf: (column: Typed) => string | undefined): string =>
+  `SELECT ${columns.map((column) => `${cast(valueOf(column) ?? 'NULL', column)} AS ${quoted(column.name)}`).join(', ')}`;
+
+export const noRows = (columns: readonly Typed[]): string => `${projection(columns, () => undefined)} WHERE false`;
+
+/** Reads a shard's table with the columns that all shards have together. */
+export const asUnified = ({ name, columns }: Table): string =>
+  `${projection(columns, (column) => quoted(column.name))} FROM (FROM ${quoted(name)} UNION ALL BY NAME ${noRows(columns)})`;
+
+/** Parquet would round or refuse the values of these types, but their texts are exact. Names and labels in quotes are skipped. */
+const lossy =
+  /"(?:[^"]|"")*"|'(?:[^']|'')*'|(?<!(?:STRUCT|UNION)\()\b(U?HUGEINT|INTERVAL|TIME WITH TIME ZONE|TIMETZ)(?=$|[,)[])/g;
+
+export const travelling = (type: string): string => type.replace(lossy, (all, name) => (name ? 'VARCHAR' : all));
+
+/** Columns are matched by name, and get the type that UNION would give them. */
+export async function unified(
+  session: Session,
+  name: string,
+  sharding: Sharding,
+  shards: readonly (readonly [ShardId, TableFacts])[],
+): Promise<Table> {
+  const variants = new Map<string, { shard: ShardId; column: Typed }[]>();
+  for (const [shard, { columns, sharedFiles }] of shards) {
+    if (String(sharedFiles) !== String(shards[0]?.[1].sharedFiles))
+      throw badOptions(
+        `The shards see different files of the table "${name}"; if each has its own, make the path a function.`,
+      );
+    for (const column of columns) {
+      const found = variants.get(folded(column.name)) ?? [];
+      const isNew = !found.some(
+        (other) => other.column.type === column.type && other.column.collation === column.collation,
+      );
+      variants.set(folded(column.name), isNew ? [...found, { shard, column }] : found);
+    }
+  }
+  if (variants.size === 0) throw badOptions(`No shard has a file of the table "${name}".`);
+  const columns: Typed[] = [];
+  for (const found of variants.values()) columns.push(await commonType(session, name, found));
+  const isUniform = shards.every(([, facts]) => JSON.stringify(facts.columns) === JSON.stringify(columns));
+  const table = { name, columns, isUniform, isSharded: sharding !== undefined, key: undefined };
+  if (typeof sharding !== 'string') return table;
+  const key = columns.find((column) => folded(column.name) === folded(sharding));
+  if (key === undefined)
+    throw badOptions(
+      `The table "${name}" has no shard column "${sharding}"; it has ${columns.map((each) => each.name).join(', ')}.`,
+    );
+  const types = (variants.get(folded(sharding)) ?? []).map(({ column }) => column.type);
+  return {
+    ...table,
+    key: keyOf(
+      key,
+      types,
+      shards.map(([, facts]) => facts),
+    ),
+  };
+}
+
+async function commonType(
+  session: Session,
+  table: string,
+  found: readonly { shard: ShardId; column: Typed }[],
+): Promise<Typed> {
+  const [first, ...others] = found.map(({ column }) => column) as [Typed, ...Typed[]];
+  if (others.length === 0) return first;
+  const refusal = (cause?: unknown): Error => {
+    const all = found.map(
+      ({ shard, column }) =>
+        `${column.type}${column.collation ? ` COLLATE ${column.collation}` : ''} on shard ${shard}`,
+    );
+    return badOptions(`The column "${first.name}" of "${table}" is ${all.join(', and ')}; give it one type.`, {
+      cause,
+    });
+  };
+  if (others.some(({ collation }) => collation !== first.collation)) throw refusal();
+  const union = [first, ...others].map((column) => noRows([column])).join(' UNION ALL ');
+  const [common] = await session.describe(union).catch((error: unknown) => Promise.reject(refusal(error)));
+  return { ...first, type: (common as Typed).type };
+}
+
+/** Values that are equal must also be written alike, or they could have been sent to different shards. */
+function keyOf(
+  { name, type, collation }: Typed,
+  types: readonly string[],
+  shards: readonly TableFacts[],
+): ShardKey | undefined {
+  const family = types.every(isInteger) ? 'integer' : types.length === 1 ? type : '';
+  if (collation || !/^(integer|VARCHAR|UUID|DATE|BLOB|BOOLEAN|TIMESTAMP.*|DECIMAL.*\)|ENUM.*\))$/.test(family))
+    return undefined;
+  if (shards.some(({ sharedFiles }) => sharedFiles)) return undefined;
+  const samples = shards.flatMap(({ followsRing }) => followsRing ?? []);
+  const followsRing = samples.length > 0 && samples.every(Boolean);
+  const hasNulls = shards.some(({ hasNullKey }) => hasNullKey);
+  return { column: folded(name), domain: followsRing ? `${family} by ring` : family, hasNulls, followsRing };
+}

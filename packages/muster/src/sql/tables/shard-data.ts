@@ -1,0 +1,154 @@
+// The tables of one replica, as DuckDB reads them.
+import type * as Api from '@duckdb/node-api';
+import { badOptions, ClusterError } from '@muster/base';
+import { placeOf } from '@muster/rexi';
+import type { JobContext } from '@muster/worker/jobs';
+import type { Transaction } from '../connections.ts';
+import type { Declaration } from './declaration.ts';
+import { Engine, Session } from './engine.ts';
+import { FileTables } from './file-tables.ts';
+import { ForeignTables } from './foreign-tables.ts';
+import type { Description, ShardId, TableFacts, Typed } from './messages.ts';
+import { postgresDialect, sqliteDialect } from './foreign-dialects.ts';
+import { type Found, inspect, type Tables } from './storage.ts';
+import { folded, literal, quoted } from './tree.ts';
+
+const meaningful = [
+  'TimeZone',
+  'Calendar',
+  'default_collation',
+  'default_order',
+  'default_null_order',
+  'integer_division',
+  'ieee_floating_point_ops',
+  'error_on_division_by_zero',
+  'scalar_subquery_error_on_multiple_rows',
+];
+
+/** What an open DuckDB file has said about itself. It never changes, unlike the files that a view may read. */
+const remembered = new WeakMap<object, Map<string, Promise<unknown>>>();
+
+function remember<T>(owner: object, key: string, ask: () => Promise<T>): Promise<T> {
+  const answers = remembered.get(owner) ?? new Map<string, Promise<unknown>>();
+  remembered.set(owner, answers);
+  if (!answers.has(key))
+    answers.set(
+      key,
+      ask().catch((error: unknown) => (answers.delete(key), Promise.reject(error as Error))),
+    );
+  return answers.get(key) as Promise<T>;
+}
+
+export class ShardData implements AsyncDisposable {
+  readonly id: ShardId;
+  readonly session: Session;
+  readonly #declaration: Declaration;
+  readonly #range: Description['range'];
+  readonly #transaction: Transaction | undefined;
+  readonly #files: Tables;
+  readonly #database: Tables;
+  /** Its settings last as long as this does. */
+  readonly #owner: object;
+
+  private constructor(
+    declaration: Declaration,
+    ctx: JobContext,
+    session: Session,
+    owner: object,
+    transaction?: Transaction,
+  ) {
+    this.id = ctx.shard?.id ?? (ctx.part as number | undefined) ?? 0;
+    this.session = session;
+    this.#declaration = declaration;
+    this.#range = ctx.shard?.range;
+    this.#transaction = transaction;
+    this.#owner = owner;
+    this.#files = new FileTables(declaration, ctx, session);
+    const dialect = { postgres: postgresDialect, sqlite: sqliteDialect, duckdb: undefined }[
+      transaction?.driver.dialect ?? 'duckdb'
+    ];
+    this.#database =
+      transaction && dialect
+        ? new ForeignTables(dialect, transaction.connection, session, ctx.signal)
+        : ownTables(session);
+  }
+
+  static async open(declaration: Declaration, ctx: JobContext): Promise<ShardData> {
+    const engine = await Engine.of(ctx, declaration.settings, { isSealed: false });
+    const transaction = await declaration.connections?.begin(ctx, 'read');
+    const handle = transaction?.connection.handle as Api.DuckDBConnection | undefined;
+    const session = handle ? new Session(engine.api, handle) : await engine.connect(ctx.signal);
+    return new ShardData(declaration, ctx, session, handle ?? engine, transaction);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    (this.session as Partial<Disposable>)[Symbol.dispose]?.();
+    await this.#transaction?.[Symbol.asyncDispose]();
+  }
+
+  of(table: string): Tables {
+    if (!this.#declaration.tables.has(table))
+      throw badOptions(`The node of shard ${this.id} does not declare the table "${table}".`);
+    return this.#declaration.files.has(table) ? this.#files : this.#database;
+  }
+
+  async describe(names: readonly string[]): Promise<Description> {
+    const tables: TableFacts[] = [];
+    const [first, last] = this.#range ?? [];
+    const isHere = (key: string): boolean =>
+      typeof first === 'number' && typeof last === 'number' && first <= placeOf(key) && placeOf(key) <= last;
+    for (const name of names) {
+      const { sample = [], ...facts } = await this.of(name).describe(
+        name,
+        this.#declaration.tables.get(name) ?? undefined,
+      );
+      tables.push({ ...facts, followsRing: sample.length > 0 ? sample.every(isHere) : undefined });
+    }
+    const settings = await remember(this.#owner, '', async () => {
+      const query = `SELECT name, value FROM duckdb_settings() WHERE name IN (${meaningful.map(literal).join(', ')}) ORDER BY name`;
+      return Object.fromEntries(
+        (await this.session.rows<{ name: string; value: string }>(query)).map(({ name, value }) => [name, value]),
+      );
+    });
+    return { shard: this.id, range: this.#range, settings, tables };
+  }
+}
+
+function ownTables(session: Session): Tables {
+  return {
+    provide: async () => undefined,
+    async describe(table, key) {
+      const views = await remember(session.handle, 'views', () =>
+        session.rows<{ name: string }>('SELECT view_name AS name FROM duckdb_views() WHERE NOT internal'),
+      );
+      const ask = async (): Promise<Found> => {
+        const found = await inspect(session, quoted(table), key);
+        return { ...found, columns: await withCollations(session, table, found.columns) };
+      };
+      return views.some(({ name }) => folded(name) === folded(table))
+        ? ask()
+        : remember(session.handle, JSON.stringify([table, key]), ask);
+    },
+  };
+}
+
+/** Only a plan shows the collations of a view's columns. */
+async function withCollations(session: Session, table: string, columns: readonly Typed[]): Promise<Typed[]> {
+  const json = await session.value('json_serialize_plan($1::VARCHAR, optimize := true)', [
+    `FROM ${quoted(table)} WHERE false`,
+  ]);
+  type Type = { type_info?: { collation?: string } | null };
+  const [plan] =
+    (JSON.parse(json) as { plans?: { return_types?: Type[]; expressions?: { return_type: Type }[] }[] }).plans ?? [];
+  const types = plan?.return_types ?? plan?.expressions?.map((expression) => expression.return_type);
+  if (types?.length !== columns.length)
+    throw new ClusterError('unavailable', `DuckDB does not tell the collations of "${table}": ${json.slice(0, 200)}`);
+  return columns.map((column, at) => {
+    const collation = types[at]?.type_info?.collation;
+    if (collation) return { ...column, collation };
+    if (!/"collation":"[^"]/.test(JSON.stringify(types[at]))) return column;
+    throw badOptions(
+      `The column "${column.name}" of "${table}" has a collation inside, which cannot travel; cast it in a view.`,
+    );
+  });
+}

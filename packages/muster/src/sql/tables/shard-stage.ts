@@ -1,0 +1,114 @@
+// Runs fragments on one replica, and sends their rows as the bytes of Parquet files. So no value passes through JavaScript.
+import { createReadStream, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { badOptions, LruCache, messageOf } from '@muster/base';
+import type { JobContext } from '@muster/worker/jobs';
+import type { Declaration } from './declaration.ts';
+import { Engine } from './engine.ts';
+import { check } from './guard.ts';
+import type { Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
+import { isFaultOfStatement, overBudget } from './messages.ts';
+import { digestOf } from './schema.ts';
+import { ShardData } from './shard-data.ts';
+import { literal, nodesIn, quoted } from './tree.ts';
+
+const pieceSize = 2 ** 19;
+
+/** The fragments that have passed the guard. */
+const allowed = new LruCache<string, true>(2 ** 22);
+
+export async function describeShard(
+  declaration: Declaration,
+  tables: readonly string[],
+  ctx: JobContext,
+): Promise<Description> {
+  await using data = await ShardData.open(declaration, ctx);
+  return await data.describe(tables);
+}
+
+export async function* shardStage(
+  declaration: Declaration,
+  request: FragmentsRequest,
+  ctx: JobContext,
+): AsyncGenerator<ShardReply, void> {
+  const written = await writeAll(declaration, request, ctx);
+  if (written.is !== 'written') return yield written;
+  let left = written.files.reduce((sum, file) => sum + (file?.bytes ?? 0), 0);
+  yield { ...written, isLast: left === 0 };
+  for (const [fragment, { bytes: size = 0 } = {}] of written.files.entries()) {
+    if (size === 0) continue;
+    const file = fileOf(ctx, fragment);
+    const pieces = size <= pieceSize ? [readFileSync(file)] : createReadStream(file, { highWaterMark: pieceSize });
+    for await (const bytes of pieces as AsyncIterable<Buffer>)
+      yield { is: 'bytes', shard: written.shard, fragment, bytes, isLast: (left -= bytes.length) === 0 };
+  }
+}
+
+const fileOf = (ctx: JobContext, fragment: number): string => join(ctx.tmpDir, `${fragment}.parquet`);
+
+/** All fragments see the same state of the replica, and it is free again before the first byte travels. */
+async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx: JobContext): Promise<ShardReply> {
+  const { tables, known, fragments, maxBytes } = request;
+  await using data = await ShardData.open(declaration, ctx);
+  const index = known.findIndex(([shard]) => shard === data.id);
+  if (known[index]?.[1] !== digestOf(await data.describe(tables))) return { is: 'stale', isLast: true };
+  const files: (Sent | undefined)[] = [];
+  let budget = maxBytes;
+  for (const [at, fragment] of fragments.entries()) {
+    files.push(undefined);
+    if (fragment.shards?.includes(data.id) === false) continue;
+    const began = performance.now();
+    await checkFragment(declaration, fragment, ctx);
+    const provided = [];
+    for (const table of new Set(fragment.reads.map((read) => read.table))) {
+      const reads = fragment.reads.filter((read) => read.table === table);
+      const query = await data.of(table).provide(table, reads, [index, known.length]);
+      if (query !== undefined) provided.push(`${quoted(table)} AS NOT MATERIALIZED (${query})`);
+    }
+    const query = provided.length > 0 ? `WITH ${provided.join(', ')} FROM (${fragment.text}\n)` : fragment.text;
+    const size = await copy(data, { ...fragment, text: query }, fileOf(ctx, at), budget);
+    if (size === undefined) throw overBudget(fragment, maxBytes);
+    budget -= size.bytes;
+    files[at] = { shard: data.id, node: ctx.node, ...size, ms: performance.now() - began };
+  }
+  return { is: 'written', shard: data.id, files };
+}
+
+/** Any caller can send a fragment, and the shard's database may have more than the declared tables. */
+async function checkFragment(declaration: Declaration, { text }: Fragment, ctx: JobContext): Promise<void> {
+  const key = `${declaration.id} ${text}`;
+  if (allowed.get(key)) return;
+  using session = await (await Engine.of(ctx, declaration.settings, { isSealed: false })).connect();
+  const [{ tree }, functions] = [
+    check(await session.parse(text), [...declaration.tables.keys()]),
+    await session.functions(),
+  ];
+  const call = nodesIn(tree).find((node) => node.function_name !== undefined && !functions.isPortable(node));
+  if (call !== undefined) throw badOptions(`A shard does not run ${call.function_name}() for a statement.`);
+  allowed.set(key, true, key.length);
+}
+
+/** Undefined: the file has outgrown the budget, and was not finished. A file without rows counts as empty. */
+async function copy(
+  { session }: ShardData,
+  { text, values }: Fragment,
+  file: string,
+  budget: number,
+): Promise<{ rows: number; bytes: number } | undefined> {
+  const sizeOf = (): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  let isOver = false;
+  const watch = setInterval(() => (isOver ||= sizeOf() > budget) && session.handle.interrupt(), 50);
+  try {
+    const { rowsChanged: rows } = await session.run(
+      `COPY (${text}\n) TO ${literal(file)} (FORMAT parquet, WRITE_BLOOM_FILTER false)`,
+      values,
+    );
+    const bytes = rows === 0 ? 0 : sizeOf();
+    return bytes > budget ? undefined : { rows, bytes };
+  } catch (error) {
+    if (isOver) return undefined;
+    throw isFaultOfStatement(error) ? badOptions(messageOf(error), { cause: error, detail: 'sql' }) : error;
+  } finally {
+    clearInterval(watch);
+  }
+}

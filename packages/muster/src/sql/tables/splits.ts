@@ -1,0 +1,267 @@
+// Splits a SELECT into a half for the shards, and a half that combines their rows. Undefined always means: not certain.
+import type { Session } from './engine.ts';
+import type { Typed } from './messages.ts';
+import { type Column, expands, resolve, rootOf, type Scope } from './names.ts';
+import { isInteger } from './schema.ts';
+import { groupsOf, keyTest, type Knowledge, spreadOf } from './spread.ts';
+import type { Expression, From, Modifier, Query, Select } from './tree.ts';
+import {
+  column,
+  constant,
+  folded,
+  isColumn,
+  isQuery,
+  modifierOf,
+  ownNodesIn,
+  replaced,
+  select,
+  valueOf,
+} from './tree.ts';
+
+export interface Split {
+  readonly shards: Query;
+  /** Only the shards of these keys of the ring have rows. */
+  readonly only: readonly string[] | undefined;
+  /** Makes the other half, which reads the columns `gathered(0)`, `gathered(1)`, … of `from`. */
+  last(from: From, types: readonly Typed[]): Promise<Select | undefined> | Select;
+}
+
+export const gathered = (at: number): string => `muster_${at}`;
+
+export const allGathered = (from: From, results: readonly Typed[]): Select =>
+  select(
+    results.map(({ name }, at) => column(gathered(at), name)),
+    from,
+  );
+
+/** Returns a function that gives equal texts to expressions that mean the same. */
+function spelling(scope: Scope): (node: Expression) => string {
+  const columns: Column[] = [];
+  return (node) =>
+    JSON.stringify({ ...node, alias: '' }, (_, part: Expression | null) => {
+      const found = part?.column_names && resolve(scope, part);
+      if (!found) return part;
+      if (!columns.includes(found)) columns.push(found);
+      return [columns.indexOf(found), part.alias];
+    });
+}
+
+/** Whether a name in the expression may also mean an item of the select list that is something else. */
+function isAmbiguous(node: Expression, query: Select, scope: Scope): boolean {
+  const names = ownNodesIn(node).filter(({ column_names: path }) => path?.length === 1);
+  return names.some((name) =>
+    query.select_list.some((item) => {
+      if (item.class === 'STAR') return Boolean(item.columns || item.replace_list?.length || item.rename_list?.length);
+      const isNamed = folded(item.alias || (item.column_names?.at(-1) ?? '')) === folded(name.column_names?.[0] ?? '');
+      return isNamed && (resolve(scope, item) === undefined || resolve(scope, item) !== resolve(scope, name));
+    }),
+  );
+}
+
+/** The index of the result that a term of ORDER BY names by its position or alias. */
+function positionOf(term: Expression, query: Select, results: readonly Typed[]): number | undefined {
+  if (term.literal?.kind === 'INTEGER') return Number(term.literal.text) - 1;
+  const name = term.column_names?.length === 1 ? folded(term.column_names[0] ?? '') : undefined;
+  const [at, other] = [...results.keys()].filter((each) => folded(results[each]?.name ?? '') === name);
+  return other === undefined && query.select_list.some(({ alias = '' }) => folded(alias) === name) ? at : undefined;
+}
+
+const isAll = ({ class: kind, columns, ...rest }: Expression & { readonly expr?: unknown }): boolean =>
+  kind === 'STAR' && columns === true && !rest.expr;
+
+/** Each shard sends its first LIMIT + OFFSET rows, without duplicates if the query has DISTINCT. */
+export function splitTop(query: Select, results: readonly Typed[], knowledge: Knowledge): Split | undefined {
+  const [distinct, order, limit] = (['DISTINCT', 'ORDER', 'LIMIT'] as const).map((kind) => modifierOf(query, kind));
+  if (distinct?.distinct_on_targets?.length || ownNodesIn(limit).some(({ subquery }) => subquery)) return undefined;
+  const scope = knowledge.names.inSelect(query);
+  const spelled = spelling(scope);
+  const hidden: Expression[] = [];
+  const positions = (order?.orders ?? []).map(({ expression: term }) => {
+    if (isAll(term)) return [...results.keys()];
+    const position = positionOf(term, query, results);
+    if (position !== undefined) return [position];
+    if (
+      /CONSTANT|PARAMETER/.test(term.class ?? '') ||
+      ownNodesIn(term).some(expands) ||
+      isAmbiguous(term, query, scope)
+    )
+      return [];
+    const same = query.select_list.findIndex((item) => spelled(item) === spelled(term));
+    if (same >= 0 && !ownNodesIn(query.select_list).some(expands)) return [same];
+    // A further column would change what is distinct, or what ALL groups by.
+    return distinct || query.aggregate_handling !== 'STANDARD_HANDLING' ? [] : [results.length + hidden.push(term) - 1];
+  });
+  if (positions.some(({ length }) => length === 0)) return undefined;
+  const sortedBy = (termOf: (at: number) => Expression): Modifier[] => {
+    const orders = order?.orders?.flatMap((each, at) =>
+      (positions[at] ?? []).map((found) => ({ ...each, expression: termOf(found) })),
+    );
+    return orders ? [{ ...order, orders }] : [];
+  };
+  const body = { ...query, select_list: [...query.select_list, ...hidden], modifiers: [] };
+  const spread = spreadOf(body, knowledge);
+  if (!spread?.isSharded) return undefined;
+  const count = limit && countOf(limit, knowledge.values);
+  const first =
+    count === undefined
+      ? []
+      : [
+          ...sortedBy((at) => constant('INTEGER', at + 1)),
+          { ...limit, limit: constant('INTEGER', count), offset: null },
+        ];
+  const once = distinct ? [distinct] : [];
+  return {
+    shards: { ...body, modifiers: [...once, ...first] },
+    only: spread.only,
+    last: (from) => ({
+      ...allGathered(from, results),
+      modifiers: [...once, ...sortedBy((at) => column(gathered(at))), ...(limit ? [limit] : [])],
+    }),
+  };
+}
+
+function countOf({ limit, offset, limit_type: kind }: Modifier, values: readonly unknown[]): number | undefined {
+  const [rows, skipped] = [limit && valueOf(limit, values), offset ? valueOf(offset, values) : 0n];
+  if (kind !== 'ROW_COUNT' || typeof rows !== 'bigint' || typeof skipped !== 'bigint') return undefined;
+  return rows >= 0n && skipped >= 0n && rows + skipped < 2n ** 31n ? Number(rows + skipped) : undefined;
+}
+
+/** The aggregates that can be combined, each with the one that combines its results. */
+const combiners = new Map(
+  Object.entries({
+    count: 'sum',
+    count_star: 'sum',
+    count_if: 'sum',
+    sum: 'sum',
+    avg: 'sum',
+    min: 'min',
+    max: 'max',
+    bool_and: 'bool_and',
+    bool_or: 'bool_or',
+    bit_and: 'bit_and',
+    bit_or: 'bit_or',
+  }),
+);
+
+const calling = (node: Expression, name: string): Expression => ({
+  ...node,
+  function_name: name,
+  qualified_name: { path: [name] },
+});
+
+/** Each shard sends its own groups with partial aggregates. The argument of a DISTINCT aggregate becomes a further group column. */
+export function splitGroups(
+  query: Select,
+  results: readonly Typed[],
+  knowledge: Knowledge,
+  session: Session,
+): Split | undefined {
+  const { names, functions } = knowledge;
+  const scope = names.inSelect(query);
+  const groups = groupsOf(query, scope, functions);
+  const rows = { ...select([], query.from_table, query.where_clause), cte_map: query.cte_map };
+  const isPlain = (group: Expression): boolean =>
+    ownNodesIn(group).some((node) => isColumn(node) && rootOf(scope, node));
+  if (!groups?.every(isPlain) || results.length !== query.select_list.length) return undefined;
+  if (ownNodesIn([query.select_list, groups]).some(expands) || !spreadOf(rows, knowledge)?.isSharded) return undefined;
+  const [spelled, isKey] = [spelling(scope), keyTest(rows, knowledge)];
+  const sent = new Map<string, Expression>();
+  const send = (node: Expression): number =>
+    [...sent.set(spelled(node), { ...node, alias: '' }).keys()].indexOf(spelled(node));
+  const keys = groups.map(send);
+  const [groupCount, grouping] = [sent.size, new Set(keys)];
+  /** The SQL that combines each aggregate, once the types of the partial ones are known. */
+  const combined: ((types: readonly Typed[]) => string | undefined)[] = [];
+  const doubts: Expression[] = [];
+
+  function combine(call: Expression): ((types: readonly Typed[]) => string | undefined) | undefined {
+    const name = folded(call.function_name ?? '');
+    const [combiner, [argument, second]] = [combiners.get(name), call.arguments ?? []];
+    if (!combiner || second || call.export_state || call.order_bys?.orders?.length || ownNodesIn(call).some(expands))
+      return undefined;
+    if (call.distinct && argument && !isKey(argument.expression)) {
+      const at = send(argument.expression);
+      const filter = call.filter ? send(call.filter) : undefined;
+      grouping.add(at).add(filter ?? at);
+      return () => `${name}(DISTINCT ${gathered(at)})${filter === undefined ? '' : ` FILTER (${gathered(filter)})`}`;
+    }
+    if (name === 'avg') {
+      const [sum, count] = [send(calling(call, 'sum')), send(calling(call, 'count'))];
+      return (types) => averageOf(gathered(sum), gathered(count), types[sum]?.type ?? '');
+    }
+    const total = `${combiner}(${gathered(send(call))})`;
+    return () => (/^count(_star)?$/.test(name) ? `CAST(coalesce(${total}, 0) AS BIGINT)` : total);
+  }
+
+  /** `seesAliases`: in this clause, a name may mean an item of the select list. */
+  function rewritten<Tree>(tree: Tree, seesAliases: boolean): Tree {
+    return replaced(tree, (node) => {
+      if (isQuery(node)) return node;
+      if (node.class === 'LAMBDA' || node.class === 'STAR') doubts.push(node);
+      if (node.class === undefined) return undefined;
+      const at = [...sent.keys()].indexOf(spelled(node));
+      const isGroup = at >= 0 && at < groupCount;
+      if (!isGroup && !functions.isAggregate(node)) return undefined;
+      if (isGroup && seesAliases && isAmbiguous(node, query, scope)) doubts.push(node);
+      if (isGroup) return column(gathered(at), node.alias);
+      const sql = combine(node);
+      if (sql === undefined) doubts.push(node);
+      return { class: 'COMBINED', alias: node.alias, identifier: String(combined.push(sql ?? (() => undefined)) - 1) };
+    });
+  }
+
+  const modifiers = query.modifiers.map((modifier) => {
+    const term = (node: Expression): Expression => {
+      const position = positionOf(node, query, results);
+      return position === undefined ? (isAll(node) ? node : rewritten(node, true)) : constant('INTEGER', position + 1);
+    };
+    const { orders, distinct_on_targets: targets } = modifier;
+    if (orders) return { ...modifier, orders: orders.map((each) => ({ ...each, expression: term(each.expression) })) };
+    return targets ? { ...modifier, distinct_on_targets: targets.map(term) } : modifier;
+  });
+  const last: Select = {
+    ...query,
+    modifiers,
+    select_list: rewritten(query.select_list, false).map((item, at) => ({ ...item, alias: results[at]?.name ?? '' })),
+    where_clause: null,
+    group_expressions: keys.map((at) => column(gathered(at))),
+    group_sets: query.group_sets.length > 0 || keys.length === 0 ? query.group_sets : [[...keys.keys()]],
+    aggregate_handling: 'STANDARD_HANDLING',
+    having: rewritten(query.having, true),
+    qualify: rewritten(query.qualify, true),
+  };
+  // A name that is left must be an alias. Were it a column too, it would now mean something else.
+  const left = ownNodesIn([last.select_list, last.having, last.qualify, modifiers]).filter(isColumn);
+  const isShadowed = left.some(
+    (node) => rootOf(scope, node) ?? (scope.isOpen && !node.column_names?.[0]?.startsWith('muster_')),
+  );
+  const shards: Select = {
+    ...rows,
+    select_list: [...sent.values()],
+    group_expressions: Array.from(grouping, (at) => constant('INTEGER', at + 1)),
+    group_sets: grouping.size > 0 ? [[...Array(grouping.size).keys()]] : [],
+  };
+  const spread = spreadOf(shards, knowledge, { rowsOnly: true });
+  if (doubts.length > 0 || isShadowed || sent.size === 0 || !spread?.isSharded) return undefined;
+  return {
+    shards,
+    only: spread.only,
+    async last(from, types) {
+      const texts = combined.map((sql) => sql(types));
+      if (texts.includes(undefined)) return undefined;
+      const calls = await session.expressions(texts as string[]);
+      const filled = replaced(last, (node) =>
+        node.class === 'COMBINED' ? { ...calls[Number(node.identifier)], alias: node.alias } : undefined,
+      );
+      return { ...filled, from_table: from };
+    },
+  };
+}
+
+/** DuckDB divides the exact sum once. A decimal that became a double first would be rounded twice. */
+function averageOf(sum: string, count: string, type: string): string | undefined {
+  const scale = isInteger(type) || type === 'DOUBLE' ? 0 : Number(/^DECIMAL\(\d+, ?(\d+)\)$/.exec(type)?.[1]);
+  if (Number.isNaN(scale)) return undefined;
+  const digits = scale === 0 ? `sum(${sum})` : `replace(CAST(sum(${sum}) AS VARCHAR), '.', '')`;
+  return `CAST(${digits} AS DOUBLE) / (CAST(nullif(sum(${count}), 0) AS DOUBLE) * 1e${scale})`;
+}

@@ -1,0 +1,297 @@
+// Decides whether each shard can run a query on its own rows.
+import type { Functions } from './functions.ts';
+import { type Column, type Names, resolve, rootOf, type Scope } from './names.ts';
+import type { Expression, From, Join, Query, Select } from './tree.ts';
+import { column, conjunctsOf, folded, isColumn, isJoin, isSelect, modifierOf, ownNodesIn, valueOf } from './tree.ts';
+
+/** A column whose value decides the shard of its row, unless it is null. */
+interface Key {
+  readonly domain: string;
+  readonly hasNulls: boolean;
+}
+
+export interface Spread {
+  /** False: every shard gets the same rows. True: the rows of all shards together are the result. */
+  readonly isSharded: boolean;
+  /** For each column of the result. */
+  readonly keys: readonly (Key | undefined)[];
+  /** Only the shards of these keys of the ring have rows. Undefined: any may. */
+  readonly only?: readonly string[] | undefined;
+  /** For each row of the outer query, the shard of that row has all that this subquery reads. */
+  readonly isAnchored?: boolean;
+}
+
+const whole: Spread = { isSharded: false, keys: [] };
+
+/** Their results do not depend on the order of the rows, so all shards agree on them. */
+const orderless = /^(count|count_star|count_if|sum|avg|min|max|bool_and|bool_or|median)$/;
+
+/** Thrown where a query needs the rows of several shards in one place. */
+class Gathers extends Error {}
+
+function need(condition: unknown): asserts condition {
+  if (!condition) throw new Gathers();
+}
+
+export interface Knowledge {
+  readonly names: Names;
+  readonly functions: Functions;
+  readonly values: readonly unknown[];
+  /** Whether two sharded tables may meet on a shard. */
+  readonly joins: boolean;
+}
+
+/** Undefined: the shards cannot run this query each by itself. With `rowsOnly`, its grouping, order and limit do not count. */
+export function spreadOf(query: Query, knowledge: Knowledge, { rowsOnly = false } = {}): Spread | undefined {
+  try {
+    return rowsOnly && isSelect(query) ? new Block(query, knowledge).rows : ofQuery(query, knowledge);
+  } catch (error) {
+    if (error instanceof Gathers) return undefined;
+    throw error;
+  }
+}
+
+/** Returns a test of whether each value of an expression is on one shard. The rows of the query must have a spread. */
+export function keyTest(query: Select, knowledge: Knowledge): (node: Expression) => boolean {
+  const block = new Block(query, knowledge);
+  return (node) => block.keyOf(node) !== undefined;
+}
+
+function ofQuery(query: Query, knowledge: Knowledge, outer?: Block): Spread {
+  if (isSelect(query)) return new Block(query, knowledge, outer).result();
+  need(query.type === 'SET_OPERATION_NODE' && query.modifiers.length === 0);
+  const parts = (query.children ?? []).map((child) => ofQuery(child, knowledge));
+  if (parts.every(({ isSharded }) => !isSharded)) return whole;
+  need(query.setop_type === 'UNION' && query.setop_all && parts.every(({ isSharded }) => isSharded));
+  return { isSharded: true, keys: [] };
+}
+
+export const clausesOf = (query: Select): unknown[] => [
+  query.select_list,
+  query.group_expressions,
+  query.having,
+  query.qualify,
+  query.modifiers,
+];
+
+export const isGrouped = (query: Select, functions: Functions): boolean =>
+  query.group_sets.length > 0 ||
+  query.having !== null ||
+  query.aggregate_handling !== 'STANDARD_HANDLING' ||
+  ownNodesIn(clausesOf(query)).some((node) => functions.isAggregate(node));
+
+/** What a query groups by, without positions and aliases. Undefined: that is not certain. */
+export function groupsOf(query: Select, scope: Scope, functions: Functions): readonly Expression[] | undefined {
+  const list = query.select_list;
+  const hasStar = ownNodesIn(list).some((node) => node.class === 'STAR');
+  if (query.aggregate_handling !== 'STANDARD_HANDLING') {
+    const plain = list.filter(
+      (item) => !ownNodesIn(item).some((node) => functions.isAggregate(node) || node.class === 'WINDOW'),
+    );
+    return hasStar ? undefined : plain.filter((item) => ownNodesIn(item).some(isColumn));
+  }
+  const groups = query.group_expressions.map((group) => {
+    if (group.class === 'CONSTANT') return hasStar ? undefined : list[Number(valueOf(group, [])) - 1];
+    const name = group.column_names?.length === 1 ? folded(group.column_names[0] ?? '') : undefined;
+    const aliased = list.filter(({ alias = '' }) => folded(alias) === name);
+    if (aliased.length === 0 || scope.columns.some((each) => each.name === name)) return group;
+    return aliased.length === 1 && !scope.isOpen ? aliased[0] : undefined;
+  });
+  return groups.includes(undefined) ? undefined : (groups as Expression[]);
+}
+
+/** Sharded sources that are known to meet only within a shard. */
+type Team = Set<From | 'outer'>;
+
+/** One SELECT. */
+class Block {
+  /** Of FROM and WHERE. */
+  readonly rows: Spread;
+  readonly #query: Select;
+  readonly #knowledge: Knowledge;
+  readonly #outer: Block | undefined;
+  readonly #scope: Scope;
+  readonly #keys = new Map<Column, Key>();
+  readonly #teams = new Map<From | 'outer', Team>();
+  readonly #sources = new Map<From, Spread>();
+  #only: readonly string[] | undefined;
+
+  constructor(query: Select, knowledge: Knowledge, outer?: Block) {
+    this.#query = query;
+    this.#knowledge = knowledge;
+    this.#outer = outer;
+    this.#scope = knowledge.names.inSelect(query, outer && outer.#scope);
+    const sharded = this.#from(query.from_table);
+    const conditions = conjunctsOf(query.where_clause);
+    for (const condition of conditions) this.#learn(condition, this.#scope);
+    need(this.#areOneTeam(sharded));
+    for (const node of ownNodesIn([query.where_clause, clausesOf(query)]))
+      if (node.class === 'SUBQUERY') this.#subquery(node, sharded.length > 0, conditions.includes(node));
+    const isAnchored = sharded[0] !== undefined && this.#teamOf(sharded[0]).has('outer');
+    const only = this.#only ?? this.#sources.get(query.from_table)?.only;
+    this.rows = { isSharded: sharded.length > 0, keys: [], only, isAnchored };
+  }
+
+  result(): Spread {
+    const [query, { functions, names }] = [this.#query, this.#knowledge];
+    const nodes = ownNodesIn(clausesOf(query));
+    const [aggregates, windows] = [
+      nodes.filter((node) => functions.isAggregate(node)),
+      nodes.filter((node) => node.class === 'WINDOW'),
+    ];
+    // An aggregate of outer columns alone belongs to the outer query.
+    for (const columns of this.#outer ? aggregates.map((node) => ownNodesIn(node).filter(isColumn)) : [])
+      need(columns.length === 0 || columns.some((node) => rootOf(this.#scope, node)));
+    if (this.rows.isAnchored) return this.rows;
+    const distinct = modifierOf(query, 'DISTINCT');
+    need(!modifierOf(query, 'LIMIT') && !distinct?.distinct_on_targets?.length);
+    if (!this.rows.isSharded) {
+      need(windows.length === 0 && aggregates.every((node) => orderless.test(folded(node.function_name ?? ''))));
+      return whole;
+    }
+    const isKey = (node: Expression): boolean => this.keyOf(node)?.hasNulls === false;
+    if (isGrouped(query, functions)) {
+      const groups = groupsOf(query, this.#scope, functions) ?? [];
+      const sets = query.group_sets.length > 0 ? query.group_sets : [[...groups.keys()]];
+      need(groups.some((group, at) => isKey(group) && sets.every((set) => set.includes(at))) && sets.length === 1);
+    }
+    const keys = names.resultsOf(query)?.map((result) => result.column && this.#keys.get(result.column)) ?? [];
+    need(!modifierOf(query, 'ORDER') && windows.every(({ partitions }) => partitions?.some(isKey)));
+    need(!distinct || keys.some((key) => key?.hasNulls === false));
+    return { ...this.rows, keys };
+  }
+
+  keyOf(node: Expression): Key | undefined {
+    const found = resolve(this.#scope, node);
+    return found && this.#keys.get(found);
+  }
+
+  /** Returns its sharded sources. */
+  #from(from: From): From[] {
+    if (isJoin(from)) return this.#join(from);
+    const spread = this.#spreadOfSource(from);
+    for (const [at, each] of this.#knowledge.names.of(from).columns.entries()) {
+      const key = spread.keys[at];
+      if (key !== undefined) this.#keys.set(each, key);
+    }
+    this.#sources.set(from, spread);
+    return spread.isSharded ? [from] : [];
+  }
+
+  #spreadOfSource(from: From): Spread {
+    const { names } = this.#knowledge;
+    const [table, query] = [names.tables.get(from.table_name ?? ''), names.queryOf(from)];
+    if (query !== undefined) return ofQuery(query, this.#knowledge);
+    if (table === undefined) return this.#needWhole(from);
+    return {
+      isSharded: table.isSharded,
+      keys: table.columns.map(({ name }) => (folded(name) === table.key?.column ? table.key : undefined)),
+    };
+  }
+
+  #needWhole(tree: unknown): Spread {
+    for (const { subquery } of ownNodesIn(tree))
+      need(!subquery || !ofQuery(subquery.node, this.#knowledge, this).isSharded);
+    return whole;
+  }
+
+  #join(join: Join): From[] {
+    const { names } = this.#knowledge;
+    need(/^(REGULAR|CROSS)$/.test(join.ref_type) && /^(INNER|LEFT|RIGHT|FULL|OUTER|SEMI|ANTI)$/.test(join.join_type));
+    const [left, right] = [this.#from(join.left), this.#from(join.right)];
+    this.#needWhole(join.condition);
+    const scope = names.inCondition(join);
+    const pairs = [
+      ...conjunctsOf(join.condition).map((condition) => equated(condition, scope)),
+      ...join.using_columns.map((name) => [join.left, join.right].map((side) => resolve(names.of(side), column(name)))),
+    ];
+    if (join.join_type === 'INNER') {
+      for (const pair of pairs) this.#equate(pair, true);
+      return [...left, ...right];
+    }
+    // A side whose rows count even without a partner must not be on every shard.
+    const [keepsLeft, keepsRight] = [join.join_type !== 'RIGHT', /RIGHT|FULL|OUTER/.test(join.join_type)];
+    need(
+      !(keepsLeft && left.length === 0 && right.length > 0) && !(keepsRight && right.length === 0 && left.length > 0),
+    );
+    need(this.#areOneTeam(left) && this.#areOneTeam(right));
+    for (const pair of pairs) this.#equate(pair, false);
+    need(this.#areOneTeam([...left, ...right]));
+    for (const [each, key] of this.#keys) {
+      const from = each.source?.from as From;
+      if ((keepsLeft && right.includes(from)) || (keepsRight && left.includes(from)))
+        this.#keys.set(each, { ...key, hasNulls: true });
+    }
+    return [...left, ...right];
+  }
+
+  #learn(condition: Expression, scope: Scope): void {
+    this.#equate(equated(condition, scope), true);
+    const [tested, ...options] = optionsOf(condition);
+    const domain = tested && this.keyOf(tested)?.domain;
+    const keys = options.map((option) => ringKeyOf(valueOf(option, this.#knowledge.values), domain));
+    if (keys.length > 0 && !keys.includes(undefined)) this.#only ??= keys as string[];
+  }
+
+  /** `filters`: rows in which the two differ are dropped, and so are those with a null. */
+  #equate(pair: readonly (Column | undefined)[], filters: boolean): void {
+    const sides = pair.map((each) => {
+      const own = each && this.#keys.get(each);
+      if (each === undefined || own === undefined)
+        return { member: 'outer' as const, key: each && this.#outerKeyOf(each) };
+      if (filters) this.#keys.set(each, { ...own, hasNulls: false });
+      return { member: each.source?.from as From, key: own };
+    });
+    const [a, b] = sides;
+    if (!this.#knowledge.joins || a?.key === undefined || a.key.domain !== b?.key?.domain) return;
+    const team = new Set([...this.#teamOf(a.member), ...this.#teamOf(b.member)]);
+    for (const member of team) this.#teams.set(member, team);
+  }
+
+  #outerKeyOf(found: Column): Key | undefined {
+    const outer = this.#outer;
+    return outer && (outer.#keys.get(found) ?? outer.#outerKeyOf(found));
+  }
+
+  #teamOf(member: From | 'outer'): Team {
+    return this.#teams.get(member) ?? new Set([member]);
+  }
+
+  #areOneTeam([first, ...others]: readonly From[]): boolean {
+    return first === undefined || others.every((other) => this.#teamOf(first).has(other));
+  }
+
+  /** `isCondition`: null counts as false, so it does not matter that another shard may have a null. */
+  #subquery(node: Expression, isSharded: boolean, isCondition: boolean): void {
+    const inner = ofQuery(node.subquery?.node as Query, this.#knowledge, this);
+    if (!inner.isSharded) return;
+    need(isSharded && this.#knowledge.joins);
+    if (inner.isAnchored) return;
+    const [sought, among] = [node.child ? this.keyOf(node.child) : undefined, inner.keys[0]];
+    need(
+      node.subquery_type === 'ANY' &&
+        node.comparison_type === 'COMPARE_EQUAL' &&
+        sought &&
+        sought.domain === among?.domain,
+    );
+    need(isCondition || (!sought.hasNulls && !among.hasNulls));
+  }
+}
+
+export const equated = ({ type, left, right }: Expression, scope: Scope): (Column | undefined)[] =>
+  type === 'COMPARE_EQUAL' && left && right ? [resolve(scope, left), resolve(scope, right)] : [];
+
+/** Of `x = a` or `x IN (a, b)`: x, and then its options. */
+export function optionsOf({ type, left, right, children = [] }: Expression): readonly Expression[] {
+  if (type === 'COMPARE_EQUAL' && left && right) return isColumn(left) ? [left, right] : [right, left];
+  return type === 'COMPARE_IN' ? children : [];
+}
+
+/** The text of a key, if no other spelling is equal to it. */
+function ringKeyOf(value: bigint | string | undefined, domain: string | undefined): string | undefined {
+  if (value === undefined) return undefined;
+  const text = String(value);
+  if (domain === 'integer by ring') return /^(0|-?[1-9]\d*)$/.test(text) ? text : undefined;
+  if (domain === 'UUID by ring') return /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(text) ? text : undefined;
+  return domain === 'VARCHAR by ring' && typeof value === 'string' ? value : undefined;
+}

@@ -1,0 +1,29 @@
+// The job of `declareTables`. Only processes that run it load this file and what it imports.
+import { badOptions, ClusterError, isObject } from '@muster/base';
+import type { JobContext } from '@muster/worker/jobs';
+import type { Declaration } from './declaration.ts';
+import { lastStage } from './last-stage.ts';
+import { failed, type Reply, type Request } from './messages.ts';
+import { describeShard, shardStage } from './shard-stage.ts';
+
+export async function* runStage(
+  declaration: Declaration,
+  request: Request,
+  ctx: JobContext,
+): AsyncGenerator<Reply, void> {
+  // The node was lost when its job had said everything.
+  if ((ctx.startAfter as { isLast?: boolean } | undefined)?.isLast) return;
+  const stage = isObject(request) ? request.stage : undefined;
+  try {
+    if (stage === undefined) throw badOptions('This job answers statements; send one with query of muster/sql.');
+    if (request.stage === 'last') yield* lastStage(declaration, request, ctx);
+    else if (request.stage === 'fragments') yield* shardStage(declaration, request, ctx);
+    else yield { is: 'description', description: await describeShard(declaration, request.tables, ctx), isLast: true };
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    // Another replica may have what this one lacks.
+    const isFinal = stage === 'last' || (error instanceof ClusterError && /^(bad_options|limit)$/.test(error.code));
+    if (!isFinal) throw error;
+    yield { ...failed(error), isLast: true };
+  }
+}

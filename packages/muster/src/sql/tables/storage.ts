@@ -1,0 +1,29 @@
+import type { Session } from './engine.ts';
+import type { Read, TableFacts } from './messages.ts';
+import { folded, quoted } from './tree.ts';
+
+/** What a shard finds out about a table. `sample`: some values of the shard column, as texts. */
+export type Found = Omit<TableFacts, 'followsRing'> & { readonly sample?: readonly string[] };
+
+/** One kind of storage. */
+export interface Tables {
+  describe(table: string, key: string | undefined): Promise<Found>;
+  /** A query for the table, with at least what `reads` need. Undefined: DuckDB knows it by its name. */
+  provide(
+    table: string,
+    reads: readonly Read[],
+    share: readonly [index: number, count: number],
+  ): Promise<string | undefined>;
+}
+
+/** Describes what DuckDB itself can read. */
+export async function inspect(session: Session, from: string, key: string | undefined): Promise<Found> {
+  const columns = await session.describe(`FROM ${from}`);
+  if (key === undefined || !columns.some(({ name }) => folded(name) === folded(key)))
+    return { columns, hasNullKey: true };
+  const hasNullKey = await session.value<boolean>(`EXISTS (FROM ${from} WHERE ${quoted(key)} IS NULL)`);
+  const rows = await session.rows<{ key: string }>(
+    `SELECT CAST(${quoted(key)} AS VARCHAR) AS key FROM ${from} AS t WHERE t.${quoted(key)} IS NOT NULL LIMIT 256`,
+  );
+  return { columns, hasNullKey, sample: rows.map((row) => row.key) };
+}

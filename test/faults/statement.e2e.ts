@@ -1,0 +1,456 @@
+// One statement over shards must give what one DuckDB with all the rows gives.
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
+import { type Cluster, ring, shardOf } from '@muster/coordinator';
+import { Life, rounds } from '@muster/rexi/testing';
+import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
+import type { TestServer } from '@muster/rigs/servers';
+import { query, sql } from 'muster/sql';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { columns, Dice, randomRows, RandomStatement, tableNames } from '../harness/random-statements.ts';
+import { lacksSqlite } from '../harness/sqlite.ts';
+import { until } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
+
+type Options = NonNullable<Parameters<typeof query>[2]>;
+type Asked = { text: string; values?: unknown[]; isOrdered?: boolean };
+
+const jobs = fileURLToPath(new URL('../fixtures/statement-jobs.mjs', import.meta.url));
+const seed = Life.seed();
+const rewrites = ['filters', 'groups', 'top', 'joins', 'keys'];
+
+/** Numbers keep ten digits, since a sum of doubles depends on its order. */
+const spelled = (rows: readonly unknown[], isOrdered = false): string[] => {
+  const plain = (_: string, value: unknown): unknown =>
+    typeof value === 'number'
+      ? String(Number(value.toPrecision(10)))
+      : typeof value === 'bigint'
+        ? String(value)
+        : value;
+  const texts = rows.map((row) => JSON.stringify(row, plain));
+  return isOrdered ? texts : texts.sort();
+};
+
+/** Nodes with random tables on four shards, and one DuckDB with the same rows. */
+class Shop {
+  readonly lab = new Lab({ spares: 0, timeouts: 'real' });
+  readonly folder = join(this.lab.dir, 'files');
+  readonly map;
+  readonly #names: string[];
+  cluster!: Cluster;
+  nodes!: Worker[];
+  one!: DuckDBConnection;
+  #server: TestServer | undefined;
+
+  constructor(names: string[]) {
+    this.#names = names;
+    this.map = ring({ shards: 4, replicas: Math.min(2, names.length), nodes: names });
+  }
+
+  async open(kind: string): Promise<void> {
+    this.#server = kind === 'postgres' ? await startPostgres() : undefined;
+    const env = { DATABASE: kind, DATABASE_URL: this.#server?.url ?? '', FILES: this.folder };
+    this.nodes = await this.lab.nodes(this.#names, { jobs, env });
+    this.cluster = await this.lab.cluster(
+      this.nodes.map(({ address }) => address),
+      { shards: this.map },
+    );
+    this.one = await (await DuckDBInstance.create(':memory:', { threads: '1' })).connect();
+    await this.one.run("SET TimeZone = 'UTC'");
+    const dice = new Dice(seed);
+    const scripts = this.map.shards.map(() => tableNames.map((table) => `CREATE TABLE ${table} (${columns})`));
+    for (const table of tableNames) {
+      await this.one.run(`CREATE TABLE ${table} (${columns})`);
+      for (const [k, n, s, d] of randomRows(dice, table)) {
+        const insert = `INSERT INTO ${table} VALUES (${k}, ${n}, ${s === null ? s : `'${s}'`}, ${d})`;
+        const at = table === 'c' || k === null ? dice.below(4) : this.indexOf(k);
+        for (const script of /[wv]/.test(table) ? scripts : scripts.slice(at, at + 1)) script.push(insert);
+        await this.one.run(insert);
+      }
+    }
+    await this.write((at) => scripts[at]?.join(';') ?? '');
+    this.#scripts = scripts;
+  }
+
+  #scripts: string[][] = [];
+
+  async writeFiles(): Promise<void> {
+    for (const [at, { id }] of this.map.shards.entries()) {
+      await this.one.run(`ATTACH ':memory:' AS shard; USE shard; ${this.#scripts[at]?.join(';')}`);
+      for (const table of tableNames) {
+        mkdirSync(join(this.folder, table), { recursive: true });
+        await this.one.run(
+          `COPY ${table} TO '${this.folder}/${/[wv]/.test(table) ? table : `${table}/${id}`}.parquet'`,
+        );
+      }
+      await this.one.run('USE memory; DETACH shard');
+    }
+  }
+
+  indexOf(key: number): number {
+    return this.map.shards.indexOf(shardOf(this.map, String(key)));
+  }
+
+  async write(scriptOf: (at: number) => string): Promise<void> {
+    for (const [at, { id: shard, nodes }] of this.map.shards.entries())
+      await this.cluster.quorum('write', scriptOf(at), { shard, read: nodes.length });
+  }
+
+  /** `without` names rewrites, which only the request itself can turn off. */
+  ask({ text, values = [] }: Asked, { without, ...options }: Options & { without?: string[] } = {}) {
+    const stream = (job: string, request: unknown, more: object) =>
+      this.cluster.stream(job, { ...(request as object), without }, more);
+    const parts = Object.assign(text.split(/\$\d+/), { raw: [] });
+    return query(without ? { stream } : this.cluster, sql(parts, ...values), options);
+  }
+
+  rows(text: string, options?: Options): Promise<Record<string, unknown>[]> {
+    return this.ask({ text }, options).toArray();
+  }
+
+  /** Statements that DuckDB itself refuses are left out. */
+  async *statements(count: number, from: number): AsyncGenerator<RandomStatement> {
+    const dice = new Dice(seed + from);
+    while (count > 0) {
+      const statement = new RandomStatement(dice);
+      const run = this.one.run(statement.text, statement.values.length > 0 ? (statement.values as never) : undefined);
+      if (!(await run.catch(() => undefined))) continue;
+      count -= 1;
+      yield statement;
+    }
+  }
+
+  /** The temporary files of all jobs. */
+  leftovers(): string[] {
+    try {
+      return readdirSync(this.lab.dir, { recursive: true, encoding: 'utf8' }).filter((path) =>
+        /\.muster-tmp-.*[\\/]./.test(path),
+      );
+    } catch {
+      return ['a directory that is being removed'];
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.lab.close();
+    await this.#server?.stop();
+    this.one.closeSync();
+  }
+}
+
+/** Returns how many rows each shard has sent. */
+async function expectSame(shop: Shop, asked: Asked, options?: Options & { without?: string[] }): Promise<number[]> {
+  const { text, values, isOrdered } = asked;
+  const expected = await shop.one.runAndReadAll(text, values?.length ? (values as never) : undefined);
+  const rows = shop.ask(asked, { explain: true, ...options });
+  const found = await rows.toArray().then(
+    (all) =>
+      spelled(
+        all.map((row) => rows.columns.map(({ name }) => row[name])),
+        isOrdered,
+      ),
+    String,
+  );
+  const context = `MUSTER_SEED=${seed} ${text} ${JSON.stringify([values, options])}\n${String(rows.plan)}`;
+  expect(found, context).toEqual(spelled(expected.getRowsJson(), isOrdered));
+  expect(
+    rows.columns.map(({ name }) => name),
+    context,
+  ).toEqual(expected.deduplicatedColumnNames());
+  return rows.plan?.queries.flatMap(({ shards }) => shards.map((sent) => sent.rows)) ?? [];
+}
+
+const sum = (numbers: number[]): number => numbers.reduce((all, each) => all + each, 0);
+
+describe('A statement over shards in DuckDB', () => {
+  const shop = new Shop(['n1']);
+  beforeAll(async () => {
+    await shop.open('duckdb');
+    await shop.writeFiles();
+    const odd = `CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); CREATE TABLE secret AS SELECT 1 AS pin; CREATE MACRO peek() AS (FROM secret);
+      CREATE TABLE odd (k INTEGER, name VARCHAR COLLATE nocase, mood mood, huge HUGEINT, span INTERVAL, "a b" STRUCT(x UHUGEINT, "INTERVAL" INTEGER[2]),
+        either UNION(i INTEGER, t VARCHAR), bits BIT, clock TIMETZ, doc JSON, pairs MAP(VARCHAR, HUGEINT), made TIMESTAMP_S)`;
+    const row = (
+      k: number,
+    ): string => `INSERT INTO odd VALUES (${k}, '${'aAbB'[k % 4]}', '${['sad', 'ok', 'glad'][k % 3]}', 2::HUGEINT << 100 | ${k},
+      '-1 month ${k} microseconds', {x: ${k}, "INTERVAL": [1, ${k}]}, ${k % 2 ? k : "'two'"}, '101', '01:02:03+04', '{"a": ${k}}', MAP {'x': ${k}}, '2024-01-0${k + 1}')`;
+    const keys = [0, 1, 2, 3, 4, 5, 6, 7];
+    await shop.one.run([odd, ...keys.map(row)].join(';'));
+    await shop.write((at) => [odd, ...keys.filter((k) => shop.indexOf(k) === at).map(row)].join(';'));
+  }, 120_000);
+  afterAll(() => shop.close());
+
+  it(
+    'gives the rows of one DuckDB for random statements, with each rewrite on and off',
+    { timeout: 3_600_000 },
+    async () => {
+      let round = 0;
+      for await (const statement of shop.statements(rounds(60), 1)) {
+        await expectSame(shop, statement);
+        await expectSame(shop, statement, { without: [[...rewrites, 'all'][round++ % 6] ?? ''] });
+      }
+    },
+  );
+
+  it.each(['ownFiles', 'sharedFiles'])(
+    'gives them from Parquet files too: %s',
+    { timeout: 3_600_000 },
+    async (tables) => {
+      for await (const statement of shop.statements(rounds(8), 2)) await expectSame(shop, statement, { tables });
+    },
+  );
+
+  it.each([
+    'SELECT 1 AS a, 2 AS a, NULL AS __proto__',
+    'SELECT * FROM a JOIN b ON a.k = b.k',
+    'SELECT k, count(*) FROM a FULL JOIN b USING (k) GROUP BY k',
+    'SELECT count(*) FROM a NATURAL JOIN b',
+    'SELECT t FROM a AS t',
+    'SELECT x, sum(n) FROM a AS t(x) WHERE x > 2 GROUP BY x',
+    "SELECT #2, COLUMNS('^[ks]$') FROM main.a",
+    'SELECT s.upper(), main.a.n FROM main.a',
+    'SELECT "sum(n)" FROM (SELECT s, sum(n) FROM a GROUP BY s)',
+    'SELECT n AS k, count(*) FROM a GROUP BY n, k HAVING k > 1',
+    'SELECT -k AS k FROM a ORDER BY k LIMIT 3',
+    'SELECT -k AS k FROM a ORDER BY k + 0 LIMIT 3',
+    'SELECT sum(n) AS n, n + 1 FROM a GROUP BY n HAVING n > 1',
+    'SELECT n + 1 AS m, count(*) AS c, c * 2 FROM a WHERE m > 2 GROUP BY m',
+    'SELECT (SELECT sum(a.n)) FROM a',
+    'SELECT k, (SELECT count(*) FROM w WHERE w.k = a.k) FROM a GROUP BY k',
+    'SELECT s, grouping(s), count(*), rank() OVER (ORDER BY count(*)) FROM a GROUP BY GROUPING SETS ((s), ())',
+    'SELECT geomean(k + 1), stddev(n), list(k ORDER BY k), max(k, 2) FROM a',
+    'SELECT count(*), avg(n), sum(d), count(DISTINCT s) FROM a WHERE n > 99',
+    'SELECT DISTINCT ON (s) s, k FROM a ORDER BY s, k',
+    'SELECT k, n FROM a QUALIFY n = max(n) OVER (PARTITION BY s)',
+    'SELECT a.k, x.m FROM a, LATERAL (SELECT max(n) AS m FROM b WHERE b.k < a.k) AS x',
+    'SELECT a.k, x.k FROM a ASOF JOIN (SELECT DISTINCT k FROM b WHERE n > 0) AS x ON a.k > x.k',
+    'WITH RECURSIVE a AS (SELECT min(k) AS k FROM a UNION SELECT b.k FROM a JOIN b ON b.k = a.k + 1) FROM a',
+    'WITH a AS (FROM b) SELECT (WITH a AS (FROM a WHERE k > 3) SELECT count(*) FROM a), count(*), (SELECT count(*) FROM main.a) FROM a',
+    "PIVOT a ON s IN ('a', 'b') USING sum(n) GROUP BY k",
+    'SELECT count(*) FROM (FROM a USING SAMPLE 5 ROWS)',
+    'SELECT count(DISTINCT r) FROM (SELECT uuid() AS r FROM w) AS x, a',
+    "SELECT count(DISTINCT now()), bool_and(now() = (SELECT now())) FROM a WHERE current_date > '2020-01-01'",
+    'SELECT unnest([k, n]), list_transform([1], lambda k: k + n) FROM a',
+    "SELECT min(i) FROM (SELECT s::INTEGER AS i, s, random() AS r FROM (SELECT s, s::INTEGER AS j FROM a)) WHERE s = '3'",
+    'SELECT lower(name), count(*) FROM (SELECT name FROM odd GROUP BY name) GROUP BY 1',
+    "SELECT count(DISTINCT name), count(*) FILTER (name = 'A') FROM odd",
+    'SELECT count(DISTINCT x) FROM (SELECT s COLLATE nocase AS x FROM a)',
+    'SELECT min(mood), max(mood), sum(huge), max(span)::VARCHAR FROM odd',
+    'SELECT COLUMNS(*)::VARCHAR, typeof(COLUMNS(*)), random() < 2 FROM odd',
+  ])('gives the rows of one DuckDB for %s', async (text) => {
+    await expectSame(shop, { text });
+  });
+
+  it.each([
+    ['SELECT avg(d), count(*) FROM a', 4],
+    ['SELECT count(DISTINCT k) FROM b', 4],
+    ['SELECT k, n FROM b ORDER BY n DESC, k LIMIT 2', 8],
+    ['SELECT k, median(n) AS m FROM a GROUP BY k ORDER BY m, k LIMIT 1', 4],
+    ['SELECT sum(b.n) FROM a JOIN b USING (k) JOIN w ON w.n = a.n', 4],
+    ['SELECT count(*) FROM a WHERE NOT EXISTS (FROM b WHERE b.k = a.k) AND k IN (SELECT k FROM a WHERE n > 1)', 4],
+    ['SELECT median(n) FROM a WHERE n > 99 AND now() > make_date(2000 + k, 1, 1)', 0],
+    ['SELECT median(n) FROM a WHERE now() < make_date(2000 + k, 1, 1)', 0],
+  ])('lets few rows travel for %s', async (text, most) => {
+    expect(sum(await expectSame(shop, { text }))).toBeLessThanOrEqual(most);
+  });
+
+  it('asks only the shard of a key, and says what that has run', async () => {
+    const rows = query(shop.cluster, sql`SELECT count(*) AS n FROM a WHERE k = ${3}`, { explain: true });
+    await rows.toArray();
+    const { id } = shardOf(shop.map, '3');
+    expect(String(rows.plan)).toMatch(
+      new RegExp(`count.*WHERE.*\\n  shard ${id} on n1: 1 rows, \\d+ bytes, \\d+ ms\\nlast stage`),
+    );
+  });
+
+  it('gives values in the forms of select, and structs and maps as objects and Maps', async () => {
+    expect(
+      await shop.rows('SELECT mood, huge, "a b", either, pairs, made, 1.50 AS price FROM odd WHERE k = 1'),
+    ).toEqual([
+      {
+        mood: 'ok',
+        huge: (2n << 100n) + 1n,
+        'a b': { x: 1n, INTERVAL: [1, 1] },
+        either: 1,
+        pairs: new Map([['x', 1n]]),
+        made: '2024-01-02T00:00:00.000000',
+        price: '1.50',
+      },
+    ]);
+  });
+
+  it('unifies columns that differ, follows changes, and asks all shards if the keys do not follow the ring', async () => {
+    await shop.write(
+      (at) =>
+        `CREATE TABLE uneven AS SELECT ${at} AS k, ${['1', '2.5', '3::BIGINT', '4'][at]} AS x ${at === 2 ? ", 'new' AS y" : ''}`,
+    );
+    expect(await shop.rows('SELECT sum(x) AS x, count(y) AS y FROM uneven')).toEqual([{ x: '10.5', y: 1n }]);
+    for (const k of [0, 1, 2, 3]) expect(await shop.rows(`SELECT k FROM uneven WHERE k = ${k}`)).toEqual([{ k }]);
+    await shop.write(
+      (at) =>
+        `ALTER TABLE uneven ADD z INTEGER DEFAULT 1; ALTER TABLE uneven ALTER x TYPE ${at ? 'DOUBLE' : 'INTEGER'}`,
+    );
+    expect(await shop.rows('SELECT sum(x) AS x, count(y) AS y FROM uneven')).toEqual([{ x: 10.5, y: 1n }]);
+    await shop.write((at) => `ALTER TABLE uneven ADD name VARCHAR ${at ? '' : 'COLLATE nocase'}`);
+    await expect(shop.rows('SELECT name FROM uneven')).rejects.toThrow(
+      /"name" of "uneven" is VARCHAR COLLATE nocase on shard/,
+    );
+  });
+
+  it('reads CSV files with the types of them all, and sees new ones without a shard map', async () => {
+    const cluster = await shop.lab.cluster(shop.nodes.map(({ address }) => address));
+    const ask = () =>
+      query(cluster, sql`SELECT list(code ORDER BY code) AS codes, sum(n) AS n FROM codes`, {
+        tables: 'sharedFiles',
+      }).toArray();
+    writeFileSync(join(shop.folder, 'codes-1.csv'), 'code,n\n1.50,1\n');
+    writeFileSync(join(shop.folder, 'codes-2.csv'), 'code,n\n');
+    expect(await ask()).toEqual([{ codes: [1.5], n: 1n }]);
+    writeFileSync(join(shop.folder, 'codes-3.csv'), 'n,code\n2,x\n');
+    expect(await ask()).toEqual([{ codes: ['1.50', 'x'], n: 3n }]);
+  });
+
+  const forbidden = [
+    'DELETE FROM a',
+    'SELECT 1; SELECT 2',
+    'WITH x AS (DELETE FROM a RETURNING *) FROM x',
+    'SET threads = 2',
+    'FROM secret',
+    'FROM (WITH secret AS (SELECT 1) FROM secret), secret',
+    'FROM duckdb_tables',
+    'SHOW TABLES',
+    "FROM query('FROM secret')",
+    `FROM '${shop.folder}/w.parquet'`,
+    `FROM read_parquet('${shop.folder}/w.parquet')`,
+    "SELECT current_setting('temp_directory') FROM a",
+    'SELECT peek() FROM a',
+    'SELECT nothing FROM a',
+    'SELEC 1',
+  ];
+  it.each(forbidden.map((text, at) => [at, text] as const))(
+    'refuses what is no SELECT of the declared tables: case %i',
+    async (_, text) => {
+      await expect(shop.rows(text)).rejects.toMatchObject({ code: 'bad_options' });
+    },
+  );
+
+  it('is not answered by a module without tables', async () => {
+    await expect(shop.rows('SELECT 1', { tables: 'none' })).rejects.toThrow(/declares no tables/);
+  });
+
+  it('is refused with the table and the way out if it would gather too much', async () => {
+    await expect(shop.rows('SELECT median(n) FROM a', { maxBytes: 600 })).rejects.toThrow(/from a\. .*raise maxBytes/);
+    const endless = 'SELECT * FROM a, range(10_000_000_000)';
+    await expect(shop.rows(endless, { maxBytes: 1e5 })).rejects.toMatchObject({ code: 'limit', detail: 'maxBytes' });
+  });
+
+  it('ends every stage and leaves no file when it is cancelled', async () => {
+    const stop = new AbortController();
+    const rows = shop.rows(
+      'SELECT count(*) FROM (SELECT median(n) AS m FROM a), range(1e12::BIGINT) AS r(i) WHERE i % 7 > m',
+      { signal: stop.signal },
+    );
+    await until('rows were gathered', () => shop.leftovers().some((path) => /rows-.*parquet$/.test(path)));
+    stop.abort();
+    await expect(rows).rejects.toMatchObject({ code: 'cancelled' });
+    await until('the files are gone', () => shop.leftovers().length === 0);
+    await until('no job is left', async () => ((await shop.cluster.request('n1', 'jobs')) as unknown[]).length === 0);
+  });
+
+  it('answers a burst of more statements than a node has places for waiting jobs', async () => {
+    const all = await Promise.all(Array.from({ length: 70 }, () => shop.rows('SELECT count(*) AS n FROM w')));
+    expect(new Set(all.map(([row]) => row?.['n']))).toEqual(new Set([8n]));
+  });
+});
+
+describe('A statement over shards with replicas', () => {
+  const shop = new Shop(['n1', 'n2']);
+  beforeAll(() => shop.open('duckdb'), 120_000);
+  afterAll(() => shop.close());
+
+  it(
+    'goes on where its rows had stopped if the node of its last stage is killed, and so do random statements',
+    { timeout: 600_000 },
+    async () => {
+      const rows = shop.ask(
+        { text: "SELECT i, (SELECT count(*) FROM a) AS n, repeat('x', 200) AS fill FROM range(100_000) AS r(i)" },
+        { explain: true },
+      );
+      const others = (async () => {
+        for await (const statement of shop.statements(rounds(10), 3)) await expectSame(shop, statement);
+      })();
+      let [count, wrong] = [0n, 0];
+      for await (const { i, n } of rows) {
+        if (count === 0n) shop.nodes[rows.plan?.last.node === 'n1' ? 0 : 1]?.signal('SIGKILL');
+        if (i !== count++ || n !== 40n) wrong += 1;
+      }
+      await others;
+      expect([count, wrong]).toEqual([100_000n, 0]);
+    },
+  );
+});
+
+describe.skipIf(lacksSqlite())('A statement over shards in SQLite', () => {
+  const shop = new Shop(['n1']);
+  beforeAll(() => shop.open('sqlite'), 120_000);
+  afterAll(() => shop.close());
+
+  it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
+    for await (const statement of shop.statements(rounds(15), 4)) await expectSame(shop, statement);
+  });
+
+  it('compares as DuckDB does, and refuses a value that does not fit its column', async () => {
+    const rows = "INSERT INTO odd VALUES (1, 'a', '10', '2024-01-31', x'00ff', 2), (2, 'B', '9', NULL, NULL, 10)";
+    await shop.write(
+      (at) =>
+        `CREATE TABLE odd (k INTEGER, name TEXT COLLATE NOCASE, code TEXT, day DATE, data BLOB, any); ${at ? '' : rows}`,
+    );
+    expect(await shop.rows("SELECT k FROM odd WHERE name = 'A' OR name = 'b'")).toEqual([]);
+    expect(await shop.rows("SELECT k FROM odd WHERE name < 'a'")).toEqual([{ k: 2n }]);
+    expect(await shop.rows('SELECT max("any") AS most, max(day + 1) AS day, max(data) AS data FROM odd')).toEqual([
+      { most: 10n, day: '2024-02-01', data: Buffer.of(0, 255) },
+    ]);
+    await shop.write(() => "UPDATE odd SET k = 'x' WHERE k = 1");
+    await expect(shop.rows('SELECT sum(k) FROM odd')).rejects.toThrow(/"k" of "odd" counts as BIGINT/);
+  });
+});
+
+describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => {
+  const shop = new Shop(['n1']);
+  beforeAll(() => shop.open('postgres'), 120_000);
+  afterAll(() => shop.close());
+
+  it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
+    for await (const statement of shop.statements(rounds(15), 5)) await expectSame(shop, statement);
+  });
+
+  it('reads its types as those of DuckDB, and compares as DuckDB does', async () => {
+    const table = `CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false); CREATE TYPE mood AS ENUM ('sad', 'glad');
+      CREATE TABLE odd (k int, name text COLLATE caseless, mood mood, tags text[], prices numeric(9, 2)[], span interval, made timestamptz, day date, data bytea, doc jsonb, paid bool)`;
+    const rows = `INSERT INTO odd VALUES (1, 'a', 'sad', '{"a,b",NULL}', '{1.50}', '1 year -2 days 00:00:01.5', '2024-01-31 12:00+02', '2024-01-31', '\\x00ff', '{"a": 1}', true);
+      INSERT INTO odd (k, name, mood) VALUES (2, 'B', 'glad')`;
+    await shop.write((at) => `${table}; ${at ? '' : rows}`);
+    expect(await shop.rows("SELECT k FROM odd WHERE name IN ('A', 'b')")).toEqual([]);
+    expect(await shop.rows("SELECT k FROM odd WHERE name < 'a' AND mood > 'sad'::ENUM('sad', 'glad')")).toEqual([
+      { k: 2 },
+    ]);
+    expect(
+      await shop.rows("SELECT * EXCLUDE (k, name) FROM odd WHERE day = DATE '2024-01-31' AND doc IS NOT NULL"),
+    ).toEqual([
+      {
+        mood: 'sad',
+        tags: ['a,b', null],
+        prices: ['1.50'],
+        span: '1 year -2 days 00:00:01.5',
+        made: '2024-01-31T10:00:00.000000Z',
+        day: '2024-01-31',
+        data: Buffer.of(0, 255),
+        doc: '{"a": 1}',
+        paid: true,
+      },
+    ]);
+  });
+});
