@@ -191,6 +191,10 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
             read(`SELECT count(*) AS n FROM times WHERE ${where}`, ...values);
           expect(await count("zoned = ? AND plain = ? AND ? <> ''", noon, noon, "'")).toEqual([{ n: 600n }]);
           expect(await count('zoned = ANY(?) AND plain = ANY(?)', [noon], [noon])).toEqual([{ n: 600n }]);
+          const seconds = "extract(epoch FROM ? - timestamptz '2025-07-01 12:00Z')";
+          expect(await count(`${seconds} = 0 AND zoned = ?`, noon, noon)).toEqual([{ n: 600n }]);
+          const series = "SELECT * FROM generate_series(?::timestamptz, CAST(? AS timestamptz), INTERVAL '1 day') s(t)";
+          expect(await count(`zoned IN (${series}) AND zoned = ?`, noon, noon, noon)).toEqual([{ n: 600n }]);
           const later = new Date(noon.getTime() + 3_600_000);
           const shifted = kind === 'duckdb' ? '? - INTERVAL 1 HOUR' : "?::timestamptz - INTERVAL '1 hour'";
           expect(await count(`zoned = ${shifted} AND plain IN (?, ?)`, later, later, noon)).toEqual([{ n: 600n }]);

@@ -117,6 +117,8 @@ const hasDate = (value: unknown): boolean => value instanceof Date || (Array.isA
 /** Stands for the Date with the index 0 in a plan, in µs. No statement has such a time of its own. */
 const firstMark = 7_777_777_000_000_000;
 
+const ownCast = /^\s*(?:::|as\s)\s*timestamp(?:tz|\s+with\s+time\s+zone)/i;
+
 /**
  * A Date is bound as a timestamp in UTC. DuckDB would turn that into a timestamptz by the zone of the session, so this finds the Dates that
  * its plan casts so. The types of a prepared statement would not do: one `$1 - INTERVAL 1 DAY` leaves them all unknown.
@@ -124,10 +126,12 @@ const firstMark = 7_777_777_000_000_000;
 async function instantsIn(handle: Api.DuckDBConnection, { texts, values }: Sql): Promise<Set<number>> {
   const instants = new Set<number>();
   if (!values.some(hasDate)) return instants;
+  // The plan has only the result of a cast in the arguments of a table function.
+  for (const at of values.keys()) if (ownCast.test(texts[at + 1] as string)) instants.add(at);
   const literals = values.map((value, at) => sql.raw(literalOf(value, firstMark + at)));
   // The plan of ANY casts the items of the list in another place.
   const text = numbered(new Sql(texts, literals)).replaceAll(
-    /=\s*any\s*\(\s*\[(make_timestamp\(\d+\))[^\]]*]\s*\)/gi,
+    /=\s*any\s*\(\s*\[(make_timestamp\([^\]]*)]\s*\)/gi,
     ' IN ($1)',
   );
   const zone = await handle.runAndReadAll("SELECT current_setting('TimeZone')");
@@ -147,7 +151,8 @@ async function instantsIn(handle: Api.DuckDBConnection, { texts, values }: Sql):
 
 /** Only for a plan, which never runs. */
 function literalOf(value: unknown, mark: number): string {
-  if (value instanceof Date) return `make_timestamp(${mark})`;
+  // A constant might be computed before the plan is printed.
+  if (value instanceof Date) return `make_timestamp(${mark} + random()::bigint)`;
   if (Array.isArray(value))
     return `[${(hasDate(value) ? [sampleOf(value)] : value).map((item) => literalOf(item, mark)).join()}]`;
   if (typeof value === 'string') return `'${value.replaceAll("'", "''").replaceAll('\0', '')}'`;
