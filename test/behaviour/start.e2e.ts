@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Project } from '../harness/project.ts';
+import { errorsOf, Project } from '../harness/project.ts';
 import { root } from '../harness/root.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
@@ -133,7 +133,7 @@ describe('Cluster.start', slow, () => {
       (await (await fetch(`http://127.0.0.1:${port}/ops/api/jobs`)).text()).includes('"missing":[]'),
     );
     project.write('end');
-    expect([(await service.ended).code, service.errors, project.temporaryFiles]).toEqual([0, '', []]);
+    expect([(await service.ended).code, errorsOf(service), project.temporaryFiles]).toEqual([0, '', []]);
   });
 });
 

@@ -1,10 +1,10 @@
 import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
 import { freePort } from '@muster/rigs/servers';
 import { chaosSweep, isAlive, processesWith } from '@muster/testkit/chaos';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
-import { Project } from '../harness/project.ts';
+import { errorsOf, Project } from '../harness/project.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 const slow = { timeout: 180_000 };
@@ -48,7 +48,8 @@ describe('A service on Cluster.start', slow, () => {
     expect(project.temporaryFiles).toHaveLength(1);
     service.signal('SIGKILL');
     await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
-    expect(service.errors).toBe('');
+    expect(errorsOf(service)).toBe('');
+    expect(readdirSync(project.path('.muster/state/n1')).filter((name) => name.startsWith('executors-'))).toEqual([]);
   });
 
   it('runs a queued job again in its next life if it was killed', async () => {
@@ -90,7 +91,7 @@ describe('A service on Cluster.start', slow, () => {
     project.write('go');
     project.write('wake');
     await service.ended;
-    expect([service.output, service.errors]).toEqual(['done done true true\n', '']);
+    expect([service.output, errorsOf(service)]).toEqual(['done done true true\n', '']);
     expect(pidsIn(await project.read('queued'))).toHaveLength(1);
   });
 
@@ -111,7 +112,7 @@ describe('A service on Cluster.start', slow, () => {
       await blocked.ended;
       expect(blocked.output).toBe('done done false true\n');
       project.write('end');
-      expect((await other.ended).code).toBe(0);
+      expect([(await other.ended).code, existsSync(project.path('.muster'))]).toEqual([0, false]);
     },
   );
 

@@ -104,6 +104,7 @@ for (const platform of platforms)
       ['a stream has all its rows, in order', 'stream'],
       ['a cancelled busy loop dies with its child behind a shell', 'cancel'],
       ['a killed service leaves no job', 'service'],
+      ['a killed service on Cluster.start leaves no job, and keeps its queue', 'embedded'],
       ['a killed executor and a killed agent leave no job', 'agent'],
       ['muster dev loads a module again when it is saved', 'dev'],
       ['muster run executes a run, and muster runs lists it', 'run'],

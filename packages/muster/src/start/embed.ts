@@ -117,9 +117,9 @@ class EmbeddedNode {
     const hasState = statefulKinds(jobs).length > 0;
     const state = (this.#state ??=
       hasState && !temporary
-        ? await folderState(folder, { jobs, drainMs: constants.drain, warn: this.#warn })
+        ? await folderState(folder, { jobs, drainMs: constants.drain, lock: pool.lock })
         : temporaryState(own));
-    const [{ startNode }, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest();
+    const [{ startNode }, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest(this.#setup.code);
     const transport = directTransport({ clock, entropy });
     const warn = (text: string, code: string): void => this.#warn(text, { code });
     const inside = { transport, spawn: noGuardian, hasOneNode: true, ...(options.logger && { warn }) };
@@ -131,7 +131,8 @@ class EmbeddedNode {
       ...defined({ lanes, objectBudget }),
       pool: this.#poolOptions,
       embedding: {
-        ...pool,
+        executors: pool.executors,
+        metrics: pool.metrics,
         startRunner: () => new InsideRunner({ seams: { ...inside, isBackground: true }, extraMs }),
         reloaded: () => {
           if (state.options.isTemporary && !temporary && statefulKinds(pool.executors.jobs).length > 0)
@@ -181,7 +182,7 @@ class EmbeddedNode {
       directory: absolute(String(options.directory ?? '.')),
       execArgv: [...(hasSourceMap(module) ? ['--enable-source-maps'] : []), ...flags],
       service: { dataDir, variables, hasPreloads: preloads, patience: constants.vouch },
-      meanwhile: () => void loadRest().catch(() => undefined),
+      meanwhile: () => void loadRest(code).catch(() => undefined),
     });
   }
 
@@ -222,8 +223,8 @@ class EmbeddedNode {
 }
 
 /** Loads the node and the coordinator. The first executor starts meanwhile. */
-function loadRest() {
-  return Promise.all([import('@muster/worker'), import('@muster/coordinator'), import('@muster/rexi')]);
+function loadRest({ loadNode }: PoolCode) {
+  return Promise.all([loadNode(), import('@muster/coordinator'), import('@muster/rexi')]);
 }
 
 /** The same lines as `Cluster.local` passes on. */

@@ -47,19 +47,19 @@ export async function databaseState(dataDir: string, database: NonNullable<Start
 interface FolderOptions {
   readonly jobs: ReadonlyMap<string, JobEntry>;
   readonly drainMs: number;
-  readonly warn: (line: string) => void;
+  readonly lock: (dataDir: string) => Promise<() => Promise<void>>;
 }
 
 /** @throws ClusterError `bad_options` without the driver, and if the folder cannot be written or is in use */
-export async function folderState(folder: string, { jobs, drainMs, warn }: FolderOptions): Promise<State> {
+export async function folderState(folder: string, { jobs, drainMs, lock }: FolderOptions): Promise<State> {
   const durable = statefulKinds(jobs).find(({ rules }) => rules.durable);
   if (durable) await (await import('@muster/backends/lmdb')).loadClient(`state of "${durable.kind}"`);
   const dataDir = join(folder, nodeId);
   await keptDirectory(folder, 1, 'the number of nodes', drainMs);
-  const { lockDataDir, makeIgnoredDirectory } = await loadServicePool();
+  const { makeIgnoredDirectory } = await loadServicePool();
   try {
     for (const path of [dataDir, join(folder, 'snapshots')]) makeIgnoredDirectory(path);
-    const unlock = await lockDataDir(nodeId, dataDir, warn);
+    const unlock = await lock(dataDir);
     const ending = join(dataDir, 'ending');
     return {
       options: { dataDir, snapshots: await sharedSnapshots(folder) },

@@ -51,6 +51,8 @@ export interface LaunchOptions {
 export interface ServiceOptions {
   /** What jobs get as `ctx.dataDir`. */
   readonly dataDir: string;
+  /** Resolves with the directory that locks its state, if it has any. */
+  readonly lock: Promise<string>;
   /** Its environment. */
   readonly variables: NodeJS.ProcessEnv;
   /** Whether executors load modules before their own. */
@@ -110,7 +112,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#addon = addon ?? writeAddon(life.scratch);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
     this.#guard = service?.hasPreloads === true ? writePortGuard(life.scratch) : undefined;
-    const ofService = service && { patience: service.patience, scratch: options.dataDir };
+    const ofService = service && { patience: service.patience, lock: service.lock, scratch: options.dataDir };
     this.#reaper = startReaper({ ...around, lease, ...life, ...ofService, addon, pathOf });
   }
 

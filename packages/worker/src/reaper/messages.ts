@@ -13,6 +13,8 @@ export type ToReaper =
       readonly dir: string;
       readonly isLeased?: boolean | undefined;
     }
+  /** Another directory that goes when the agent has ended. */
+  | { readonly type: 'tidy'; readonly dir: string }
   | { readonly type: 'forget'; readonly pid: number }
   | { readonly type: 'beat' };
 

@@ -138,3 +138,35 @@ describe('lines', () => {
     expect(taken).toEqual(['ab', 'c', 'd', '', 'ef']);
   });
 });
+
+describe('the reaper of an agent inside a service', () => {
+  const leased = { prey: { ...prey, pid: 43 }, dir: '/data/executors/2', isLeased: true };
+
+  function patient(): Rig {
+    const rig = new Rig();
+    rig.tell({ type: 'hello', lease, patience: 6 * lease, scratch: '/data' });
+    rig.tell({ type: 'watch', ...leased });
+    return rig;
+  }
+  const deeds = ({ effects }: Rig) =>
+    effects.flatMap((effect) =>
+      effect.do === 'answer' ? [] : `${effect.do} ${effect.trees.map((tree) => tree.prey.pid).join()}`,
+    );
+
+  it('kills leased executors after a lease of silence, and the others when its patience is over', () => {
+    const rig = patient();
+    rig.clock.advance(lease);
+    expect(deeds(rig)).toEqual([]);
+    rig.clock.advance(5 * lease);
+    expect(deeds(rig)).toEqual(['kill 43']);
+    rig.clock.advance(interval(lease));
+    expect(deeds(rig)).toEqual(['kill 43', 'reap 42']);
+  });
+
+  it('spares an executor whose lease was taken back', () => {
+    const rig = patient();
+    rig.tell({ type: 'watch', ...leased, isLeased: false });
+    rig.clock.advance(6 * lease);
+    expect(deeds(rig)).toEqual([]);
+  });
+});

@@ -16,6 +16,8 @@ export interface ReaperState extends Watch {
   /** See `hello`. */
   readonly patience?: number | undefined;
   readonly scratch: string;
+  /** See `tidy`. */
+  readonly lock?: string;
   readonly trees: ReadonlyMap<number, WatchedTree>;
   readonly over: boolean;
 }
@@ -77,7 +79,7 @@ export function reap(state: ReaperState, event: ReaperEvent): [ReaperState, read
       return tick(state, event.now);
     case 'closed':
       // Nobody else uses the scratch directory, so it is removed completely.
-      return act(state, 'the agent has ended', [state.scratch]);
+      return act(state, 'the agent has ended', [state.scratch, state.lock ?? '']);
   }
 }
 
@@ -88,6 +90,8 @@ function handleMessage(state: ReaperState, message: ToReaper): [ReaperState, rea
       return [{ ...state, lease: message.lease, patience: message.patience, scratch: message.scratch }, []];
     case 'beat':
       return [state, [{ do: 'answer', message: { type: 'beat' } }]];
+    case 'tidy':
+      return [{ ...state, lock: message.dir }, []];
     case 'forget':
       trees.delete(message.pid);
       return [{ ...state, trees }, []];

@@ -21,6 +21,8 @@ export interface ReaperOptions {
   readonly mark: string;
   /** Removed when the agent has ended. */
   readonly scratch: string;
+  /** Resolves with another such directory, if there comes to be one. */
+  readonly lock?: Promise<string> | undefined;
   /** The path of the addon that it needs to kill, see `loadJobObjects`. */
   readonly addon?: string | undefined;
   /** Receives warnings. */
@@ -172,6 +174,7 @@ class ReaperClient implements Reaper {
     this.#send({ type: 'hello', lease, patience, scratch });
     for (const { prey, dir, isLeased } of this.#watched.values()) this.#send({ type: 'watch', prey, dir, isLeased });
     this.#send({ type: 'beat' });
+    void this.#options.lock?.then((dir) => this.#send({ type: 'tidy', dir }));
   }
 
   #handleMessage(message: FromReaper): void {

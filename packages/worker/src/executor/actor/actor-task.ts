@@ -448,11 +448,13 @@ export class ActorTask extends RunningTask {
 
   #actorContext(key: string): ActorContext {
     const { host, context } = this;
+    // Queues and runs write no files there.
+    const isOwn = this.job.actor?.rules.isOwn === true;
     return {
       key,
       node: host.node,
       get dataDir() {
-        return madeDataDir(host.dataDir);
+        return isOwn ? host.dataDir : madeDataDir(host.dataDir);
       },
       signal: context.signal,
       after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
