@@ -2,6 +2,7 @@ import { freePort } from '@muster/rigs/servers';
 import { Cluster, type ClusterError } from 'muster';
 import { execFileSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { errorsOf, Project } from '../harness/project.ts';
@@ -99,6 +100,24 @@ describe('Cluster.start', slow, () => {
     project.write('go');
     expect(await waiting).toBe('unharmed');
   });
+
+  it.runIf(availableParallelism() <= 8)(
+    'stops at four processes for each processor while jobs only wait, and says once how they can share one',
+    async () => {
+      const project = new Project('export const nap = () => sleep(100, process.pid);');
+      const warnings: string[] = [];
+      const logger = { info() {}, error() {}, warn: (_: object, message: string) => void warnings.push(message) };
+      const cluster = await Cluster.start(project.path('jobs.js'), { logger });
+      onTestFinished(() => cluster.close());
+      const most = 4 * availableParallelism();
+      const hints = (): string[] => warnings.filter((text) => text.includes("isolation: 'shared'"));
+      const burst = () => Promise.all(Array.from({ length: 8 * most }, () => cluster.call('nap')));
+      await until('the hint is given', async () => (await burst(), hints().length > 0), 100_000);
+      await burst();
+      expect(hints()).toEqual([expect.stringContaining('"nap"')]);
+      expect(Number(/(\d+) run at once/.exec(hints().join())?.[1])).toBeLessThanOrEqual(most);
+    },
+  );
 
   it.each([
     [[{ jobs: 'jobs.js' }], /^The first argument of Cluster.start must be the module/],
