@@ -114,7 +114,7 @@ const mayImport = {
     runner: [],
     local: [],
     start: ['local', 'runner'],
-    cli: ['local'],
+    cli: ['local', 'sql'],
     bin: ['cli'],
   },
   queue: {

@@ -33,7 +33,8 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note, warn, restartsNodes, hasOneNode, willFinish, finishing, willClose, closing } = options.seams ?? {};
+    const { note, warn, resharded, restartsNodes, hasOneNode, willFinish, finishing, willClose, closing } =
+      options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -50,6 +51,7 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
         transport,
         spawn: (events) => spawn(events, openWaiting),
         ...(note && { note }),
+        ...(resharded && { resharded }),
         ...(warn && { warn }),
         ...(restartsNodes && { restartsNodes }),
         ...(hasOneNode && { hasOneNode }),

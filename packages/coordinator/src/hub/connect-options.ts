@@ -102,6 +102,8 @@ export interface Seams {
   readonly note?: Note;
   /** The nodes come back by themselves, which must not repeat a request that has named one of them. @internal */
   readonly restartsNodes?: boolean;
+  /** Called by `reshard()`. @internal */
+  readonly resharded?: (map: ShardMap) => void;
   /** Receives the warnings of jobs. Default: they are warnings of the process. @internal */
   readonly warn?: (text: string, code: string) => void;
   /** There is no other node to take over from a crashed executor, so `idempotent` and `retry` each suffice to run the job again. @internal */

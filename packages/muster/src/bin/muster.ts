@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
@@ -55,6 +56,9 @@ const terminal = {
   err: (text: string): void => void process.stderr.write(text),
   isScreen: process.stdout.isTTY,
   columns: process.stdout.columns,
+  isErrorScreen: isatty(2),
+  drained: async (): Promise<unknown> =>
+    process.stdout.writableNeedDrain && once(process.stdout, 'drain', { signal: end.signal }).catch(() => undefined),
   get ask() {
     return isatty(0) ? ask : undefined;
   },

@@ -21,6 +21,10 @@ export interface Terminal {
   readonly isScreen: boolean;
   /** The width of that screen. */
   readonly columns?: number | undefined;
+  /** The error stream is a screen. */
+  readonly isErrorScreen?: boolean;
+  /** Resolves when standard output has room, or the command is to end. */
+  drained?(): Promise<unknown>;
   /** Prints a question, and resolves with the next line: empty if none comes. Absent: nobody is there to answer. */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
   /** Resolves after so many milliseconds, or when the command is to end; until then the program goes on. */

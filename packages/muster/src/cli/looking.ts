@@ -104,7 +104,7 @@ export function operatorOf(args: Arguments, proof: Proof): Operator {
 /** Connects as a service does, for commands that call jobs or actors. @throws ClusterError */
 export async function clusterOf(
   given: Reach,
-  more: Pick<ConnectOptions, 'reminders'> = { reminders: false },
+  more: Pick<ConnectOptions, 'reminders' | 'shards'> = { reminders: false },
 ): Promise<Cluster> {
   const args = located(given);
   const list = nodeList(args);

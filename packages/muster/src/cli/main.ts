@@ -20,6 +20,7 @@ import { run } from './runs/run.ts';
 import { runs } from './runs/runs.ts';
 import { reload } from './reload.ts';
 import { shards } from './shards.ts';
+import { sql } from './sql.ts';
 import { topics } from './topics.ts';
 import { watch } from './watch.ts';
 
@@ -31,12 +32,12 @@ import { watch } from './watch.ts';
 //   looking.ts      has the flags that commands share to reach nodes, and connects with them
 //   whereabouts.ts  finds the nodes and the secret that the line leaves out
 //
-// Every other file or folder is named after its command, except `lists.ts` (nodes, sessions, config) and `views.ts` (their tables).
+// Every other file or folder is named after its command, except `lists.ts` (nodes, sessions, config), `views.ts` (their tables) and `row-formats.ts` (sql).
 
 const groups: Readonly<Record<string, Readonly<Record<string, Command>>>> = {
   'Look into a cluster': { ps, nodes, sessions, errors, config, watch, dashboard },
   'Operate it': { kill, drain, reload, 'log-level': logLevel },
-  'Run jobs': { dev, call, run, runs, chaos },
+  'Run jobs': { dev, call, sql, run, runs, chaos },
   'Look after stored data': { batches, queue, actors, topics },
   'Set up a cluster': { shards, key, certs },
 };

@@ -28,7 +28,7 @@ export const shards = command({
   },
 });
 
-function mapIn(file: string): ShardMap {
+export function mapIn(file: string): ShardMap {
   let given: unknown;
   try {
     given = JSON.parse(file === '-' ? readInput() : readGiven(file));

@@ -3,13 +3,15 @@
 // project's folder may be read-only, or watched.
 import { ClusterError, orUndefined } from '@muster/base';
 import { ownUser } from '@muster/base/files';
-import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { markedIn } from './marks.ts';
 
 export const announcementFile = 'cluster.json';
+/** Beside it, the shard map that the service has given its cluster. */
+const shardsFile = 'shards.json';
 
 interface Announcement {
   readonly pid: number;
@@ -42,6 +44,20 @@ export function localClusters(): (Announcement & { readonly secret: string })[] 
     const found = orUndefined(() => announcedIn(dir));
     return found === undefined ? [] : { ...found, secret: join(dir, 'secret') };
   });
+}
+
+/** For `muster sql`. That needs no ranges, so a bigint in one may become text. A failure is not worth the service's. */
+export function announceShards(dir: string, map: object): void {
+  const replacer = (_: string, value: unknown): unknown => (typeof value === 'bigint' ? String(value) : value);
+  orUndefined(() => writeFileSync(join(dir, shardsFile), JSON.stringify(map, replacer), { mode: 0o600 }));
+}
+
+/** Undefined: these are no nodes of a local cluster with shards. */
+export function localShardsFile(addresses: readonly string[]): string | undefined {
+  return localClusters()
+    .filter(({ nodes }) => nodes.some((address) => addresses.includes(address)))
+    .map(({ secret }) => join(dirname(secret), shardsFile))
+    .find((file) => existsSync(file));
 }
 
 function announcedIn(dir: string): Announcement | undefined {

@@ -26,7 +26,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expectNoSelfStart } from '../self-start.ts';
-import { announcement, announcementFile, temporaryDirectory } from './announcement.ts';
+import { announcement, announcementFile, announceShards, temporaryDirectory } from './announcement.ts';
 import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from './kept-directory.ts';
 import { hasSourceMap, moduleOf } from './jobs-module.ts';
 import { LocalQueues } from './local-queues.ts';
@@ -166,9 +166,11 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   }
   // A sweep also kills a service with real local nodes, which must not get its real data.
   const dataDir = options.dataDir && process.env['MUSTER_CHAOS_DATA'];
-  const nodes = new LocalNodes(await temporaryDirectory(), dataDir ? { ...options, dataDir } : options);
+  const dir = await temporaryDirectory();
+  const nodes = new LocalNodes(dir, dataDir ? { ...options, dataDir } : options);
   try {
     await nodes.start(count);
+    if (shards) announceShards(dir, shards);
     // The nodes load their own code meanwhile.
     const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
     const keeps = (options.dataDir ?? options.snapshots) !== undefined;
@@ -181,6 +183,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
         restartsNodes: true,
+        resharded: (map: ShardMap) => announceShards(dir, map),
         ...(options.logger && {
           warn: (msg: string, code: string) => report({ level: 'warn', msg, code }, options.logger),
         }),

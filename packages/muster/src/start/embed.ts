@@ -9,7 +9,7 @@ import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool, removeTree } from '@muster/worker';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { announcement, announcementFile, temporaryDirectory } from '../local/announcement.ts';
+import { announcement, announcementFile, announceShards, temporaryDirectory } from '../local/announcement.ts';
 import { hasSourceMap, moduleOf } from '../local/jobs-module.ts';
 import { absolute, commandOf } from '../local/local-cluster.ts';
 import { LocalQueues } from '../local/local-queues.ts';
@@ -147,6 +147,7 @@ class EmbeddedNode {
       willClose: () => (this.#ending.abort(), state.announceEnd?.()),
       closing: () => this.#queues.leave(),
       closed: () => this.stop(),
+      resharded: (map) => announceShards(dir, map),
     };
     const nodes = [node.address];
     const cluster: Cluster<Jobs> = await connect<Jobs>({
@@ -155,6 +156,7 @@ class EmbeddedNode {
     });
     new LogKeepers(cluster).expectNoOthers();
     this.#announce(nodes);
+    if (shards) announceShards(dir, shards);
     const reload = (): void => void node.reload().catch(() => undefined); // The node logs why.
     reloadOnSave(module, { end: this.#ending.signal, warn: this.#warn, reload });
     await this.#queues.watch(cluster);

@@ -235,7 +235,7 @@ export interface Progress {
   readonly value: Uint8Array;
 }
 
-/** A structured line of a job's log. */
+/** A structured line of a job's log. With `musterWarning` in its `fields`, it is a warning for the service. */
 export interface Log {
   readonly type: 'log';
   readonly counter: number;
