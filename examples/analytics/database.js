@@ -4,6 +4,8 @@ import { duckdb } from 'muster/sql';
 /** A text as a literal of SQL, for statements that take no parameters. */
 export const quoted = (text) => `'${text.replaceAll("'", "''")}'`;
 
+export const smallTables = ['customer', 'nation', 'part', 'partsupp', 'region', 'supplier'];
+
 /** Each node has a file for each of its shards, and one with the small tables. */
 export const db = duckdb({
   setup: ({ dataDir }) =>

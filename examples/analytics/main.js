@@ -1,14 +1,11 @@
 import { Cluster, rebalance, ring } from 'muster';
+import { query, sql } from 'muster/sql';
 import { load } from './load.js';
-import * as exported from './queries.js';
-import { differenceOf, generate, officialAnswers } from './tpch.js';
+import { differenceOf, generate, officialAnswers, officialQueries } from './tpch.js';
 
 const { SCALE: scale = '0.1' } = process.env;
-const queries = new Map(Object.entries(exported));
+const queries = await officialQueries();
 const chosen = process.argv.slice(2);
-const names = [...queries.keys()].sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
-const unknown = chosen.find((name) => !queries.has(name));
-if (unknown !== undefined) throw new Error(`queries.js has no ${unknown}; it has ${names.join(', ')}.`);
 
 // The fourth node has no shards yet.
 const nodes = ['n1', 'n2', 'n3', 'n4'];
@@ -22,11 +19,16 @@ const cluster = await Cluster.local({
 });
 await load(cluster, folder, nodes);
 
+/** `name` is that of a query of TPC-H, or any SELECT. */
 async function run(name) {
   const began = performance.now();
-  const rows = await queries.get(name)(cluster.jobs);
+  const result = query(cluster, sql.raw(queries[name] ?? name), { explain: true });
+  const rows = await result.toArray();
   const time = `${Math.round(performance.now() - began)} ms`;
-  if (chosen.length > 0) console.table(rows);
+  if (chosen.length > 0) {
+    console.table(rows);
+    console.log(String(result.plan));
+  }
   if (official[name] === undefined) return console.log(`${name}: ${time}`);
   const difference = differenceOf(rows, official[name]);
   console.log(`${name}: ${difference ?? 'the official answer'}, ${time}`);
@@ -52,6 +54,6 @@ async function grow() {
   await runAll(['q1']);
 }
 
-await runAll(chosen.length > 0 ? chosen : names);
+await runAll(chosen.length > 0 ? chosen : Object.keys(queries));
 if (chosen.length === 0) await grow();
 await cluster.close();

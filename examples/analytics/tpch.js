@@ -1,9 +1,9 @@
-// The data of TPC-H and its official answers. An older DuckDB has both built in; newer ones would download them.
+// The data of TPC-H, its queries and their official answers. An older DuckDB has them built in; newer ones would download them.
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { quoted } from './database.js';
+import { quoted, smallTables } from './database.js';
 
 /** It is loaded late, since a process cannot have two versions of DuckDB. */
 async function connected(use) {
@@ -11,8 +11,6 @@ async function connected(use) {
   const connection = await (await DuckDBInstance.create(':memory:')).connect();
   return use(connection).finally(() => connection.close());
 }
-
-const smallTables = ['customer', 'nation', 'part', 'partsupp', 'region', 'supplier'];
 
 /** Muster's `placeOf(String(key))` in SQL, so a request with `key: '7'` goes to the shard of order 7. */
 const placeOfOrder = `('0x' || sha256(o_orderkey::VARCHAR)[:8])::UINTEGER`;
@@ -44,6 +42,12 @@ export async function generate(scale, { shards }) {
   return folder;
 }
 
+/** The SQL of the standard by the names of the queries, `q1` to `q22`. */
+export async function officialQueries() {
+  const result = await connected((connection) => connection.runAndReadAll('FROM tpch_queries() ORDER BY query_nr'));
+  return Object.fromEntries(result.getRows().map(([number, text]) => [`q${number}`, text]));
+}
+
 /** The official answers by the names of their queries, `q1` to `q22`: rows of texts. There are some for the scales 0.01, 0.1 and 1. */
 export async function officialAnswers(scale) {
   const sql = `SELECT query_nr, answer FROM tpch_answers() WHERE scale_factor = ${Number(scale)}`;
@@ -69,7 +73,10 @@ function isSame(value, text) {
 export function differenceOf(rows, official) {
   if (rows.length !== official.length) return `${rows.length} rows instead of ${official.length}`;
   for (const [at, row] of official.entries())
-    for (const [name, text] of Object.entries(row))
-      if (!isSame(rows[at][name], text)) return `row ${at + 1} has ${rows[at][name]} as ${name} instead of ${text}`;
+    for (const [column, [name, text]] of Object.entries(row).entries()) {
+      // The standard gives some columns no name.
+      const value = name in rows[at] ? rows[at][name] : Object.values(rows[at])[column];
+      if (!isSame(value, text)) return `row ${at + 1} has ${value} as ${name} instead of ${text}`;
+    }
   return undefined;
 }

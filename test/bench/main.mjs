@@ -53,7 +53,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   batch     cells beside values that go through the coordinator or BullMQ; calls to the catalog, and claims among 1,000,000 rows
   queue     background jobs beside BullMQ and Graphile Worker; a million that wait
   metrics   what it costs to count and measure, and what ten open pages of the dashboard cost a node
-  queries   a map of 200,000 items beside p-map, ten million groups beside a Map, TPC-H beside one process
+  queries   a map of 200,000 items beside p-map, ten million groups beside a Map, TPC-H beside one DuckDB
   store     each connector beside the bare client of what it stands on, the object server beside ioredis; references
 
   --json         one JSON object on standard output, and nothing else there

@@ -1,6 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
 import { Child } from '@muster/testkit/chaos';
 import { rebalance, ring } from 'muster';
+import { query, sql } from 'muster/sql';
 import { execFile, spawn } from 'node:child_process';
 import { cpSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -19,6 +20,7 @@ type Rows = Record<string, unknown>[];
 interface Example {
   readonly load: (cluster: Cluster, folder: string, nodes: readonly string[]) => Promise<void>;
   readonly generate: (scale: number, map: object) => Promise<string>;
+  readonly officialQueries: () => Promise<Record<string, string>>;
   readonly officialAnswers: (scale: number) => Promise<Record<string, Rows>>;
   readonly differenceOf: (rows: Rows, official: Rows | undefined) => string | undefined;
 }
@@ -26,7 +28,7 @@ interface Example {
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 const project = join(lab.dir, 'analytics');
 const programs: Child[] = [];
-const ten = [1, 3, 5, 6, 10, 12, 13, 14, 18, 19].map((number) => `q${number}`);
+const all = Array.from({ length: 22 }, (_, at) => `q${at + 1}`);
 
 // The DuckDB with TPC-H has 55 MB, so the workspace does not install it.
 beforeAll(async () => {
@@ -51,7 +53,7 @@ it('The example analytics prints that all its queries give the official answers,
   programs.push(program);
   const { code } = await within('the program has ended', 1_800_000, program.ended);
   expect([program.errors, code], program.output).toEqual(['', 0]);
-  for (const name of ten) expect(program.output).toContain(`${name}: the official answer`);
+  for (const name of all) expect(program.output).toContain(`${name}: the official answer`);
   expect(program.output).toContain('2 replicas have moved.');
 });
 
@@ -60,13 +62,13 @@ describe('The example analytics, on nodes of their own,', () => {
   const map = ring({ shards: 4, replicas: 2, nodes: names.slice(0, 3).map((name) => ({ name })) });
   let nodes: Worker[];
   let cluster: Cluster;
-  /** What is wrong in the answers to the ten queries, which are all asked at once. */
+  /** What is wrong in the answers to the 22 queries, which are all asked at once. */
   let wrongAnswers: () => Promise<string[]>;
 
   beforeAll(async () => {
     const from = (file: string): Promise<object> => import(pathToFileURL(join(project, file)).href) as Promise<object>;
     const example = Object.assign({}, ...(await Promise.all(['load.js', 'tpch.js'].map(from)))) as Example;
-    const queries = (await from('queries.js')) as Record<string, (jobs: object) => Promise<Rows>>;
+    const queries = await example.officialQueries();
     const official = await example.officialAnswers(0.1);
     nodes = await lab.nodes(names, { jobs: join(project, 'jobs.js') });
     cluster = await lab.cluster(
@@ -75,10 +77,13 @@ describe('The example analytics, on nodes of their own,', () => {
     );
     await example.load(cluster, await example.generate(0.1, map), names);
     const check = async (name: string): Promise<string[]> => {
-      const difference = example.differenceOf((await queries[name]?.(cluster.jobs)) ?? [], official[name]);
+      const difference = example.differenceOf(
+        await query(cluster, sql.raw(queries[name] ?? '')).toArray(),
+        official[name],
+      );
       return difference === undefined ? [] : [`${name}: ${difference}`];
     };
-    wrongAnswers = async () => (await Promise.all(ten.map(check))).flat();
+    wrongAnswers = async () => (await Promise.all(all.map(check))).flat();
   }, 600_000);
 
   it('gives the official answers while shards move to a new node', async () => {
@@ -93,7 +98,7 @@ describe('The example analytics, on nodes of their own,', () => {
     const files = names.map((name) =>
       readdirSync(join(lab.dir, `data-${name}`), { recursive: true, encoding: 'utf8' }),
     );
-    expect(files.map((all) => all.filter((file) => file.endsWith('.duckdb')).length)).toEqual([3, 3, 3, 3]);
+    expect(files.map((some) => some.filter((file) => file.endsWith('.duckdb')).length)).toEqual([3, 3, 3, 3]);
   });
 
   it('gives the official answers although a node is killed meanwhile', async () => {

@@ -11,11 +11,13 @@ export function installExample() {
   const example = fileURLToPath(new URL('../../../examples/analytics', import.meta.url));
   const filter = (/** @type {string} */ path) => path === example || /\.js$|package\.json$/.test(path);
   cpSync(example, copy, { recursive: true, filter });
+  for (const folder of ['split/', 'plain/'])
+    cpSync(new URL('../split-by-hand', import.meta.url), new URL(folder, copy), { recursive: true });
+  writeFileSync(new URL('split/database.js', copy), "export * from '../database.js';");
   // For the yardstick: the same jobs module, on a database that hands back the options of each job.
-  for (const file of ['jobs.js', 'load.js']) cpSync(new URL(file, copy), new URL(`plain/${file}`, copy));
   writeFileSync(
     new URL('plain/database.js', copy),
-    'const same = (options) => options;\nexport const db = { groups: same, select: same, moves: {} };',
+    'const same = (options) => options;\nexport const db = { groups: same, select: same };',
   );
   execFileSync('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: copy, stdio: 'pipe' });
 }
@@ -26,18 +28,19 @@ export function fromExample(name) {
 }
 
 /**
- * The verb that repeats a query of the example on `jobs`, and checks its answer.
- * @param {object} jobs
+ * The verb that repeats a query, and checks its answer. The query is split by hand into `jobs`, unless the order has its `text` for `ask`.
+ * @param {{ jobs?: object, ask?: (text: string) => Promise<unknown> }} ways
  * @param {Record<string, unknown>} official
- * @returns {Promise<(order: { query: string, ms: number }) => Promise<Record<string, number>>>}
+ * @returns {Promise<(order: { query: string, text?: string, ms: number }) => Promise<Record<string, number>>>}
  */
-export async function measurer(jobs, official) {
-  const [queries, { differenceOf }] = await Promise.all([fromExample('queries.js'), fromExample('tpch.js')]);
-  return async ({ query, ms }) => {
+export async function measurer({ jobs, ask }, official) {
+  const [queries, { differenceOf }] = await Promise.all([fromExample('split/queries.js'), fromExample('tpch.js')]);
+  const before = process.memoryUsage.rss();
+  return async ({ query, text, ms }) => {
     let rows;
-    const figures = await repeat(ms, 1, async () => (rows = await queries[query](jobs)));
+    const figures = await repeat(ms, 1, async () => (rows = await (text ? ask?.(text) : queries[query](jobs))));
     const difference = differenceOf(rows, official[query]);
     if (difference !== undefined) throw new Error(`${query} is wrong: ${difference}.`);
-    return figures;
+    return { ...figures, memory: (1_024 * process.resourceUsage().maxRSS - before) / 1e6 };
   };
 }

@@ -1,4 +1,5 @@
 // @ts-check
+import { query, sql } from 'muster/sql';
 import { fromExample, measurer } from '../harness/analytics.mjs';
 import { connectTo } from './connect.mjs';
 import { nameOf } from './node.mjs';
@@ -26,7 +27,10 @@ export async function client({ addresses, secret }) {
           folder,
           addresses.map((_, at) => nameOf(at)),
         );
-        measure = await measurer(cluster.jobs, official);
+        measure = await measurer(
+          { jobs: cluster.jobs, ask: (text) => query(cluster, sql.raw(text)).toArray() },
+          official,
+        );
       },
       measure: (order) => measure(order),
     },

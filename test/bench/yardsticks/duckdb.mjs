@@ -44,7 +44,7 @@ export async function client({ official, map, folder }) {
     };
   };
   const jobs = Object.entries(await fromExample('plain/jobs.js')).map(([name, job]) => [name, job && verbsOf(job)]);
-  return { verbs: { measure: await measurer(Object.fromEntries(jobs), official) } };
+  return { verbs: { measure: await measurer({ jobs: Object.fromEntries(jobs) }, official) } };
 }
 
 /** The driver's `getRowObjects` is slower. @param {any} result */
@@ -104,10 +104,9 @@ function finished(rows, orderBy, limit) {
   return kept;
 }
 
-/** Makes the data, in a process that then gives its memory back. @param {{ scale: number, map: object, queries: string[] }} options */
-export async function generate({ scale, map, queries }) {
+/** Makes the data, in a process that then gives its memory back. @param {{ scale: number, map: object }} options */
+export async function generate({ scale, map }) {
   const tpch = await fromExample('tpch.js');
-  const answers = await tpch.officialAnswers(scale);
-  const official = Object.fromEntries(queries.map((query) => [query, answers[query]]));
-  return { ready: { folder: await tpch.generate(scale, map), official } };
+  const [official, texts] = [await tpch.officialAnswers(scale), await tpch.officialQueries()];
+  return { ready: { folder: await tpch.generate(scale, map), official, texts } };
 }

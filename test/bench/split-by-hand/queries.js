@@ -23,10 +23,8 @@ export async function q1(jobs) {
 }
 
 export const q3 = (jobs) => first(10, jobs.q3, db.order(desc('revenue'), 'o_orderdate', 'l_orderkey'));
-export const q4 = (jobs) => grouped(jobs.q4, ['o_orderpriority']);
 export const q5 = (jobs) => grouped(jobs.q5, ['n_name'], { orderBy: [desc('revenue')] });
 export const q6 = (jobs) => grouped(jobs.q6);
-export const q9 = (jobs) => grouped(jobs.q9, ['nation', 'o_year'], { orderBy: [0, desc(1)] });
 
 export async function q10(jobs) {
   const worst = await grouped(jobs.q10, ['id'], { orderBy: [desc('revenue')], limit: 20 });
@@ -50,19 +48,6 @@ export async function q13(jobs) {
 export async function q14(jobs) {
   const [{ promoted, revenue }] = await grouped(jobs.q14);
   return [{ promo_revenue: (100 * Number(promoted)) / Number(revenue) }];
-}
-
-export async function q15(jobs) {
-  const names = ['s_suppkey', 's_name', 's_address', 's_phone'];
-  const suppliers = await grouped(jobs.q15, names, { orderBy: [desc('total_revenue')] });
-  return suppliers.filter(({ total_revenue }) => total_revenue === suppliers[0].total_revenue);
-}
-
-export async function q17(jobs) {
-  const usual = await grouped(jobs.usualQuantities, ['part']);
-  const parts = usual.map(({ part, quantity, items }) => ({ l_partkey: String(part), quantity, items: String(items) }));
-  const [{ value }] = await jobs.q17.reduce(parts);
-  return [{ avg_yearly: value.revenue === null ? null : Number(value.revenue) / 7 }];
 }
 
 export const q18 = (jobs) => first(100, jobs.q18, db.order(desc('o_totalprice'), 'o_orderdate', 'o_orderkey'));
