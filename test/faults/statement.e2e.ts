@@ -1,6 +1,7 @@
 // One statement over shards must give what one DuckDB with all the rows gives.
+import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
 import { type Cluster, ring, shardOf } from '@muster/coordinator';
@@ -188,7 +189,7 @@ describe('A statement over shards in DuckDB', () => {
     { timeout: 3_600_000 },
     async () => {
       let round = 0;
-      for await (const statement of shop.statements(rounds(60), 1)) {
+      for await (const statement of shop.statements(rounds(100, 25), 1)) {
         await expectSame(shop, statement);
         await expectSame(shop, statement, { without: [[...rewrites, 'all'][round++ % 6] ?? ''] });
       }
@@ -199,7 +200,7 @@ describe('A statement over shards in DuckDB', () => {
     'gives them from Parquet files too: %s',
     { timeout: 3_600_000 },
     async (tables) => {
-      for await (const statement of shop.statements(rounds(8), 2)) await expectSame(shop, statement, { tables });
+      for await (const statement of shop.statements(rounds(20, 4), 2)) await expectSame(shop, statement, { tables });
     },
   );
 
@@ -209,6 +210,10 @@ describe('A statement over shards in DuckDB', () => {
     'SELECT k, count(*) FROM a FULL JOIN b USING (k) GROUP BY k',
     'SELECT count(*) FROM a NATURAL JOIN b',
     'SELECT t FROM a AS t',
+    'SELECT count(DISTINCT k), count(DISTINCT s) FROM a',
+    'SELECT s, count(DISTINCT k) FROM a GROUP BY ROLLUP (s)',
+    'SELECT y.* FROM (SELECT k FROM a) AS x LEFT JOIN (SELECT k FROM b WHERE k > 5) AS y USING (k) ORDER BY k LIMIT 2',
+    'WITH RECURSIVE r AS (SELECT max(n) AS n FROM a UNION ALL SELECT n - 1 FROM r WHERE n > 0) FROM r',
     'SELECT x, sum(n) FROM a AS t(x) WHERE x > 2 GROUP BY x',
     "SELECT #2, COLUMNS('^[ks]$') FROM main.a",
     'SELECT s.upper(), main.a.n FROM main.a',
@@ -343,21 +348,40 @@ describe('A statement over shards in DuckDB', () => {
 
   it('is refused with the table and the way out if it would gather too much', async () => {
     await expect(shop.rows('SELECT median(n) FROM a', { maxBytes: 600 })).rejects.toThrow(/from a\. .*raise maxBytes/);
-    const endless = 'SELECT * FROM a, range(10_000_000_000)';
-    await expect(shop.rows(endless, { maxBytes: 1e5 })).rejects.toMatchObject({ code: 'limit', detail: 'maxBytes' });
+    const huge = 'SELECT * FROM a, range(10_000_000_000)';
+    await expect(shop.rows(huge, { maxBytes: 1e5 })).rejects.toMatchObject({ code: 'limit', detail: 'maxBytes' });
   });
+
+  const endless = 'SELECT count(*) FROM (SELECT median(n) AS m FROM a), range(1e12::BIGINT) AS r(i) WHERE i % 7 > m';
 
   it('ends every stage and leaves no file when it is cancelled', async () => {
     const stop = new AbortController();
-    const rows = shop.rows(
-      'SELECT count(*) FROM (SELECT median(n) AS m FROM a), range(1e12::BIGINT) AS r(i) WHERE i % 7 > m',
-      { signal: stop.signal },
-    );
+    const rows = shop.rows(endless, { signal: stop.signal });
     await until('rows were gathered', () => shop.leftovers().some((path) => /rows-.*parquet$/.test(path)));
     stop.abort();
     await expect(rows).rejects.toMatchObject({ code: 'cancelled' });
     await until('the files are gone', () => shop.leftovers().length === 0);
     await until('no job is left', async () => ((await shop.cluster.request('n1', 'jobs')) as unknown[]).length === 0);
+  });
+
+  it('ends every stage and leaves no file when its service is killed', async () => {
+    const options = shop.lab.options([shop.nodes[0]?.address ?? ''], { shards: shop.map });
+    const program = `import { connect } from 'muster'; import { query, sql } from 'muster/sql';
+      await query(await connect(${JSON.stringify(options)}), sql.raw('${endless}')).toArray();`;
+    const service = spawn(process.execPath, ['--input-type=module'], { cwd: dirname(jobs), env: shop.lab.env });
+    service.stdin.end(program);
+    await until('rows were gathered', () => shop.leftovers().some((path) => /rows-.*parquet$/.test(path))).finally(() =>
+      service.kill('SIGKILL'),
+    );
+    await until('the files are gone', () => shop.leftovers().length === 0);
+    await until('no job is left', async () => ((await shop.cluster.request('n1', 'jobs')) as unknown[]).length === 0);
+  });
+
+  it('uses the time zone of its settings, in which a Date stays the same instant', async () => {
+    const noon = new Date('2024-01-31T12:00:00Z');
+    const statement = sql`SELECT max(hour(TIMESTAMPTZ '2024-01-31 12:00Z')) AS hour, count(*) AS n FROM w
+      WHERE TIMESTAMPTZ '2024-01-31 12:00Z' = ${noon} AND TIMESTAMP '2024-01-31 12:00' = ${noon}`;
+    expect(await query(shop.cluster, statement, { tables: 'inLima' }).toArray()).toEqual([{ hour: 7n, n: 8n }]);
   });
 
   it('answers a burst of more statements than a node has places for waiting jobs', async () => {
@@ -380,7 +404,7 @@ describe('A statement over shards with replicas', () => {
         { explain: true },
       );
       const others = (async () => {
-        for await (const statement of shop.statements(rounds(10), 3)) await expectSame(shop, statement);
+        for await (const statement of shop.statements(rounds(20, 5), 3)) await expectSame(shop, statement);
       })();
       let [count, wrong] = [0n, 0];
       for await (const { i, n } of rows) {
@@ -399,7 +423,7 @@ describe.skipIf(lacksSqlite())('A statement over shards in SQLite', () => {
   afterAll(() => shop.close());
 
   it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
-    for await (const statement of shop.statements(rounds(15), 4)) await expectSame(shop, statement);
+    for await (const statement of shop.statements(rounds(30, 6), 4)) await expectSame(shop, statement);
   });
 
   it('compares as DuckDB does, and refuses a value that does not fit its column', async () => {
@@ -424,7 +448,7 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
   afterAll(() => shop.close());
 
   it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
-    for await (const statement of shop.statements(rounds(15), 5)) await expectSame(shop, statement);
+    for await (const statement of shop.statements(rounds(30, 6), 5)) await expectSame(shop, statement);
   });
 
   it('reads its types as those of DuckDB, and compares as DuckDB does', async () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { badOptions, ClusterError } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
-import type { Description, Fragment, Request, Sent, ShardId, ShardReply } from './messages.ts';
+import type { Description, Fragment, LastRequest, Request, Sent, ShardId, ShardReply } from './messages.ts';
 import { errorOf, overBudget } from './messages.ts';
 import { digestOf } from './schema.ts';
 import { describeShard } from './shard-stage.ts';
@@ -32,12 +32,12 @@ interface Asker {
 
 export class Shards {
   readonly #declaration: Declaration;
-  readonly #job: string;
+  readonly #request: LastRequest;
   readonly #ctx: JobContext;
 
-  constructor(declaration: Declaration, job: string, ctx: JobContext) {
+  constructor(declaration: Declaration, request: LastRequest, ctx: JobContext) {
     this.#declaration = declaration;
-    this.#job = job;
+    this.#request = request;
     this.#ctx = ctx;
   }
 
@@ -67,8 +67,8 @@ export class Shards {
     tables: readonly string[],
     shards: readonly Description[],
     fragments: readonly Fragment[],
-    maxBytes: number,
   ): Promise<Gathered[]> {
+    const { maxBytes = this.#declaration.maxBytes, reportsProgress } = this.#request;
     if (fragments.length === 0) return [];
     const ids = shards.map(({ shard }) => shard);
     const asked = ids.filter((id) => fragments.some((fragment) => fragment.shards?.includes(id) ?? true));
@@ -79,15 +79,18 @@ export class Shards {
       join(directory, `${fragment}-${ids.indexOf(shard)}.parquet`);
     const written = new Map<ShardId, readonly (Sent | undefined)[]>();
     const sentOf = (fragment: number): Sent[] => ids.flatMap((id) => written.get(id)?.[fragment] ?? []);
-    const [done, progress] = [new Set<ShardId>(), { total: asked.length, bytes: 0 }];
-    this.#ctx.progress({ done: 0, ...progress });
+    const done = new Set<ShardId>();
+    let arrived = 0;
+    const report = (): unknown =>
+      reportsProgress && this.#ctx.progress({ done: done.size, total: asked.length, bytes: arrived });
+    report();
     for await (const reply of this.#ask(
       { stage: 'fragments', tables, known, fragments, maxBytes },
       isForAll ? undefined : asked,
     )) {
       if (reply.is === 'bytes') {
         appendFileSync(fileOf(reply.shard, reply.fragment), reply.bytes);
-        progress.bytes += reply.bytes.length;
+        arrived += reply.bytes.length;
       } else if (reply.is === 'written') {
         if (written.has(reply.shard))
           for (const at of fragments.keys()) rmSync(fileOf(reply.shard, at), { force: true });
@@ -97,7 +100,7 @@ export class Shards {
           throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, maxBytes);
       } else throw new Stale();
       if (reply.isLast) done.add(reply.shard);
-      this.#ctx.progress({ done: done.size, ...progress });
+      report();
     }
     if (!asked.every((id) => done.has(id))) throw new Stale();
     return fragments.map((_, at) => ({
@@ -110,7 +113,7 @@ export class Shards {
   async *#ask(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
     const options = some && (this.#declaration.needsShards ? { over: some } : { parts: some });
     try {
-      for await (const reply of (this.#ctx.cluster as Asker).unordered(this.#job, request, options ?? {})) {
+      for await (const reply of (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options ?? {})) {
         if (reply.is === 'failed') throw errorOf(reply);
         yield reply;
       }

@@ -3,6 +3,8 @@ import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import { ClusterError, LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
+import { bindingOf } from '../duckdb-parameters.ts';
+import { numbered, Sql } from '../statement.ts';
 import { readsClock, withTime } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
@@ -11,7 +13,7 @@ import { check } from './guard.ts';
 import type { Description, LastRequest, Rows, TableFacts, Typed } from './messages.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
-import { noRows, projection, type Table, unified } from './schema.ts';
+import { digestOf, noRows, projection, type Table, unified } from './schema.ts';
 import { gathered } from './splits.ts';
 import { literal, type Query, quoted } from './tree.ts';
 
@@ -35,8 +37,8 @@ export async function* lastStage(
   request: LastRequest,
   ctx: JobContext,
 ): AsyncGenerator<Rows, void> {
-  const parsed = await parse(declaration, request.text, ctx);
-  const shards = new Shards(declaration, request.job, ctx);
+  const parsed = await parse(declaration, numbered(request), ctx);
+  const shards = new Shards(declaration, request, ctx);
   const key = JSON.stringify([declaration.id, parsed.tables]);
   /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
   let fault: ClusterError | undefined;
@@ -50,7 +52,7 @@ export async function* lastStage(
     try {
       plan = await planOf({ declaration, request, parsed, described, engine, session, isPlain: fault !== undefined });
       const fragments = plan.fetches.map(({ fragment }) => fragment);
-      fetched = await shards.gather(parsed.tables, described, fragments, request.maxBytes ?? declaration.maxBytes);
+      fetched = await shards.gather(parsed.tables, described, fragments);
     } catch (error) {
       ctx.signal.throwIfAborted();
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
@@ -61,11 +63,20 @@ export async function* lastStage(
       continue;
     }
     const { fetches, last, columns } = plan;
-    if (fetches.length > 0)
-      await session.run(fetches.map((fetch, at) => viewOf(fetch, fetched[at]?.files ?? [])).join('; '));
+    const views = fetches.map((fetch, at) => [quoted(fetch.view), rowsOf(fetch, fetched[at]?.files ?? [])]);
+    // Views cost a statement each, but leave the user's own text as it is.
+    if (plan.isPlain) for (const [name, rows] of views) await session.run(`CREATE TEMP VIEW ${name} AS ${rows}`);
+    const ctes = plan.isPlain ? '' : views.map(([name, rows]) => `${name} AS NOT MATERIALIZED (${rows})`).join(', ');
+    const text =
+      ctes === ''
+        ? last.text
+        : last.text.replace(
+            /^(?:WITH( RECURSIVE)? )?/,
+            (own, recursive = '') => `WITH${recursive} ${ctes}${own ? ',' : ''} `,
+          );
     const queries = fetches.map(({ view: name, sql }, at) => ({ name, sql, shards: fetched[at]?.shards ?? [] }));
     const explanation = request.explain ? { queries, last: { node: ctx.node, sql: last.text } } : undefined;
-    return yield* batchesOf(session.api, await session.stream(last), { columns, explanation }, ctx);
+    return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, ctx);
   }
 }
 
@@ -96,11 +107,11 @@ async function planOf(situation: Situation): Promise<Planned> {
   if (parsed.readsClock) return makePlan(situation);
   const all = serialize([
     declaration.id,
-    request.text,
+    request.texts,
     request.values,
     request.without,
     isPlain,
-    JSON.stringify(described, (_, part: unknown) => (typeof part === 'bigint' ? `${part}` : part)),
+    described.map(digestOf),
   ]);
   const key = createHash('sha256').update(all).digest('base64');
   let plan = plans.get(key);
@@ -117,7 +128,7 @@ async function makePlan({
   session: running,
   isPlain,
 }: Situation): Promise<Planned> {
-  const { text, values, without = [] } = request;
+  const [text, { without = [] }] = [numbered(request), request];
   // A statement that does not bind would spoil the transaction of the other session.
   using session = await engine.connect();
   const tables = new Map<string, Table>();
@@ -127,6 +138,7 @@ async function makePlan({
     await session.run(`CREATE TEMP VIEW ${quoted(name)} AS ${noRows(table.columns)}`);
     tables.set(name, table);
   }
+  const values = await withInstants(request, session);
   // DuckDB finds its own errors before any row is sent.
   const columns = await session.describe(text, values);
   let { tree } = parsed;
@@ -144,9 +156,18 @@ async function makePlan({
   return { ...(rewritten ?? (await new Planner(planning).plain())), columns };
 }
 
-function viewOf({ view, columns, sent }: Fetch, files: readonly string[]): string {
+/** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, its text says which instant is meant. */
+async function withInstants({ texts, values }: LastRequest, { api, handle }: Session): Promise<readonly unknown[]> {
+  if (!values.some((value) => value instanceof Date)) return values;
+  const [, , types = []] = await bindingOf(api, handle, new Sql(texts, values));
+  return values.map((value, at) =>
+    value instanceof Date && types[at] === api.TIMESTAMPTZ ? value.toISOString() : value,
+  );
+}
+
+function rowsOf({ columns, sent }: Fetch, files: readonly string[]): string {
   const valueOf = ({ name }: Typed): string | undefined =>
     sent.includes(name) ? gathered(sent.indexOf(name)) : undefined;
   const rows = `${projection(columns, valueOf)} FROM read_parquet([${files.map(literal).join(', ')}], hive_partitioning = false)`;
-  return `CREATE TEMP VIEW ${quoted(view)} AS ${files.length > 0 ? rows : noRows(columns)}`;
+  return files.length > 0 ? rows : noRows(columns);
 }

@@ -16,12 +16,16 @@ export interface Bound {
   readonly values: readonly unknown[];
 }
 
-export interface LastRequest extends Bound {
+export interface LastRequest {
   readonly stage: 'last';
+  /** The text around the values. */
+  readonly texts: readonly string[];
+  readonly values: readonly unknown[];
   /** The name of this job, which it does not know itself. */
   readonly job: string;
   readonly maxBytes?: number | undefined;
   readonly explain?: boolean;
+  readonly reportsProgress?: boolean;
   /** For tests, which compare the rewrites with the plain way. */
   readonly without?: readonly Rewrite[];
 }

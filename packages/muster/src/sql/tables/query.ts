@@ -1,6 +1,6 @@
 import { anInteger, anything, aText, checkOptions, ClusterError, Slots, whenAborted } from '@muster/base';
 import { RowReader, type RowSource, type Trace } from '@muster/rexi';
-import { checked, numbered, type Sql } from '../statement.ts';
+import { checked, type Sql } from '../statement.ts';
 import { errorOf, type Explanation, type Failed, type LastRequest, type Rows } from './messages.ts';
 
 /** What a statement has done. `String(plan)` prints it. */
@@ -135,15 +135,9 @@ class Statement<Row> implements RowSource<Row> {
     const began = performance.now();
     if (!slots.tryTake()) await this.#awaitTurn(slots);
     try {
-      const [text, { values }] = [numbered(this.#statement), this.#statement];
-      const request: LastRequest = {
-        stage: 'last',
-        job: this.job,
-        text,
-        values,
-        maxBytes,
-        explain: explain !== undefined,
-      };
+      const { texts, values } = this.#statement;
+      const wishes = { maxBytes, explain: explain !== undefined, reportsProgress: passed.onProgress !== undefined };
+      const request: LastRequest = { stage: 'last', job: this.job, texts, values, ...wishes };
       const left =
         timeout === undefined ? {} : { timeout: Math.max(1, Math.ceil(timeout - (performance.now() - began))) };
       this.#ended.signal.throwIfAborted();

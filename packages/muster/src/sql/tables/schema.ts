@@ -24,10 +24,15 @@ export interface Table {
   readonly isUniform: boolean;
 }
 
-export const digestOf = (description: Description): string =>
-  createHash('sha256')
-    .update(JSON.stringify(description, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)))
-    .digest('base64');
+const digests = new WeakMap<Description, string>();
+
+export function digestOf(description: Description): string {
+  const plain = (_: string, value: unknown): unknown => (typeof value === 'bigint' ? String(value) : value);
+  const digest =
+    digests.get(description) ?? createHash('sha256').update(JSON.stringify(description, plain)).digest('base64');
+  digests.set(description, digest);
+  return digest;
+}
 
 export const isInteger = (type: string): boolean => /^(U?(TINYINT|SMALLINT|INTEGER|BIGINT)|HUGEINT)$/.test(type);
 

@@ -1,4 +1,5 @@
 // The tables of one replica, as DuckDB reads them.
+import { existsSync } from 'node:fs';
 import type * as Api from '@duckdb/node-api';
 import { badOptions, ClusterError } from '@muster/base';
 import { placeOf } from '@muster/rexi';
@@ -78,6 +79,7 @@ export class ShardData implements AsyncDisposable {
     const transaction = await declaration.connections?.begin(ctx, 'read');
     const handle = transaction?.connection.handle as Api.DuckDBConnection | undefined;
     const session = handle ? new Session(engine.api, handle) : await engine.connect(ctx.signal);
+    if (handle) await remember(handle, 'spills', () => moveSpills(session, ctx));
     return new ShardData(declaration, ctx, session, handle ?? engine, transaction);
   }
 
@@ -112,6 +114,13 @@ export class ShardData implements AsyncDisposable {
     });
     return { shard: this.id, range: this.#range, settings, tables };
   }
+}
+
+/** The default directory would outlast a process that is killed. DuckDB refuses once it has spilled, and an error would end the transaction. */
+async function moveSpills(session: Session, ctx: JobContext): Promise<void> {
+  const directory = await session.value("current_setting('temp_directory')").catch(() => '');
+  if (!/duckdb-[\w-]{36}\.tmp$/.test(directory) || existsSync(directory)) return;
+  await session.run(`SET temp_directory = ${literal(`${ctx.tmpDir}-spills-${crypto.randomUUID()}`)}`);
 }
 
 function ownTables(session: Session): Tables {

@@ -3,7 +3,7 @@ import type { Session } from './engine.ts';
 import type { Typed } from './messages.ts';
 import { type Column, expands, resolve, rootOf, type Scope } from './names.ts';
 import { isInteger } from './schema.ts';
-import { groupsOf, keyTest, type Knowledge, spreadOf } from './spread.ts';
+import { clausesOf, groupsOf, keyTest, type Knowledge, spreadOf } from './spread.ts';
 import type { Expression, From, Modifier, Query, Select } from './tree.ts';
 import {
   column,
@@ -51,7 +51,13 @@ function isAmbiguous(node: Expression, query: Select, scope: Scope): boolean {
   const names = ownNodesIn(node).filter(({ column_names: path }) => path?.length === 1);
   return names.some((name) =>
     query.select_list.some((item) => {
-      if (item.class === 'STAR') return Boolean(item.columns || item.replace_list?.length || item.rename_list?.length);
+      if (item.columns || item.replace_list?.length || item.rename_list?.length) return true;
+      // After USING, `b.*` may have another column of this name.
+      if (item.relation_name) {
+        const qualified = { ...name, column_names: [item.relation_name, ...(name.column_names ?? [])] };
+        const own = resolve(scope, qualified);
+        return own === undefined ? scope.isOpen || !resolve(scope, name) : own !== resolve(scope, name);
+      }
       const isNamed = folded(item.alias || (item.column_names?.at(-1) ?? '')) === folded(name.column_names?.[0] ?? '');
       return isNamed && (resolve(scope, item) === undefined || resolve(scope, item) !== resolve(scope, name));
     }),
@@ -165,6 +171,10 @@ export function splitGroups(
   if (!groups?.every(isPlain) || results.length !== query.select_list.length) return undefined;
   if (ownNodesIn([query.select_list, groups]).some(expands) || !spreadOf(rows, knowledge)?.isSharded) return undefined;
   const [spelled, isKey] = [spelling(scope), keyTest(rows, knowledge)];
+  // Distinct values of the shard column add up, unless the last stage also combines several groups of one shard.
+  const distincts = ownNodesIn(clausesOf(query)).filter((node) => node.distinct && functions.isAggregate(node));
+  const addsUp =
+    query.group_sets.length <= 1 && distincts.every(({ arguments: [first] = [] }) => first && isKey(first.expression));
   const sent = new Map<string, Expression>();
   const send = (node: Expression): number =>
     [...sent.set(spelled(node), { ...node, alias: '' }).keys()].indexOf(spelled(node));
@@ -179,7 +189,7 @@ export function splitGroups(
     const [combiner, [argument, second]] = [combiners.get(name), call.arguments ?? []];
     if (!combiner || second || call.export_state || call.order_bys?.orders?.length || ownNodesIn(call).some(expands))
       return undefined;
-    if (call.distinct && argument && !isKey(argument.expression)) {
+    if (call.distinct && argument && !addsUp) {
       const at = send(argument.expression);
       const filter = call.filter ? send(call.filter) : undefined;
       grouping.add(at).add(filter ?? at);
