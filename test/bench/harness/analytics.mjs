@@ -1,6 +1,7 @@
 // @ts-check
 import { execFileSync } from 'node:child_process';
-import { cpSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { repeat } from './figures.mjs';
 
@@ -30,10 +31,11 @@ export function fromExample(name) {
 /**
  * The verb that repeats a query, and checks its answer. The query is split by hand into `jobs`, unless the order has its `text` for `ask`.
  * @param {{ jobs?: object, ask?: (text: string) => Promise<unknown> }} ways
- * @param {Record<string, unknown>} official
+ * @param {string} folder has the data and the official answers
  * @returns {Promise<(order: { query: string, text?: string, ms: number }) => Promise<Record<string, number>>>}
  */
-export async function measurer({ jobs, ask }, official) {
+export async function measurer({ jobs, ask }, folder) {
+  const official = JSON.parse(readFileSync(join(folder, 'answers.json'), 'utf8'));
   const [queries, { differenceOf }] = await Promise.all([fromExample('split/queries.js'), fromExample('tpch.js')]);
   const before = process.memoryUsage.rss();
   return async ({ query, text, ms }) => {

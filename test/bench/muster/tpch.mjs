@@ -14,13 +14,7 @@ export async function client({ addresses, secret }) {
   let measure;
   return {
     verbs: {
-      async load(
-        /** @type {{ official: Record<string, unknown>, map: import('muster').ShardMap, folder: string }} */ {
-          official,
-          map,
-          folder,
-        },
-      ) {
+      async load(/** @type {{ map: import('muster').ShardMap, folder: string }} */ { map, folder }) {
         cluster.reshard({ ...map, version: map.version + 1 });
         await load(
           cluster,
@@ -29,7 +23,7 @@ export async function client({ addresses, secret }) {
         );
         measure = await measurer(
           { jobs: cluster.jobs, ask: (text) => query(cluster, sql.raw(text)).toArray() },
-          official,
+          folder,
         );
       },
       measure: (order) => measure(order),

@@ -1,4 +1,5 @@
 // @ts-check
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fromExample, measurer } from '../harness/analytics.mjs';
 
@@ -8,10 +9,10 @@ import { fromExample, measurer } from '../harness/analytics.mjs';
 /**
  * All shards in one DuckDB of this process, each with a connection that stays open. They are asked at the same time, and a Map adds up
  * their groups. It does only what the ten queries need, on the driver's own values: a decimal is a bigint until it is returned.
- * @param {{ official: Record<string, unknown>, map: { shards: { id: string }[] }, folder: string }} options
+ * @param {{ map: { shards: { id: string }[] }, folder: string }} options
  * @returns {Promise<import('../harness/child.mjs').Role>}
  */
-export async function client({ official, map, folder }) {
+export async function client({ map, folder }) {
   const { DuckDBInstance } = await import('@duckdb/node-api');
   const { quoted } = await fromExample('database.js');
   const duckDb = await DuckDBInstance.create(':memory:', { autoinstall_known_extensions: 'false' });
@@ -44,7 +45,7 @@ export async function client({ official, map, folder }) {
     };
   };
   const jobs = Object.entries(await fromExample('plain/jobs.js')).map(([name, job]) => [name, job && verbsOf(job)]);
-  return { verbs: { measure: await measurer({ jobs: Object.fromEntries(jobs) }, official) } };
+  return { verbs: { measure: await measurer({ jobs: Object.fromEntries(jobs) }, folder) } };
 }
 
 /** The driver's `getRowObjects` is slower. @param {any} result */
@@ -107,6 +108,8 @@ function finished(rows, orderBy, limit) {
 /** Makes the data, in a process that then gives its memory back. @param {{ scale: number, map: object }} options */
 export async function generate({ scale, map }) {
   const tpch = await fromExample('tpch.js');
-  const [official, texts] = [await tpch.officialAnswers(scale), await tpch.officialQueries()];
-  return { ready: { folder: await tpch.generate(scale, map), official, texts } };
+  const folder = await tpch.generate(scale, map);
+  // They are too large for the arguments of a process.
+  writeFileSync(join(folder, 'answers.json'), JSON.stringify(await tpch.officialAnswers(scale)));
+  return { ready: { folder, texts: await tpch.officialQueries() } };
 }

@@ -6,15 +6,15 @@ import { fromExample, measurer } from '../harness/analytics.mjs';
 
 /**
  * One DuckDB with all rows in one file, and a thread for each core.
- * @param {{ official: Record<string, unknown>, map: { shards: { id: string }[] }, folder: string }} options
+ * @param {{ map: { shards: { id: string }[] }, folder: string }} options
  * @returns {Promise<import('../harness/child.mjs').Role>}
  */
-export async function client({ official, map, folder }) {
+export async function client({ map, folder }) {
   const file = join(folder, 'all.duckdb');
   if (!existsSync(file)) await unite(folder, map.shards, file);
   const connection = await (await DuckDBInstance.create(file, { access_mode: 'READ_ONLY' })).connect();
   const ask = async (/** @type {string} */ text) => (await connection.runAndReadAll(text)).getRowObjects();
-  return { verbs: { measure: await measurer({ ask }, official) } };
+  return { verbs: { measure: await measurer({ ask }, folder) } };
 }
 
 /** @param {string} folder @param {{ id: string }[]} shards @param {string} file */

@@ -1,7 +1,7 @@
 // A DuckDB without data. It parses and prints statements, and runs those whose rows come from files.
 import { dirname, join } from 'node:path';
 import type * as Api from '@duckdb/node-api';
-import { badOptions, whenAborted } from '@muster/base';
+import { badOptions, LruCache, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { parametersOf } from '../duckdb-parameters.ts';
 import { load } from '../duckdb.ts';
@@ -14,6 +14,9 @@ type Settings = Readonly<Record<string, string>>;
 
 /** They do not change within a process. */
 let functions: Functions | undefined;
+
+/** Trees by their texts, and texts by their trees. */
+const converted = new LruCache<string, string>(2 ** 23);
 
 export class Engine {
   readonly api: typeof Api;
@@ -108,7 +111,7 @@ export class Session {
   /** @throws ClusterError `bad_options` unless the text is one SELECT */
   async parse(text: string): Promise<Query> {
     // Places in the text would make equal expressions differ.
-    const json = await this.value('json_serialize_sql($1::VARCHAR)', [text]);
+    const json = await this.#convert('json_serialize_sql($1::VARCHAR)', text);
     const parsed = JSON.parse(json.replaceAll(/,"query_location(_length)?":\d+/g, '')) as {
       error_type?: string;
       error_message?: string;
@@ -135,7 +138,13 @@ export class Session {
       return { ...each, identifier: String(numbers.get(at)) };
     });
     const json = JSON.stringify({ error: false, statements: [{ node }] });
-    const text = await this.value('json_deserialize_sql($1::JSON)', [json]);
+    const text = await this.#convert('json_deserialize_sql($1::JSON)', json);
     return { text, values: Array.from(numbers.keys(), (at) => all[at]) };
+  }
+
+  async #convert(call: string, input: string): Promise<string> {
+    const output = converted.get(call + input) ?? (await this.value(call, [input]));
+    converted.set(call + input, output, input.length + output.length);
+    return output;
   }
 }

@@ -5,6 +5,7 @@ import { ClusterError, LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { bindingOf } from '../duckdb-parameters.ts';
 import { numbered, Sql } from '../statement.ts';
+import { Binder } from './binder.ts';
 import { readsClock, withTime } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
@@ -131,16 +132,17 @@ async function makePlan({
   const [text, { without = [] }] = [numbered(request), request];
   // A statement that does not bind would spoil the transaction of the other session.
   using session = await engine.connect();
+  const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
   const tables = new Map<string, Table>();
   for (const [at, name] of parsed.tables.entries()) {
     const facts = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
     const table = await unified(session, name, declaration.tables.get(name), facts);
-    await session.run(`CREATE TEMP VIEW ${quoted(name)} AS ${noRows(table.columns)}`);
+    binder.declare(name, table.columns);
     tables.set(name, table);
   }
-  const values = await withInstants(request, session);
+  const values = await withInstants(request, session, binder);
   // DuckDB finds its own errors before any row is sent.
-  const columns = await session.describe(text, values);
+  const columns = await binder.describe({ text, values });
   let { tree } = parsed;
   if (parsed.readsClock) {
     await running.run('BEGIN');
@@ -151,14 +153,27 @@ async function makePlan({
     );
   }
   const statement = { text, values, ...check(tree, [...declaration.tables.keys()]) };
-  const planning = { session, functions: await session.functions(), statement, tables, shards: described, without };
+  const planning = {
+    session,
+    binder,
+    functions: await session.functions(),
+    statement,
+    tables,
+    shards: described,
+    without,
+  };
   const rewritten = isPlain || without.includes('all') ? undefined : await new Planner(planning).rewritten(columns);
   return { ...(rewritten ?? (await new Planner(planning).plain())), columns };
 }
 
 /** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, its text says which instant is meant. */
-async function withInstants({ texts, values }: LastRequest, { api, handle }: Session): Promise<readonly unknown[]> {
+async function withInstants(
+  { texts, values }: LastRequest,
+  { api, handle }: Session,
+  binder: Binder,
+): Promise<readonly unknown[]> {
   if (!values.some((value) => value instanceof Date)) return values;
+  await binder.flush();
   const [, , types = []] = await bindingOf(api, handle, new Sql(texts, values));
   return values.map((value, at) =>
     value instanceof Date && types[at] === api.TIMESTAMPTZ ? value.toISOString() : value,

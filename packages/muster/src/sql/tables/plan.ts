@@ -1,13 +1,14 @@
 // Decides what the shards run. The plain way fetches the columns that are used, and runs the statement's own text on them.
 // A rewrite is kept only if both of its halves bind, and give the types that the original gives.
 import { placeOf } from '@muster/rexi';
+import type { Binder } from './binder.ts';
 import type { Session } from './engine.ts';
 import type { Functions } from './functions.ts';
 import type { Checked } from './guard.ts';
 import type { Bound, Description, Fragment, Rewrite, ShardId, Typed } from './messages.ts';
 import { Names, type Scope, type Source } from './names.ts';
 import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
-import { asUnified, cast, noRows, type Table, travelling } from './schema.ts';
+import { asUnified, cast, type Table, travelling } from './schema.ts';
 import { allGathered, gathered, type Split, splitGroups, splitTop } from './splits.ts';
 import { equated, isGrouped, type Knowledge, spreadOf } from './spread.ts';
 import type { Cte, Expression, From, Node, Query, Select } from './tree.ts';
@@ -31,8 +32,9 @@ export interface Plan {
 }
 
 export interface Planning {
-  /** It has the declared tables, without rows. */
   readonly session: Session;
+  /** It has the declared tables. */
+  readonly binder: Binder;
   readonly functions: Functions;
   readonly statement: Bound & Checked;
   readonly tables: ReadonlyMap<string, Table>;
@@ -96,7 +98,7 @@ export class Planner {
       if (use !== undefined) this.#fetches.push(await this.#fetchScan(scan, use.reads));
     }
     const fetches = this.#fetches.filter(({ view }) => uses.some(({ from }) => from.table_name === view));
-    for (const { view, table } of this.#scans) await this.#declare(view, table.columns);
+    for (const { view, table } of this.#scans) this.#planning.binder.declare(view, table.columns);
     const isComplete = !uses.some(({ from }) => this.#names.tables.has(from.table_name));
     if (!isComplete || !haveSameTypes(await this.#describe(last), results)) return undefined;
     return { fetches, last: await this.#session.print(last, statement.values), isPlain: false };
@@ -133,7 +135,7 @@ export class Planner {
       const types = split && this.#canTravel(split.shards) ? await this.#describe(split.shards) : undefined;
       if (split === undefined || types === undefined) continue;
       const [view, columns] = [this.#nextView(), types.map(({ type }, at) => ({ name: gathered(at), type }))];
-      await this.#declare(view, columns);
+      this.#planning.binder.declare(view, columns);
       const last = await split.last(tree.table(view), types);
       if (last === undefined || !haveSameTypes(await this.#describe(last), results)) continue;
       this.#fetches.push(await this.#fetch(view, columns, columns, split.shards, split.only));
@@ -310,21 +312,14 @@ export class Planner {
   }
 
   /** Undefined: it does not bind. */
-  async #describe(query: Query): Promise<Typed[] | undefined> {
-    try {
-      const { text, values } = await this.#session.print(this.#closed(query), this.#planning.statement.values);
-      return await this.#session.describe(text, values);
-    } catch {
-      return undefined;
-    }
+  async #describe(query: Query): Promise<readonly Typed[] | undefined> {
+    const { binder, statement } = this.#planning;
+    const printed = await this.#session.print(this.#closed(query), statement.values).catch(() => undefined);
+    return printed && binder.tryDescribe(printed);
   }
 
   #nextView(): string {
     return `muster_rows_${(this.#views += 1)}`;
-  }
-
-  async #declare(view: string, columns: readonly Typed[]): Promise<void> {
-    await this.#session.run(`CREATE OR REPLACE TEMP VIEW ${view} AS ${noRows(columns)}`);
   }
 }
 

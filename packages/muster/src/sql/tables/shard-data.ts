@@ -107,10 +107,8 @@ export class ShardData implements AsyncDisposable {
       tables.push({ ...facts, followsRing: sample.length > 0 ? sample.every(isHere) : undefined });
     }
     const settings = await remember(this.#owner, '', async () => {
-      const query = `SELECT name, value FROM duckdb_settings() WHERE name IN (${meaningful.map(literal).join(', ')}) ORDER BY name`;
-      return Object.fromEntries(
-        (await this.session.rows<{ name: string; value: string }>(query)).map(({ name, value }) => [name, value]),
-      );
+      const list = meaningful.map((name) => `current_setting('${name}')::VARCHAR AS ${name}`);
+      return (await this.session.rows<Description['settings']>(`SELECT ${list.join(', ')}`))[0] ?? {};
     });
     return { shard: this.id, range: this.#range, settings, tables };
   }
@@ -127,16 +125,16 @@ function ownTables(session: Session): Tables {
   return {
     provide: async () => undefined,
     async describe(table, key) {
-      const views = await remember(session.handle, 'views', () =>
-        session.rows<{ name: string }>('SELECT view_name AS name FROM duckdb_views() WHERE NOT internal'),
+      const stored = await remember(session.handle, 'tables', () =>
+        session.rows<{ name: string }>('SELECT table_name AS name FROM duckdb_tables()'),
       );
       const ask = async (): Promise<Found> => {
         const found = await inspect(session, quoted(table), key);
         return { ...found, columns: await withCollations(session, table, found.columns) };
       };
-      return views.some(({ name }) => folded(name) === folded(table))
-        ? ask()
-        : remember(session.handle, JSON.stringify([table, key]), ask);
+      return stored.some(({ name }) => folded(name) === folded(table))
+        ? remember(session.handle, JSON.stringify([table, key]), ask)
+        : ask();
     },
   };
 }
