@@ -210,6 +210,7 @@ describe('A statement over shards in DuckDB', () => {
     'SELECT k, count(*) FROM a FULL JOIN b USING (k) GROUP BY k',
     'SELECT count(*) FROM a NATURAL JOIN b',
     'SELECT t FROM a AS t',
+    'WITH unread AS (FROM a) SELECT count(*) FROM w',
     'SELECT count(DISTINCT k), count(DISTINCT s) FROM a',
     'SELECT s, count(DISTINCT k) FROM a GROUP BY ROLLUP (s)',
     'SELECT y.* FROM (SELECT k FROM a) AS x LEFT JOIN (SELECT k FROM b WHERE k > 5) AS y USING (k) ORDER BY k LIMIT 2',
@@ -285,6 +286,24 @@ describe('A statement over shards in DuckDB', () => {
         price: '1.50',
       },
     ]);
+  });
+
+  it('gives tuples as lists, and variants as what they hold', async () => {
+    const rows = await shop.rows('SELECT (k, huge > 0) AS pair, [k]::VARIANT AS any FROM odd WHERE k = 1');
+    expect(rows).toEqual([{ pair: [1, true], any: [1] }]);
+  });
+
+  it('binds a statement again for a value that decides a type', async () => {
+    for (const [digits, price] of [
+      [1, '1.3'],
+      [2, '1.25'],
+    ])
+      expect(
+        await query(
+          shop.cluster,
+          sql`SELECT round(max(1.254), ${digits}) AS price FROM a WHERE k >= ${digits}`,
+        ).toArray(),
+      ).toEqual([{ price }]);
   });
 
   it('unifies columns that differ, follows changes, and asks all shards if the keys do not follow the ring', async () => {
@@ -438,6 +457,9 @@ describe.skipIf(lacksSqlite())('A statement over shards in SQLite', () => {
       { most: 10n, day: '2024-02-01', data: Buffer.of(0, 255) },
     ]);
     await shop.write(() => "UPDATE odd SET k = 'x' WHERE k = 1");
+    // SQLite has left out that column, or that row.
+    expect(await shop.rows('SELECT count(name) AS n FROM odd')).toEqual([{ n: 2n }]);
+    expect(await shop.rows("SELECT sum(k) AS k FROM odd WHERE name = 'B'")).toEqual([{ k: 2n }]);
     await expect(shop.rows('SELECT sum(k) FROM odd')).rejects.toThrow(/"k" of "odd" counts as BIGINT/);
   });
 });

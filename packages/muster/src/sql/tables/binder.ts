@@ -66,6 +66,9 @@ export class Binder {
   /** Undefined: it does not bind. */
   async tryDescribe(query: Bound): Promise<readonly Typed[] | undefined> {
     const key = hashOf(this.#state, query.text);
-    return answers.get(key) === null ? undefined : this.describe(query).catch(() => void answers.set(key, null, 100));
+    if (answers.get(key) === null) return undefined;
+    const columns = await this.describe(query).catch(() => undefined);
+    if (columns === undefined) answers.set(key, null, 100);
+    return columns;
   }
 }

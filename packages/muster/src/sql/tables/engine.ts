@@ -143,7 +143,7 @@ export class Session {
   }
 
   async #convert(call: string, input: string): Promise<string> {
-    const output = converted.get(call + input) ?? (await this.value(call, [input]));
+    const output = converted.get(call + input) ?? (await this.value<string>(call, [input]));
     converted.set(call + input, output, input.length + output.length);
     return output;
   }

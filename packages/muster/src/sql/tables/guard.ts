@@ -1,7 +1,7 @@
 // Refuses a statement that reads anything but the declared tables. Shards check their part again, since their databases have more.
 import { badOptions } from '@muster/base';
 import type { Cte, Expression, From, Node, Query } from './tree.ts';
-import { folded, isQuery, isTable, replaced, table, withParts } from './tree.ts';
+import { folded, isQuery, isTable, reads, replaced, table, withParts } from './tree.ts';
 
 /** They only compute rows from their arguments. */
 const tableFunctions = /^(range|generate_series|unnest|repeat|repeat_row|json_each|json_tree)$/;
@@ -46,12 +46,16 @@ export function check(statement: Query, declared: readonly string[]): Checked {
       return { key, value };
     });
     const { cte_name: recursive } = query as { cte_name?: string };
-    return withParts(query, (part, field) => {
-      if (field === 'cte_map') return { map };
+    const body = withParts(query, (part, field) => {
+      if (field === 'cte_map') return { map: [] };
       if (recursive === undefined || ownName === undefined) return visit(part, visible);
       if (field === 'cte_name') return ownName;
       return visit(part, field === 'right' ? new Map(visible).set(folded(recursive), ownName) : visible);
     });
+    // An entry that nothing reads must not make the query count as one of its tables.
+    const read: Cte[] = [];
+    for (const cte of map.toReversed()) if (reads([body, read], cte)) read.unshift(cte);
+    return { ...body, cte_map: { map: read } };
   }
 
   function visitTable(from: From & { readonly table_name: string }, visible: Visible): From {

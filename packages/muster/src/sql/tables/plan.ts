@@ -196,7 +196,7 @@ export class Planner {
     );
     const map: Cte[] = [];
     for (const { key, value } of query.cte_map.map.toReversed())
-      if (tree.nodesIn([rest, map]).some((node) => tree.isTable(node) && node.table_name === key))
+      if (tree.reads([rest, map], { key, value }))
         map.unshift({
           key,
           value: { ...value, query_node: await this.#query(value.query_node, { filters: new Map() }) },

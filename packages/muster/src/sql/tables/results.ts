@@ -31,11 +31,15 @@ function presentReadOf(api: typeof Api, type: Api.DuckDBType): (value: never) =>
     const fields = type.entryNames.map(
       (name, at) => [name, readOf(api, type.entryTypes[at] as Api.DuckDBType)] as const,
     );
+    if (type.entryNames[0] === '')
+      return ({ items }: Api.DuckDBListValue) => fields.map(([, read], at) => read(items[at]));
     return ({ entries }: Api.DuckDBStructValue) =>
       Object.fromEntries(fields.map(([name, read]) => [name, read(entries[name])]));
   }
   if (type.typeId === ids.UNION)
     return ({ tag, value }: Api.DuckDBUnionValue) => readOf(api, type.memberTypeForTag(tag))(value);
+  if (type.typeId === ids.VARIANT)
+    return ({ value, type: held }: Api.DuckDBVariantValue) => (held ? readOf(api, held)(value) : value);
   if (type.typeId === ids.BIGNUM) return (value) => value;
   try {
     const [, read] = readerOf(api, '', type);

@@ -79,13 +79,21 @@ export class ShardData implements AsyncDisposable {
     const transaction = await declaration.connections?.begin(ctx, 'read');
     const handle = transaction?.connection.handle as Api.DuckDBConnection | undefined;
     const session = handle ? new Session(engine.api, handle) : await engine.connect(ctx.signal);
-    if (handle) await remember(handle, 'spills', () => moveSpills(session, ctx));
     return new ShardData(declaration, ctx, session, handle ?? engine, transaction);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     (this.session as Partial<Disposable>)[Symbol.dispose]?.();
     await this.#transaction?.[Symbol.asyncDispose]();
+  }
+
+  /** The default directory of a DuckDB shard would outlast a process that is killed. DuckDB refuses another once it has spilled. */
+  async moveSpills(ctx: JobContext): Promise<void> {
+    await remember(this.#owner, 'spills', async () => {
+      const directory = await this.session.value("current_setting('temp_directory')");
+      if (!/duckdb-[\w-]{36}\.tmp$/.test(directory) || existsSync(directory)) return;
+      await this.session.run(`SET temp_directory = ${literal(`${ctx.tmpDir}-spills-${crypto.randomUUID()}`)}`);
+    });
   }
 
   of(table: string): Tables {
@@ -112,13 +120,6 @@ export class ShardData implements AsyncDisposable {
     });
     return { shard: this.id, range: this.#range, settings, tables };
   }
-}
-
-/** The default directory would outlast a process that is killed. DuckDB refuses once it has spilled, and an error would end the transaction. */
-async function moveSpills(session: Session, ctx: JobContext): Promise<void> {
-  const directory = await session.value("current_setting('temp_directory')").catch(() => '');
-  if (!/duckdb-[\w-]{36}\.tmp$/.test(directory) || existsSync(directory)) return;
-  await session.run(`SET temp_directory = ${literal(`${ctx.tmpDir}-spills-${crypto.randomUUID()}`)}`);
 }
 
 function ownTables(session: Session): Tables {

@@ -52,6 +52,7 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
   await using data = await ShardData.open(declaration, ctx);
   const index = known.findIndex(([shard]) => shard === data.id);
   if (known[index]?.[1] !== digestOf(await data.describe(tables))) return { is: 'stale', isLast: true };
+  await data.moveSpills(ctx);
   const files: (Sent | undefined)[] = [];
   let budget = maxBytes;
   for (const [at, fragment] of fragments.entries()) {

@@ -116,6 +116,9 @@ export function nodesIn(tree: unknown, enters: (node: Node) => boolean = () => t
 /** The nodes of these expressions, without what is inside their subqueries. */
 export const ownNodesIn = (tree: unknown): Expression[] => nodesIn(tree, (node) => !isQuery(node));
 
+export const reads = (tree: unknown, { key }: Cte): boolean =>
+  nodesIn(tree).some((node) => isTable(node) && node.table_name === key);
+
 /** A copy in which `replace` has replaced nodes. If it returns undefined, it is asked for the parts of that node. */
 export function replaced<Tree>(tree: Tree, replace: (node: Expression) => unknown): Tree {
   if (typeof tree !== 'object' || tree === null) return tree;
