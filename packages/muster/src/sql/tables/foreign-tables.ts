@@ -52,7 +52,7 @@ export class ForeignTables implements Tables {
     return {
       columns,
       hasNullKey: key.isNullable,
-      sample: rows.flatMap(({ cell }) => (cell === null ? [] : (key.textOf ?? String)(cell))),
+      sample: rows.flatMap(({ cell }) => (cell === null ? [] : String(cell as string))),
     };
   }
 
