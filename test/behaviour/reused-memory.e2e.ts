@@ -5,22 +5,32 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 
-const program = fileURLToPath(new URL('../fixtures/cluster/keeps-rows.mjs', import.meta.url));
+/** Runs a fixture in the build that overwrites memory, which executors inherit. Returns what it has printed. */
+async function withSpoiling<Said>(fixture: string, ...args: string[]): Promise<Said> {
+  const program = fileURLToPath(new URL(`../fixtures/cluster/${fixture}`, import.meta.url));
+  const env = { ...process.env, NODE_OPTIONS: '--conditions=@muster/failpoints' };
+  const all = [program, testFolder('muster-memory-'), ...args];
+  const { stdout } = await promisify(execFile)(process.execPath, all, { env, timeout: 100_000 });
+  return JSON.parse(stdout) as Said;
+}
 
 // A node without inline jobs sends rows from where it has read them.
 it.each(['inline', 'no inline'])(
   'Rows and values of all sizes stay whole over links that are cut, in a build that overwrites memory when it is returned (%s jobs)',
   async (kind) => {
-    const dir = testFolder('muster-memory-');
-    // Executors inherit the option.
-    const env = { ...process.env, NODE_OPTIONS: '--conditions=@muster/failpoints' };
-    const { stdout } = await promisify(execFile)(process.execPath, [program, dir, kind, String(rounds(6))], {
-      env,
-      timeout: 100_000,
-    });
-    const { overwrites, rows, resumed } = JSON.parse(stdout) as { overwrites: boolean; rows: number; resumed: number };
+    type Said = { overwrites: boolean; rows: number; resumed: number };
+    const { overwrites, rows, resumed } = await withSpoiling<Said>('keeps-rows.mjs', kind, String(rounds(6)));
     expect(overwrites).toBe(true);
     expect(rows).toBeGreaterThan(1_000);
     expect(resumed).toBeGreaterThan(3);
+  },
+);
+
+it.each(['over a link that is cut', 'within one process'])(
+  'Large arguments, results and rows stay whole through a long mixed life %s, in memory that is used again',
+  async (kind) => {
+    type Said = { reused: number; fresh: number };
+    const { reused, fresh } = await withSpoiling<Said>('keeps-values.mjs', kind, String(rounds(20)));
+    expect(reused).toBeGreaterThan(fresh);
   },
 );

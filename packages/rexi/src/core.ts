@@ -35,6 +35,7 @@ export { MapStream } from './query/map/map-stream.ts';
 export * from './row-reader.ts';
 export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
+export { largeMemory } from './large-memory.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';

@@ -10,7 +10,7 @@ import { withProcessorTime } from '../harness/side.mjs';
 export const about = 'jobs that compute, wait or carry large values, with default settings, from a cold start';
 
 /** The ways to start a cluster: exports of `muster/ordinary.mjs`. */
-const entries = ['local'];
+const entries = ['local', 'start'];
 
 /** Milliseconds between the first result and the load, in which spare processes start. */
 const settling = 1_500;

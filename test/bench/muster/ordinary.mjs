@@ -7,6 +7,11 @@ export async function local({ load }) {
   return serve(load, await Cluster.local({ jobs: jobsOf(load) }));
 }
 
+/** A service with a node inside. @param {{ load: string }} options */
+export async function start({ load }) {
+  return serve(load, await Cluster.start(jobsOf(load)));
+}
+
 /** @param {string} load */
 function jobsOf(load) {
   return new URL(loads[load]?.isShared ? '../jobs/ordinary-shared.mjs' : '../jobs/ordinary.mjs', import.meta.url);

@@ -1,6 +1,7 @@
 import type { ClusterError, ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { onAbort } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
+import { largeMemory } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, CallOptions, HedgedOptions } from '../contract/options.ts';
 import { inlineUpToOf } from '../contract/options.ts';
@@ -155,6 +156,7 @@ class Call implements OpenRequest, CastHandler {
     } catch {
       return this.#handOver().inherited?.value(bytes); // The request meets the same error, and ends the session for it.
     }
+    largeMemory.release(bytes);
     const { job, times } = this.spec;
     const now = clock.now();
     state.node.circuit.worked();

@@ -1,7 +1,7 @@
 import type { Clock, ErrorContext, Timer, Trace } from '@muster/base';
 import { ClusterError, duringDeployment, ProtocolError } from '@muster/base';
 import type { Constants, Exit, FrameMemory, Rows, ValueCodec } from '@muster/rexi';
-import { CloseCode, shownJobs } from '@muster/rexi';
+import { CloseCode, largeMemory, shownJobs } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { NoticeSource } from '../contract/options.ts';
 import type { Window, WindowBudget } from '../limits/window-budget.ts';
@@ -168,7 +168,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#readBytes += batch.size;
     if (!batch.single) this.#lastRead = { count: batch.count, size: batch.size };
     if (this.keeps) this.lastBatch = batch;
-    else if (!batch.single) this.#options.batches.release(batch.bytes);
+    else if (batch.single) largeMemory.release(batch.bytes);
+    else this.#options.batches.release(batch.bytes);
     return rows;
   }
 
@@ -284,7 +285,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     const size = borrowed.length;
     const isReadSoon = !this.keeps && (this.#isQuick || this.#batches.length < maxAtOnce);
     const rows = isReadSoon && 2 * size >= constants.frame ? codec.unpackFewRows(borrowed, count) : undefined;
-    return { bytes: rows === undefined ? batches.copy([borrowed], size) : noBytes, rows, size, count, single: false };
+    const bytes = rows !== undefined ? noBytes : largeMemory.hold(borrowed) ? borrowed : batches.copy([borrowed], size);
+    return { bytes, rows, size, count, single: false };
   }
 
   #keep(batch: Batch): void {

@@ -1,6 +1,6 @@
 import type { ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { ClusterError, onAbort } from '@muster/base';
-import { maxCounter } from '@muster/rexi';
+import { largeMemory, maxCounter } from '@muster/rexi';
 import type { RequestOptions } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import { PlanRecord, runningPart } from '../explain/plan-record.ts';
@@ -68,6 +68,8 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   readonly #admitted: OpenRequest;
   readonly #parts: Parts<T>;
   readonly #began: number;
+  /** Whether the packed arguments are its own, see `largeMemory`. */
+  readonly #ownsArgs: boolean;
   readonly #record: PlanRecord<PartAttempt> | undefined;
   /** Undefined: nobody has asked for it. */
   #id: string | undefined;
@@ -87,6 +89,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     this.stats = { parts: spec.parts.length, delivered: 0, received: 0, replaced: 0, cancelled: 0 };
     this.#incarnation = incarnation;
     this.#admitted = takeover?.call ?? this;
+    this.#ownsArgs = takeover === undefined && spec.isChild !== true;
     this.#skip = spec.skip ?? 0;
     this.#record = spec.explain && recordOf(incarnation, spec);
     const now = clock.now();
@@ -288,6 +291,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       escort.close();
     });
     this.#parts.end(failure);
+    if (this.#ownsArgs && !isReplaced) largeMemory.release(this.spec.args);
     const record = this.#record;
     record?.over(error?.code ?? 'done');
     if (record !== undefined && !isReplaced) callBack(this, () => explain?.(record.plan));

@@ -1,7 +1,7 @@
 import type { Clock, ClusterError, Timer } from '@muster/base';
 import { ProtocolError } from '@muster/base';
 import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
-import { Channel, CloseCode, formatRef, surelyDeadAfter } from '@muster/rexi';
+import { Channel, CloseCode, formatRef, largeMemory, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
@@ -108,6 +108,7 @@ export class Session {
       const later = castMessage(spec, counted, clock.now(), follow);
       return later.timeLeft === message.timeLeft ? message : later;
     };
+    if (follow) largeMemory.hold(spec.args);
     if (follow) channel?.send(message, atHandOver, () => this.#sendArgs(counters, spec.args), spec.args.length);
     else channel?.send(message, atHandOver);
     parts.forEach(({ handler }, i) => this.casts.add(counters[i] ?? 0, handler));
@@ -126,6 +127,7 @@ export class Session {
   #sendArgs(counters: readonly number[], args: Uint8Array): void {
     if (counters.some((counter) => this.casts.has(counter)))
       this.send({ type: 'cast-args', counter: counters[0] ?? 0, args });
+    largeMemory.release(args);
   }
 
   #receive(message: Message): void {
@@ -146,7 +148,8 @@ export class Session {
       case 'stream-init':
         return handler.init?.();
       case 'rows':
-        return handler.rows?.(message);
+        handler.rows?.(message);
+        return void largeMemory.release(message.batch);
       case 'ping':
         return handler.ping?.();
       case 'progress':

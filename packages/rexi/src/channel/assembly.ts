@@ -1,11 +1,17 @@
-/** Assembles a message from pieces. Its memory grows with the received bytes, not with the announced size. */
+import { largeMemory } from '../large-memory.ts';
+
+/** Assembles a message from pieces. New memory grows with the received bytes, not with an announced size. */
 export class Assembly {
+  readonly #likely: number;
   #bytes: Buffer;
   #size: number;
 
-  constructor(first: Uint8Array) {
+  /** `likely`: its probable size, for which unused memory may be at hand. */
+  constructor(first: Uint8Array, likely = 0) {
+    this.#likely = likely;
     // A copy, because the piece would otherwise keep the socket's whole read buffer in memory.
-    this.#bytes = Buffer.from(first);
+    this.#bytes = largeMemory.take(first.length, likely);
+    this.#bytes.set(first);
     this.#size = first.length;
   }
 
@@ -16,16 +22,19 @@ export class Assembly {
   /** Uses one buffer that doubles, not a list. So a peer that sends single bytes costs one byte of memory each. */
   add(piece: Uint8Array): void {
     const size = this.#size + piece.length;
-    if (size > this.#bytes.length) {
-      const larger = Buffer.allocUnsafe(Math.max(size, 2 * this.#bytes.length));
-      larger.set(this.#bytes.subarray(0, this.#size));
-      this.#bytes = larger;
-    }
+    if (size > this.#bytes.length)
+      this.#bytes = largeMemory.grow(this.#bytes, this.#size, Math.max(size, 2 * this.#size), this.#likely);
     this.#bytes.set(piece, this.#size);
     this.#size = size;
   }
 
+  /** What has arrived so far. It is valid until the next call. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#size);
+  }
+
+  /** The whole message. The caller owns its memory, see `largeMemory`. */
+  finish(): Buffer {
+    return largeMemory.fit(this.#bytes, this.#size);
   }
 }

@@ -7,6 +7,7 @@ import { checkRole, encodeMessage, layoutOf, maySkip, readMessage } from '../mes
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
+import { largeMemory } from '../large-memory.ts';
 import { Inbox } from './inbox.ts';
 import { largestWith } from './large-messages.ts';
 import { Liveness, Pulse } from './liveness.ts';
@@ -158,6 +159,7 @@ export class Channel {
    */
   send(message: Message, atHandOver?: () => Message, sent?: () => void, following = 0): void {
     if (this.#state !== 'open') return;
+    const held = holdPayload(message);
     const { supports } = this.peer;
     const { type } = message;
     const { lane, needs } = layoutOf(type);
@@ -176,7 +178,7 @@ export class Channel {
     this.#sender.push(
       lane,
       parts,
-      { atHandOver: again, sent, flow: flowOf(message), isBorrowed: type === 'rows' },
+      { atHandOver: again, sent, flow: flowOf(message), isBorrowed: type === 'rows', held },
       following,
     );
   }
@@ -225,7 +227,8 @@ export class Channel {
     const isSmall = bytes.length < smallFrame;
     try {
       for (const message of this.#inbox.take(isBorrowed && isSmall ? Buffer.from(bytes) : bytes)) {
-        const isOwn = !isBorrowed || isSmall || message.bytes[message.at] === layouts.rows.tag;
+        const isInFrame = isBorrowed && !isSmall && message.bytes.buffer === bytes.buffer;
+        const isOwn = !isInFrame || message.bytes[message.at] === layouts.rows.tag;
         const known = readMessage(isOwn ? message : Buffer.from(message.unread));
         if (known !== undefined) this.#deliver(known);
         if (this.#state !== 'open') return;
@@ -403,6 +406,16 @@ export class Channel {
     this.#pulse.stop();
     if (state === 'ended') this.#sender.releaseWaiters();
   }
+}
+
+/** Returns the arguments, result or rows of a message if they are in `largeMemory`. Their owner may release them after `send`. */
+function holdPayload(message: Message): Uint8Array | undefined {
+  const { type } = message;
+  let payload: Uint8Array | undefined;
+  if (type === 'cast' || type === 'cast-args') payload = message.args;
+  else if (type === 'reply' || type === 'last') payload = message.value;
+  else if (type === 'rows') payload = message.batch;
+  return payload !== undefined && largeMemory.hold(payload) ? payload : undefined;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { spoil } from '#chance';
 import { defaults } from '../constants.ts';
+import { largeMemory } from '../large-memory.ts';
 
 /** Smaller messages would waste most of a buffer. */
 const minReused = defaults.frame / 2;
@@ -37,7 +38,7 @@ export class FrameMemory {
 
   /** Nobody needs this copy any more. */
   release(copy: Uint8Array): void {
-    if (copy.length < minReused || copy.length > defaults.frame) return;
+    if (largeMemory.release(copy) || copy.length < minReused || copy.length > defaults.frame) return;
     const memory = Buffer.from(copy.buffer);
     spoil(memory);
     if (this.#unused.length < maxUnused) this.#unused.push(memory);

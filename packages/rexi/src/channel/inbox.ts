@@ -17,6 +17,8 @@ export class Inbox {
   /** So many body bytes make an ack due without a request. */
   readonly #maxUnacked: number;
   readonly #largest: number;
+  /** The size of the last message that came in pieces. */
+  #likely = 0;
   #isAsked = false;
   #number = 0;
   #acked = 0;
@@ -90,13 +92,14 @@ export class Inbox {
     if (this.#unfinishedBytes > Math.max(bodyQueue, this.#largest + message))
       throw tooLarge(`unfinished messages of ${this.#unfinishedBytes} bytes`);
     if (unfinished === undefined) {
-      all[traffic] = new Assembly(content.unread);
+      all[traffic] = new Assembly(content.unread, this.#likely);
       return undefined;
     }
     unfinished.add(content.unread);
     if (!last) return undefined;
     all[traffic] = undefined;
     this.#unfinishedBytes -= size;
-    return new Reader(unfinished.bytes);
+    this.#likely = size;
+    return new Reader(unfinished.finish());
   }
 }

@@ -24,7 +24,7 @@ interface SentFrame {
   /** Undefined if frames are never sent again. */
   readonly parts: readonly Uint8Array[] | undefined;
   /** The memory of the messages that end in it. */
-  readonly memory: readonly Buffer[];
+  readonly memory: readonly Uint8Array[];
 }
 
 /** A frame without its number. */
@@ -32,7 +32,7 @@ interface Content extends Pick<SentFrame, 'traffic' | 'lane' | 'size' | 'memory'
   readonly pieces: readonly Uint8Array[];
 }
 
-const nothing: readonly Buffer[] = [];
+const nothing: readonly Uint8Array[] = [];
 
 /** The order of frames that are sent again. It is in one object so that test builds can break it. */
 export const resending = {
@@ -49,6 +49,8 @@ export interface PushOptions {
   readonly sent?: (() => void) | undefined;
   /** Its memory is used for something else after this call, so it is copied. */
   readonly isBorrowed?: boolean;
+  /** Its payload, which was held in `largeMemory`. It needs no copy, and is released when the peer has read it. */
+  readonly held?: Uint8Array | undefined;
   /** Body messages of the same flow stay in order. Default: 0. */
   readonly flow?: number;
 }
@@ -144,13 +146,13 @@ export class Outbox {
   push(
     traffic: Traffic,
     parts: readonly Uint8Array[],
-    { atHandOver, sent, flow = 0, isBorrowed = false }: PushOptions = {},
+    { atHandOver, sent, flow = 0, isBorrowed = false, held }: PushOptions = {},
   ): void {
     const size = expectFits(parts, this.#message, this.#largest);
-    const copy = isBorrowed ? this.#memory.copy(parts, size) : undefined;
+    const copy = isBorrowed && held === undefined ? this.#memory.copy(parts, size) : undefined;
     const message: QueuedMessage = {
       parts: copy === undefined ? parts : [copy],
-      memory: copy,
+      memory: held ?? copy,
       size,
       sent: 0,
       atHandOver,

@@ -1,3 +1,4 @@
+import { largeMemory } from '../large-memory.ts';
 import type { Supports } from '../message/codec.ts';
 import { decodeMessage, encodeMessage } from '../message/codec.ts';
 import type { Message } from '../message/message.ts';
@@ -8,11 +9,12 @@ const headBytes = 4_096;
 
 /**
  * A message as a peer in this process gets it. Packed arguments and results are not copied: neither side changes them, and user code
- * only sees what is unpacked from them. All others are written and read as for a socket, since their memory may be used again.
+ * only sees what is unpacked from them. The receiver takes over the channel's hold on `largeMemory`, which also keeps large rows whole.
+ * All others are written and read as for a socket, since their memory may be used again.
  * @throws ClusterError `not_serializable` for a message that a socket would not carry
  */
 export function parcelOf(message: Message, supports: Supports, limit: number, largest: number): Message {
-  if (packedBytesOf(message) + headBytes <= limit) return message;
+  if (packedBytesOf(message) + headBytes <= (message.type === 'rows' ? limit : largest)) return message;
   const parts = encodeMessage(message, supports);
   expectFits(parts, limit, largest);
   return decodeMessage(Buffer.concat(parts));
@@ -21,6 +23,7 @@ export function parcelOf(message: Message, supports: Supports, limit: number, la
 /** Infinity: it is not passed as it is. */
 function packedBytesOf(message: Message): number {
   if (message.type === 'reply') return message.value.length;
+  if (message.type === 'rows' && largeMemory.has(message.batch)) return message.batch.length;
   if (message.type === 'cast-args') return message.args.length;
   if (message.type !== 'cast' || message.parts.length !== 1) return Infinity;
   return message.args.length + (message.parts[0]?.shard.length ?? 0);

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { CloseCode } from '../close-code.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts';
+import { largeMemory } from '../large-memory.ts';
 import { keepPieces, piecesOf, sizeOf } from './frame-pieces.ts';
 import { FrameReader, frontBytes, writeClose } from './plain-frame.ts';
 import { ReadTurn } from './read-turn.ts';
@@ -112,7 +113,7 @@ export class UnixLink implements Link {
     const isBehind = socket.writableLength > 0;
     const pieces = piecesOf(frames, isBehind);
     if (pieces.length > 1) socket.cork();
-    for (const piece of pieces) socket.write(piece, this.#written);
+    for (const piece of pieces) socket.write(piece, largeMemory.holdUntil(piece, this.#written));
     if (pieces.length > 1) socket.uncork();
     if (!isBehind && socket.writableLength > 0) keepPieces();
   }

@@ -2,8 +2,10 @@ import type { Socket } from 'node:net';
 import { WebSocket } from 'ws';
 import { CloseCode } from '../close-code.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts';
+import { largeMemory } from '../large-memory.ts';
 import { Cork } from './cork.ts';
 import { FrameBuffers } from './fast/frame-buffers.ts';
+import { readBeforeWs } from './fast/read-before-ws.ts';
 import { ReadTurn } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
@@ -25,7 +27,7 @@ export interface WsLinkOptions {
   readonly dialled: boolean;
   /** Reads the socket for handlers that borrow frames. Absent: `ws` does it for all. */
   readonly reads?: SocketReads;
-  /** Maximum frame size in bytes for `reads`. */
+  /** Maximum frame size in bytes, for handlers that borrow frames. */
   readonly largest?: number;
 }
 
@@ -125,9 +127,11 @@ export class WsLink implements Link {
     if (!isAlone) this.#cork.hold();
     this.#needsDrain = true;
     for (const piece of pieces) {
+      // Otherwise a wrong ack could make the socket send what was meant for another peer.
+      const written = largeMemory.holdUntil(piece, this.#written);
       // TLS is never done at once.
-      if (isAlone && this.#socket === this.#tcp) writeAtOnce(this.#socket, piece, this.#written);
-      else this.#socket.write(piece, this.#written);
+      if (isAlone && this.#socket === this.#tcp) writeAtOnce(this.#socket, piece, written);
+      else this.#socket.write(piece, written);
     }
   }
 
@@ -172,17 +176,15 @@ export class WsLink implements Link {
   /** Takes over from `ws`, which reads what has arrived with the handshake, as soon as that has no incomplete frame. */
   #divert(): void {
     const reads = this.#reads;
-    if (reads === undefined) return;
     const largest = this.#largest;
+    const frame = (bytes: Buffer): void => {
+      if (this.#end === undefined) this.#handler?.frame(bytes, true);
+    };
+    if (!this.#dialled) return readBeforeWs(this.#socket, this.#turn, { largest, frame });
+    if (reads === undefined) return;
     const beside = new WsReader({ largest, frame: () => undefined, other: () => undefined });
     const follow = (chunk: Buffer): void => beside.read(chunk);
-    const reader = new WsReader({
-      largest,
-      frame: (bytes) => {
-        if (this.#end === undefined) this.#handler?.frame(bytes, true);
-      },
-      other: (bytes) => void reads.push(bytes),
-    });
+    const reader = new WsReader({ largest, frame, other: (bytes) => void reads.push(bytes) });
     this.#socket.on('data', follow);
     reads.divert(() => {
       if (!beside.isBetweenFrames) return undefined;

@@ -202,7 +202,7 @@ class Entrance {
 
   #link(ws: WebSocket, socket: Socket, tcp: Socket, peer: Peer): WsLink {
     const { clock, limits } = this.#tools;
-    return new WsLink({ ws, socket, tcp, peer, clock, closing: limits.closing, dialled: false });
+    return new WsLink({ ws, socket, tcp, peer, clock, closing: limits.closing, dialled: false, largest: limits.frame });
   }
 }
 

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Life } from '../testing/life.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { KnownTexts } from './fast/known-texts.ts';
+import { largeMemory } from '../large-memory.ts';
 import { valueLimits } from './limits.ts';
 import type { Snapshot } from './snapshot.ts';
 import { naiveDecode } from '../../test/naive-decoder.ts';
@@ -19,6 +20,31 @@ describe('Over a long life', { timeout: 60_000 }, () => {
         const expected = Buffer.from(codec.packSnapshot(codec.snapshot(value)));
         const packed = codec.pack(value);
         life.check(() => assert.ok(packed.equals(expected), 'The bytes differ.'));
+      }
+    }));
+
+  it('a codec packs large values into memory that is used again, as another one does without it', () =>
+    Life.run((life) => {
+      const [codec, plain] = [new ValueCodec().large(), new ValueCodec()];
+      const kept: (readonly [packed: Buffer, expected: Buffer])[] = [];
+      for (let n = 0; n < 600; n++) {
+        const [size, mark] = [life.int(2 ** (12 + life.int(8))), `${n}${life.pick(['', 'é'])}`];
+        const data = life.pick([
+          () => Buffer.alloc(size, mark),
+          () => ''.padEnd(size, mark),
+          () => new Int32Array(size >> 2).fill(n),
+          () => life.list(size >> 6, () => ({ id: life.int(size), [life.int(500) ? 'name' : life.key()]: mark })),
+          () => life.list(size >> 10, () => life.value()),
+        ])();
+        const value = { before: life.value(), data, after: life.value() };
+        const packed = codec.pack(value);
+        kept.push([packed, Buffer.from(plain.packSnapshot(plain.snapshot(value)))]);
+        const read = codec.unpack(packed);
+        if (n % 10 === 0) life.check(() => assert.deepStrictEqual(read, value));
+        for (const [bytes, expected] of kept.splice(life.int(8), life.int(4))) {
+          assert.ok(bytes.equals(expected), 'The bytes differ.');
+          largeMemory.release(bytes);
+        }
       }
     }));
 

@@ -2,8 +2,10 @@
 import { ClusterError, ProtocolError, warnOfUnknown } from '@muster/base';
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
-import { addBallast } from './fast/ballast.ts';
+import { addBallast } from '../ballast.ts';
+import { LargeWriter } from './fast/large-writer.ts';
 import { guard } from './guard.ts';
+import { largeMemory, minLarge } from '../large-memory.ts';
 import { excess, largeLimits, valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';
 import { noteDecoded } from './native-strings.ts';
@@ -34,6 +36,8 @@ interface Packable {
   special: boolean;
   escapes: boolean;
   items: number;
+  /** Its minimum size, if it goes into `largeMemory`. Otherwise 0. */
+  bytes: number;
   /** Number of record definitions, or any number above the limit. */
   records: number;
 }
@@ -49,6 +53,8 @@ export class ValueCodec {
   readonly #small: SmallValues;
   readonly #writer: ValueWriter;
   #large: ValueCodec | undefined;
+  /** Only a codec from `large` has one. */
+  #largeWriter: LargeWriter | undefined;
   readonly #packr = new Packr({
     structuredClone: false,
     moreTypes: true,
@@ -72,11 +78,13 @@ export class ValueCodec {
     this.#context = { limits: this.limits, refs: options.refs, shapes: new Shapes() };
   }
 
-  /** The same codec with the limits of arguments and results. @internal */
+  /** The same codec with the limits of arguments and results. It packs into `largeMemory`. @internal */
   large(): ValueCodec {
     if (this.#large !== undefined) return this.#large;
     const { refs } = this.#context;
-    return (this.#large = new ValueCodec({ limits: largeLimits, escapes: this.#escapes, ...(refs && { refs }) }));
+    const large = new ValueCodec({ limits: largeLimits, escapes: this.#escapes, ...(refs && { refs }) });
+    large.#largeWriter = new LargeWriter(largeLimits);
+    return (this.#large = large);
   }
 
   /**
@@ -89,7 +97,7 @@ export class ValueCodec {
 
   /** Packs a small value that has nothing but plain data, and so no references. Undefined: it may be more than that. */
   packPlain(value: unknown): Buffer | undefined {
-    return this.#writer.pack(value);
+    return this.#writer.pack(value) ?? (this.#writer.isFull ? this.#largeWriter?.pack(value) : undefined);
   }
 
   /**
@@ -106,7 +114,8 @@ export class ValueCodec {
   /** @throws ClusterError `not_serializable` if the packed form exceeds a limit */
   packSnapshot(snapshot: Snapshot): Buffer {
     const { tree, special, escapes, items, shapes } = snapshot;
-    return this.#encode({ tree, special, escapes, items, records: shapes.length });
+    const bytes = this.#largeWriter === undefined ? 0 : snapshot.bytes;
+    return this.#encode({ tree, special, escapes, items, bytes, records: shapes.length });
   }
 
   /**
@@ -121,7 +130,7 @@ export class ValueCodec {
   unpack(bytes: Uint8Array): unknown {
     const small = this.#small.read(bytes);
     if (small !== elsewhere) return small;
-    guard(bytes, this.limits);
+    addBallast(guard(bytes, this.limits));
     return this.#decode(bytes);
   }
 
@@ -157,11 +166,13 @@ export class ValueCodec {
       special: false,
       escapes: false,
       items: 1,
+      bytes: 0,
       records: 0,
     };
     const id = this.#context.shapes.begin();
     let last: readonly Shape[] | undefined;
-    for (const { items, special, escapes, shapes } of snapshots) {
+    for (const { items, bytes, special, escapes, shapes } of snapshots) {
+      if (bytes >= minLarge) rows.bytes += bytes;
       rows.items += items;
       rows.special ||= special;
       rows.escapes ||= escapes;
@@ -175,15 +186,34 @@ export class ValueCodec {
     const { tree, items, special } = packable.records > MAX_RECORDS ? this.#spill(packable) : packable;
     if (packable.items > this.limits.items) refuse(`more than ${this.limits.items} items`);
     if (items > this.limits.items) refuseShapes(items, this.limits.items);
-    const bytes = this.#packr.pack(tree, RESERVE_START_SPACE | 1);
+    const bytes = packable.bytes < minLarge ? this.#write(tree) : this.#writeLarge(tree, packable.bytes + 8 * items);
     bytes[0] = HEADER | (special ? MARKED : 0) | (packable.escapes ? ESCAPED : 0);
-    if (bytes.length > LARGE) this.#packr.useBuffer(Buffer.allocUnsafeSlow(SLAB));
     return bytes.length <= this.limits.bytes ? bytes : refuse(excess(this.limits, 'bytes'));
   }
 
-  #spill({ tree, escapes, items, records }: Packable): Packable {
+  #write(tree: unknown): Buffer {
+    const bytes = this.#packr.pack(tree, RESERVE_START_SPACE | 1);
+    if (bytes.length > LARGE) this.#packr.useBuffer(Buffer.allocUnsafeSlow(SLAB));
+    return bytes;
+  }
+
+  /** If `size` is not enough, the encoder moves to memory of its own. */
+  #writeLarge(tree: unknown, size: number): Buffer {
+    const memory = largeMemory.take(size + SLAB);
+    this.#packr.useBuffer(memory);
+    try {
+      const bytes = this.#packr.pack(tree, RESERVE_START_SPACE | 1);
+      if (bytes.buffer === memory.buffer) return largeMemory.fit(memory, bytes.length);
+      largeMemory.release(memory);
+      return bytes;
+    } finally {
+      this.#packr.useBuffer(Buffer.allocUnsafeSlow(SLAB));
+    }
+  }
+
+  #spill({ tree, escapes, items, bytes, records }: Packable): Packable {
     const spilled = spill(tree, this.#context.shapes);
-    return { tree: spilled.tree, items: items + spilled.items, special: true, escapes, records };
+    return { tree: spilled.tree, items: items + spilled.items, special: true, escapes, bytes, records };
   }
 
   #decode(bytes: Uint8Array): unknown {

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import { onOtherBuild, readMemory } from '@muster/base';
 import type { Reader } from '@muster/rexi';
-import { formatsWritten, onJobWaits, spoil, systemClock } from '@muster/rexi';
+import { formatsWritten, largeMemory, onJobWaits, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
@@ -29,9 +29,9 @@ import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
-import type { FromExecutor, Init, Warning } from '../wire/messages.ts';
+import type { FromExecutor, Init, RunMessage, Warning } from '../wire/messages.ts';
 import { announced } from '../wire/messages.ts';
-import { codecsFor } from '../wire/message-codec.ts';
+import { codecsFor, valueTypes } from '../wire/message-codec.ts';
 import { BlockingRequests } from './blocking-requests.ts';
 
 /** Maximum number of unsent bytes before streams are paused. */
@@ -48,7 +48,7 @@ const requestPipe = 5;
 /** The socket for everything else. */
 const agentPipe = 3;
 /** A stream would allocate 64 KiB for each read. */
-const memory = readMemory(65_536);
+const memory = readMemory(262_144);
 let receive: ((chunk: Buffer) => void) | undefined;
 const onread = { buffer: memory, callback: read };
 const options = { fd: agentPipe, readable: true, writable: true, onread };
@@ -76,10 +76,11 @@ const backlog = new Backlog({
   clock: systemClock,
   turn,
   // The turn that begins a task may have the async context of the job before it.
-  handle: (message) =>
-    message.type === 'run' && message.ahead === true
-      ? outside(() => runtime?.handle(message))
-      : runtime?.handle(message),
+  handle: (message) => {
+    if (message.type !== 'run') runtime?.handle(message);
+    else if (message.ahead === true) outside(() => run(message));
+    else run(message);
+  },
   send,
   isWriting,
   cpuMs: processes.meter(tree).times?.() === undefined ? cpuMs : undefined,
@@ -97,8 +98,19 @@ function read(size: number): boolean {
   return true;
 }
 
+/** The runtime decodes the arguments at once. It keeps the shard, which is in the same memory. */
+function run(message: RunMessage): void {
+  const { args, shard } = message;
+  if (!largeMemory.has(args)) return runtime?.handle(message);
+  runtime?.handle({ ...message, shard: Buffer.from(shard) });
+  largeMemory.release(args);
+}
+
 function send(message: FromExecutor): void {
   codecs.fromExecutor.write(outbox, message);
+  if (message.type === 'rows') largeMemory.release(message.batch);
+  else if (message.type === 'reply' || message.type === 'last' || message.type === 'answered')
+    largeMemory.release(message.value);
 }
 
 function warn(warning: Warning | undefined): void {
@@ -267,7 +279,7 @@ export function serve({ watching, killProcess }: Watchdog, directories: Director
     codecs = codecsFor(message.understands);
     void load(message, watching);
   };
-  const inbox = new Inbox(maxFrameBytes, handle, {});
+  const inbox = new Inbox(maxFrameBytes, handle, { owned: valueTypes.toExecutor });
   process.on('uncaughtException', uncaught);
   process.on('unhandledRejection', uncaught);
   process.on('exit', () => runtime?.exiting());

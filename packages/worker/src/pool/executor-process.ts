@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { SerialMap } from '@muster/base';
 import type { Clock, Reader } from '@muster/rexi';
-import { writeAtOnce } from '@muster/rexi';
+import { largeMemory, writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../contract/limits.ts';
 import { describeBreach } from '../contract/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
@@ -34,7 +34,7 @@ import type {
   Warning,
 } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
-import { codecsFor, rowsType } from '../wire/message-codec.ts';
+import { codecsFor, rowsType, valueTypes } from '../wire/message-codec.ts';
 import { SoleKeys } from '../contract/sole-keys.ts';
 
 export interface ExecutorProcessOptions {
@@ -289,7 +289,7 @@ export class ExecutorProcess implements PooledExecutor {
     const { child, socket, leash } = this.#spawned;
     leash.once('close', () => this.#watchdogClosed());
     const handle = (type: number, fields: Reader): void => this.#handle(this.#codecs.fromExecutor.read(type, fields));
-    const inbox = (this.#inbox = new Inbox(maxFrameBytes, handle, { type: rowsType }));
+    const inbox = (this.#inbox = new Inbox(maxFrameBytes, handle, { type: rowsType, owned: valueTypes.fromExecutor }));
     this.#spawned.receive((bytes) => this.#read(inbox, bytes));
     // A broken socket means that the executor is ending, which `exit` reports.
     socket.on('error', () => undefined);
@@ -460,6 +460,7 @@ export class ExecutorProcess implements PooledExecutor {
       if (ends) this.#events.set(message.task, events);
       throw error;
     }
+    if (message.type === 'rows') largeMemory.release(message.batch);
     // Only now, because a failed job asks whether it reached the limit. The next job here may already have its own.
     if (ends && message.task === this.#limited) this.#memory?.lift();
   }

@@ -1,4 +1,4 @@
-import { Reader, spoil } from '@muster/rexi';
+import { largeMemory, Reader, spoil } from '@muster/rexi';
 
 /** The peer has sent an invalid frame. */
 export class InvalidFrame extends Error {
@@ -29,6 +29,8 @@ const minPassing = 16_384;
 export interface Passing {
   /** Frames of this type are not kept by their handler. Absent: all may be kept. */
   readonly type?: number;
+  /** Large frames of these types are in `largeMemory`, which their handler owns. */
+  readonly owned?: readonly number[];
 }
 
 /**
@@ -88,15 +90,22 @@ export class Inbox {
         this.#received = 0;
         this.#unfinished = passes
           ? (this.#reused ??= Buffer.allocUnsafeSlow(maxPassing))
-          : Buffer.allocUnsafeSlow(Math.min(size, maxReserved));
+          : this.#memoryFor(bytes[at], Math.min(size, maxReserved), size);
         at = this.#continue(bytes, at);
       } else {
         at += size;
-        const frame = isOwn || passes ? bytes : Buffer.from(bytes.subarray(at - size, at));
+        const frame = isOwn || passes ? bytes : this.#memoryFor(bytes[at - size], size, size);
+        if (frame !== bytes) bytes.copy(frame, 0, at - size, at);
         const start = frame === bytes ? at - size : 0;
         this.#frame(frame[start] as number, new Reader(frame, start + 1, start + size));
       }
     }
+  }
+
+  /** At least `size` bytes for a frame that will have `whole`. */
+  #memoryFor(type: number | undefined, size: number, whole: number): Buffer {
+    const isOwned = type !== undefined && this.#passing?.owned?.includes(type) === true;
+    return isOwned ? largeMemory.take(size, whole) : Buffer.allocUnsafe(size);
   }
 
   /** Adds to the unfinished frame. Returns the position behind it. */
@@ -105,8 +114,9 @@ export class Inbox {
     const end = Math.min(chunk.length, at + this.#size - this.#received);
     const received = this.#received + end - at;
     if (received > frame.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.min(this.#size, Math.max(received, 2 * frame.length)));
+      const larger = this.#memoryFor(frame[0], Math.min(this.#size, Math.max(received, 4 * frame.length)), this.#size);
       larger.set(frame.subarray(0, this.#received));
+      largeMemory.release(frame);
       this.#unfinished = frame = larger;
     }
     frame.set(chunk.subarray(at, end), this.#received);

@@ -118,6 +118,12 @@ export const fromExecutor: Layouts<FromExecutor> = {
 /** The type number of rows, which a node hands on without keeping them. */
 export const rowsType: number = Object.keys(fromExecutor).indexOf('rows');
 
+/** The type numbers of the frames that carry arguments, results and rows. */
+export const valueTypes: Readonly<Record<'toExecutor' | 'fromExecutor', readonly number[]>> = {
+  toExecutor: [Object.keys(toExecutor).indexOf('run')],
+  fromExecutor: ['rows', 'reply', 'last', 'answered'].map((type) => Object.keys(fromExecutor).indexOf(type)),
+};
+
 /** Writes and reads the messages of one direction. */
 export interface MessageCodec<W> {
   /** Returns false without writing if the other side lacks the required capability. */

@@ -1,5 +1,5 @@
 import type { FieldWriter } from '@muster/rexi';
-import { spoil } from '@muster/rexi';
+import { largeMemory, spoil } from '@muster/rexi';
 
 /** The target of an outbox: a socket, or a list in tests. */
 export interface Sink {
@@ -93,7 +93,7 @@ export class Outbox implements FieldWriter {
     this.#slab[at + 4] = type;
   }
 
-  /** Ends the frame. A `tail` of up to 64 KiB may change afterwards; a larger one must not. */
+  /** Ends the frame. A `tail` of up to 64 KiB may change afterwards; a larger one must not, but its memory may be released. */
   close(): void {
     const tail = this.#tail;
     this.#tail = nothing;
@@ -147,7 +147,7 @@ export class Outbox implements FieldWriter {
 
   #addPart(payload: Uint8Array): void {
     this.#cut();
-    this.#parts.push({ bytes: payload, written: nothingToDo });
+    this.#parts.push({ bytes: payload, written: largeMemory.holdUntil(payload, nothingToDo) });
   }
 
   /** Moves complete frames of the slab to the parts. */

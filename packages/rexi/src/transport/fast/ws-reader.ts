@@ -14,6 +14,8 @@ const unused: Buffer[] = [];
 export interface WsReaderOptions {
   /** Maximum frame size in bytes. */
   readonly largest: number;
+  /** The frames come from a dialler, and have a mask. Then it expects only binary ones whose mask is zero. Default: no. */
+  readonly isMasked?: boolean;
   /** Receives a binary frame. Its memory is used again after the call. */
   readonly frame: (bytes: Buffer) => void;
   /** Receives everything else, headers included. */
@@ -21,7 +23,7 @@ export interface WsReaderOptions {
 }
 
 /**
- * Finds the binary frames of a listener in the data of a socket. `ws` would allocate memory for each one. It gets all other frames, and
+ * Finds the binary frames in the data of a socket. `ws` would allocate memory for each one. It gets all other frames, and
  * from the first one that this reader does not expect, it gets everything: it knows the rules, and what to answer.
  */
 export class WsReader {
@@ -56,17 +58,20 @@ export class WsReader {
 
   /** Reads the frame at this position, as far as it has arrived. Returns the position of what follows. */
   #next(bytes: Buffer, at: number): number {
-    const [first = 0, length] = [bytes[at], bytes[at + 1]];
-    if (length === undefined) return this.#keep(bytes, at);
-    if (controls.has(first) && length < 126) {
+    const [first = 0, second] = [bytes[at], bytes[at + 1]];
+    if (second === undefined) return this.#keep(bytes, at);
+    const mask = this.#options.isMasked === true ? 4 : 0;
+    // With the wrong bit for the mask, this is above 127.
+    const length = mask === 0 ? second : second ^ 0x80;
+    if (mask === 0 && controls.has(first) && length < 126) {
       this.#others = 2 + length;
       return at;
     }
-    const start = at + 2 + (length === 126 ? 2 : length === 127 ? 8 : 0);
-    // The length of a masked frame is above 127.
+    const start = at + 2 + mask + (length === 126 ? 2 : length === 127 ? 8 : 0);
     const isOurs = first === binary && length < 128;
     if (isOurs && start > bytes.length) return this.#keep(bytes, at);
-    const size = isOurs ? sizeAt(bytes, at + 2, length) : Infinity;
+    const isPlain = isOurs && (mask === 0 || bytes.readUInt32BE(start - mask) === 0);
+    const size = isPlain ? sizeAt(bytes, at + 2, length) : Infinity;
     if (size > this.#options.largest) {
       this.#others = Infinity;
       return at;

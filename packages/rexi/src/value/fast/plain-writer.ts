@@ -6,6 +6,9 @@ import { Ext, HEAVY, MAX_FIELDS, MAX_RECORDS, unfitField } from '../wire.ts';
 /** The size of an empty binary, the smallest value with a weight. */
 const emptyBinary = 2;
 
+/** Smaller parts of a value may occur any number of times. In bytes. */
+const minRemembered = 256;
+
 /** The lowest id of a record. */
 const firstRecord = 0x40;
 
@@ -31,7 +34,12 @@ type Layouts = (Layout | undefined)[];
 export abstract class PlainWriter extends ScalarWriter {
   readonly #limits: ValueLimits;
   /** No message of this size can have too many items, so they need not be counted. */
-  readonly #maxBytes: number;
+  protected readonly maxBytes: number;
+  /**
+   * The large parts that were written. A value that has one twice is left to the codec, which weighs it without a copy: written out, a
+   * small value could be huge. Undefined: the limit is low enough.
+   */
+  protected readonly written: Set<object> | undefined;
   #layouts: Layout[] = [];
   #usual: Layouts = [];
   #message = 1;
@@ -44,7 +52,7 @@ export abstract class PlainWriter extends ScalarWriter {
   constructor(limits: ValueLimits) {
     super();
     this.#limits = limits;
-    this.#maxBytes = Math.floor((limits.items * emptyBinary) / HEAVY);
+    this.maxBytes = Math.floor((limits.items * emptyBinary) / HEAVY);
   }
 
   /** Begins another message, which knows none of the records. */
@@ -65,7 +73,7 @@ export abstract class PlainWriter extends ScalarWriter {
 
   /** Adds a value unless the message would then exceed `most` bytes. False: nothing was added. */
   protected write(value: unknown, most: number): boolean {
-    if (most > this.#maxBytes) return false;
+    if (most > this.maxBytes) return false;
     this.limitTo(most);
     const wasUniform = this.#isUniform;
     return this.#whole(value) || (wasUniform && !this.#isUniform && this.#whole(value));
@@ -75,6 +83,7 @@ export abstract class PlainWriter extends ScalarWriter {
   #whole(value: unknown): boolean {
     const { at } = this;
     const records = this.#records;
+    this.written?.clear();
     try {
       if (this.#value(value, 0, this.#usual, 0)) return true;
     } catch {
@@ -91,11 +100,19 @@ export abstract class PlainWriter extends ScalarWriter {
     // A switch over `typeof` would compute its text.
     if (typeof value === 'string') return this.text(value);
     if (typeof value === 'number') return this.number(value);
-    if (typeof value === 'object')
-      return value === null ? this.token(0xc0) : this.#object(value, depth + 1, last, place);
+    if (typeof value === 'object') {
+      if (value === null) return this.token(0xc0);
+      const { at } = this;
+      return this.#object(value, depth + 1, last, place) && (this.at - at < minRemembered || this.#isNew(value));
+    }
     if (typeof value === 'boolean') return this.token(value ? 0xc3 : 0xc2);
     if (typeof value === 'bigint') return this.bigint(value);
     return value === undefined && this.undefined();
+  }
+
+  #isNew(part: object): boolean {
+    const { written } = this;
+    return written === undefined || written.size < written.add(part).size;
   }
 
   #object(value: object, depth: number, last: Layouts, place: number): boolean {

@@ -32,6 +32,8 @@ const numberBytes = new Uint8Array(number.buffer);
  * has no form here.
  */
 export class ScalarWriter {
+  /** Whether something had no room below the limit. */
+  isFull = false;
   protected bytes: Buffer = nothing;
   protected at = 0;
   #limit = 0;
@@ -42,6 +44,7 @@ export class ScalarWriter {
 
   /** Nothing is written beyond this number of bytes. */
   protected limitTo(bytes: number): void {
+    this.isFull = false;
     this.#limit = bytes;
     this.#end = Math.min(bytes, this.bytes.length);
   }
@@ -67,14 +70,18 @@ export class ScalarWriter {
 
   #grow(bytes: number): boolean {
     const needed = this.at + bytes;
-    if (needed > this.#limit) return false;
-    if (needed > this.bytes.length) {
-      const larger = bufferOf(Math.max(needed, this.#usual));
-      larger.set(this.bytes.subarray(0, this.at));
-      this.bytes = larger;
-    }
+    this.isFull = needed > this.#limit;
+    if (this.isFull) return false;
+    if (needed > this.bytes.length) this.bytes = this.larger(needed);
     this.limitTo(this.#limit);
     return true;
+  }
+
+  /** A buffer of at least this size, with what was written. */
+  protected larger(needed: number): Buffer {
+    const larger = bufferOf(Math.max(needed, this.#usual));
+    larger.set(this.bytes.subarray(0, this.at));
+    return larger;
   }
 
   protected token(value: number): boolean {
@@ -183,9 +190,12 @@ export class ScalarWriter {
 
   /** Room for the head was made. */
   protected listHead(length: number): boolean {
-    if (length > 0xffff || !this.room(3)) return false;
+    if (!this.room(length > 0xffff ? 5 : 3)) return false;
     if (length < 16) this.bytes[this.at++] = 0x90 | length;
-    else {
+    else if (length > 0xffff) {
+      this.bytes[this.at++] = 0xdd;
+      this.#uint32(length);
+    } else {
       this.bytes[this.at++] = 0xdc;
       this.bytes[this.at++] = length >>> 8;
       this.bytes[this.at++] = length;

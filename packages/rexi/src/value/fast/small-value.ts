@@ -1,9 +1,10 @@
 import { Buffer, isAscii } from 'node:buffer';
-import { addBallast } from './ballast.ts';
+import { addBallast } from '../../ballast.ts';
+import { minLarge } from '../../large-memory.ts';
 import type { ValueLimits } from '../limits.ts';
 import { Ext, HEADER, HEAVY, MAX_RECORDS } from '../wire.ts';
 
-/** Maximum size in bytes. For larger values, guard and decoder cost little in comparison. */
+/** Maximum size in bytes. For larger values, guard and decoder cost little in comparison, until their binaries and texts are large. */
 const maxBytes = 256;
 
 /** The decoder compiles code for the records of each batch, which pays only for more rows, or more items, than these. */
@@ -51,7 +52,7 @@ export class SmallValues {
 
   /** Returns the value, or `elsewhere`. */
   read(bytes: Uint8Array): unknown {
-    return bytes.length <= maxBytes ? this.#read(bytes, 0) : elsewhere;
+    return bytes.length <= maxBytes || bytes.length >= minLarge ? this.#read(bytes, 0) : elsewhere;
   }
 
   /** Returns the rows of a batch that has exactly so many, or `elsewhere`. */

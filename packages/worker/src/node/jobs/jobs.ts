@@ -1,7 +1,7 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
-import { ClusterError, formatRef, mapCallsPerNode, ValueCodec } from '@muster/rexi';
+import { ClusterError, formatRef, largeMemory, mapCallsPerNode, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/journal/actor-logs.ts';
 import type { ActorsOptions } from '../../actor/actors-options.ts';
 import { Actors } from '../../actor/actors.ts';
@@ -182,6 +182,7 @@ export class Jobs implements JobsContext {
   castArgs(session: Session, message: CastArgs): void {
     const arrival = this.admission.withArgs(session, message);
     if (arrival !== undefined) for (const part of arrival.cast.parts) this.#begin(arrival, part);
+    largeMemory.release(message.args);
   }
 
   recast(session: Session, { counter, number, first }: Recast): void {
@@ -193,6 +194,9 @@ export class Jobs implements JobsContext {
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
+    const { args } = job.task;
+    if (arrival.cast.following !== undefined && largeMemory.hold(args))
+      job.exitListeners.push(() => void largeMemory.release(args));
     if (job.timedFrom === 'cast') this.#time(job);
     if (job.partKind === 'queued') this.#gate?.enter(job);
     const { ofMap } = arrival.cast;

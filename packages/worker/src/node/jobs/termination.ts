@@ -1,5 +1,5 @@
 import type { Constants, Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
-import { ClusterError, formatRef } from '@muster/rexi';
+import { ClusterError, formatRef, largeMemory } from '@muster/rexi';
 import { soleMark } from '@muster/store';
 import { hasSnapshots, requestsMs } from '../../contract/actor-rules.ts';
 import type { Executor } from '../../contract/executor.ts';
@@ -71,7 +71,7 @@ export class Termination {
     this.#stopping = new Stopping(jobs, (job) => this.#lenientMs(job));
   }
 
-  /** Sends the job's value. `keys`: the objects that it refers to. `goesOn`: it has late work. Each step may end the job. */
+  /** Sends the job's value, and releases its memory. `keys`: the objects that it refers to. `goesOn`: it has late work. Each step may end the job. */
   reply(job: Job, message: Reply | Last, keys: readonly string[], goesOn: boolean = false): void {
     const { limiter, outlets, port, table } = this.#jobs;
     if (job.state !== 'dying') limiter.allows(job, { bytes: message.value.length });
@@ -80,8 +80,10 @@ export class Termination {
     const isHeld = job.repliesWhenClean || (goesOn && (job.partKind === 'queued' || job.task.ofQueue === true));
     if (isHeld && job.state !== 'dying' && job.executor !== undefined)
       this.#replyWhenClean(job, job.executor, message, keys);
-    else if (job.state !== 'dying' && this.sendOrEnd(job, message, this.#keepUntilSent(job, keys)))
+    else if (job.state !== 'dying' && this.sendOrEnd(job, message, this.#keepUntilSent(job, keys))) {
       port.adopt(job.session, keys);
+      largeMemory.release(message.value);
+    }
     if (!isHeld && table.count(job.session) === 1) port.hurry(job.session);
     if (!goesOn) this.finish(job);
     else if (job.state !== 'dying') this.#awaitLateWork(job);
@@ -120,6 +122,7 @@ export class Termination {
     const send = (): void => {
       try {
         port.send(session, message);
+        largeMemory.release(message.value);
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
         const reason: Reason = { code: 'not_serializable', detail: 'message', message: error.message };

@@ -1,0 +1,43 @@
+import { largeMemory, minLarge } from '../../large-memory.ts';
+import type { ValueLimits } from '../limits.ts';
+import { HEADER } from '../wire.ts';
+import { PlainWriter } from './plain-writer.ts';
+
+const nothing = Buffer.alloc(0);
+
+/** Packs large plain values in one pass, without a checked copy of them, into `largeMemory`. */
+export class LargeWriter extends PlainWriter {
+  protected override readonly written: Set<object> = new Set();
+  readonly #most: number;
+  #isBusy = false;
+  /** The memory that the last value needed, in bytes. */
+  #likely = 0;
+
+  constructor(limits: ValueLimits) {
+    super(limits);
+    this.#most = Math.min(limits.bytes, this.maxBytes);
+  }
+
+  /** The caller owns the result. Undefined: the value is one for the codec. */
+  pack(value: unknown): Buffer | undefined {
+    // Getters may pack other values meanwhile.
+    if (this.#isBusy) return undefined;
+    this.#isBusy = true;
+    try {
+      this.bytes = largeMemory.take(minLarge, this.#likely);
+      this.begin(1);
+      if (!this.write(value, this.#most)) return void largeMemory.release(this.bytes);
+      this.bytes[0] = HEADER;
+      this.#likely = this.at;
+      return largeMemory.fit(this.bytes, this.at);
+    } finally {
+      this.bytes = nothing;
+      this.written.clear();
+      this.#isBusy = false;
+    }
+  }
+
+  protected override larger(needed: number): Buffer {
+    return largeMemory.grow(this.bytes, this.at, Math.max(needed, 2 * this.at));
+  }
+}
