@@ -30,6 +30,7 @@ export const q3 = db.select({
     WHERE c_mktsegment = 'BUILDING' AND o_orderdate < DATE '1995-03-15' AND l_shipdate > DATE '1995-03-15'
     GROUP BY ALL ORDER BY revenue DESC, o_orderdate, l_orderkey LIMIT 10`,
   order: ({ order }) => order,
+  perShard: true,
 });
 
 /** Revenue within each nation of a region. */
@@ -107,6 +108,7 @@ export const q18 = db.select({
     FROM large JOIN orders ON o_orderkey = l_orderkey JOIN customer ON c_custkey = o_custkey
     ORDER BY o_totalprice DESC, o_orderdate, o_orderkey LIMIT 100`,
   order: ({ order }) => order,
+  perShard: true,
 });
 
 /** Revenue from three kinds of parts that were flown and handed over. */
