@@ -1,8 +1,9 @@
-import { delayAfter, onAbort, pause, type Clock } from '@muster/base';
+import { delayAfter, onAbort, pause, whenAborted, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
 import {
   beginRetry,
   holderOf,
+  isLastAttempt,
   isRetry,
   releaseGone,
   renew,
@@ -20,6 +21,17 @@ import { SeenRows, type Remaining } from './seen-rows.ts';
 import { handedOut } from './some-rows.ts';
 import type { Watch } from './storage/changed-rows.ts';
 
+/** What the loops over one task know of each other, since each error ends a loop. */
+export interface Failures {
+  /** Parts that have failed for the first time since one has succeeded. */
+  inARow: number;
+  /** The backoff during which nothing is claimed. */
+  outage?: Promise<void>;
+}
+
+/** So many parts that fail in a row look like an outage. */
+const outageAfter = 2;
+
 export interface StreamSource {
   readonly clock: Clock;
   readonly lease: number;
@@ -29,6 +41,10 @@ export interface StreamSource {
   /** Claims that are read ahead. */
   readonly prefetch: number;
   readonly backoff: number | undefined;
+  /** Undefined: later rows wait for those that have failed. */
+  readonly passing: Failures | undefined;
+  /** Later rows wait for some that have failed again. */
+  readonly onWait: () => unknown;
   readonly signal: AbortSignal | undefined;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
   get(meta: BatchMeta, bounds?: CallBounds): Promise<Record<string, Column>>;
@@ -80,13 +96,13 @@ export class BatchStream implements AsyncIterable<BatchPart> {
   }
 
   async *#parts(over: AbortController): AsyncGenerator<BatchPart, void, undefined> {
-    const { signal, prefetch, size } = this.#source;
+    const { signal, prefetch, size, passing } = this.#source;
     mustGoOn(signal);
     const forget = signal && onAbort(signal, () => over.abort(signal.reason));
     const ahead: Promise<Read | undefined>[] = [];
     const acks: Promise<void>[] = [];
     let claiming: Promise<Claim | undefined> | undefined;
-    let inHand: { readonly claim: Claim; readonly meta: BatchMeta } | undefined;
+    let inHand: { readonly read: Read; readonly meta: BatchMeta } | undefined;
     const turn = turns(this.#source.clock);
     const readOn = (): void => {
       const before = claiming;
@@ -96,7 +112,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         if (earlier !== undefined && isRetry(earlier)) await endOf(earlier).promise;
         return earlier && this.#source.claim(over.signal);
       };
-      claiming = claiming?.then(claim) ?? this.#source.claim(over.signal);
+      claiming = claiming?.then(claim) ?? this.#firstClaim(over.signal);
       const next = this.#read(claiming, before, over.signal);
       next.catch(() => undefined); // It is awaited when its turn comes.
       ahead.push(next);
@@ -120,9 +136,10 @@ export class BatchStream implements AsyncIterable<BatchPart> {
           if (given < end - at) whole = { meta: BatchMeta.slice(read.meta, end), from: end };
           if (given === 0) continue;
           const meta = handedOut(part.meta, holderOf(claim));
-          inHand = { claim, meta };
+          inHand = { read, meta };
           yield { meta, columns: part.columns };
           inHand = undefined;
+          if (passing) passing.inARow = 0;
           // The loop does not wait for these. If one fails, the last acknowledgement has its rows.
           if (at + size < count) acks.push(claim.ack(meta).catch(() => undefined));
           await (given < end - at
@@ -141,10 +158,33 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       over.abort();
       await Promise.all(acks);
       // Nobody can tell an error in the loop from a `break`.
-      if (signal?.aborted !== true)
-        await inHand?.claim.nack('the loop was left', new Suspects(inHand.meta)).catch(() => undefined);
+      if (inHand !== undefined && signal?.aborted !== true) {
+        void ahead.shift();
+        await this.#fail(inHand.read, inHand.meta);
+      }
       await Promise.all(ahead.map((read) => read.then(release, () => undefined)));
     }
+  }
+
+  async #firstClaim(signal: AbortSignal): Promise<Claim | undefined> {
+    const outage = this.#source.passing?.outage;
+    if (outage) await Promise.race([outage, new Promise((go) => void whenAborted(signal, () => go(undefined)))]);
+    return this.#source.claim(signal);
+  }
+
+  /** Where later rows pass, those that have failed stay in their claim during the backoff, so that the next loop gets others. */
+  async #fail(read: Read, meta: BatchMeta): Promise<void> {
+    const [{ claim }, { clock, backoff, closed, passing }] = [read, this.#source];
+    const giveBack = async (): Promise<void> => {
+      await claim.nack('the loop was left', new Suspects(meta)).catch(() => undefined);
+      await release(read);
+    };
+    if (passing === undefined || BatchMeta.rows(meta).every((row) => isLastAttempt(claim, row))) return giveBack();
+    const ms = delayAfter(attemptOf(claim), backoff);
+    const waiting = pause(ms, { clock, signal: closed, holdsProcess: true }).then(giveBack);
+    if (!isRetry(claim)) passing.inARow += 1;
+    if (passing.inARow >= outageAfter) passing.outage = waiting;
+    endOf(claim).resolve();
   }
 
   /** Reads again what a loop has finished, in the same order. Nothing is consumed. Rows that were removed are missing. */
@@ -183,9 +223,11 @@ export class BatchStream implements AsyncIterable<BatchPart> {
   }
 
   async #backOff(claim: Claim, signal: AbortSignal): Promise<void> {
-    const { clock, backoff, closed } = this.#source;
-    const attempt = [...claim].reduce((most, row) => Math.max(most, claim.attempt(row)), 0);
-    const ms = delayAfter(attempt - 1, backoff);
+    const { clock, backoff, closed, passing, onWait } = this.#source;
+    const failures = attemptOf(claim) - 1;
+    const ms = passing ? 0 : delayAfter(failures, backoff);
+    // The first failure may be a `break`.
+    if (ms > 0 && failures > 1) onWait();
     if (ms > 0) await pause(ms, { clock, signal: AbortSignal.any([signal, closed]), holdsProcess: true });
     if (closed.aborted) throw new BatchError('closed');
   }
@@ -207,6 +249,8 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     }
   }
 }
+
+const attemptOf = (claim: Claim): number => [...claim].reduce((most, row) => Math.max(most, claim.attempt(row)), 0);
 
 /** @throws BatchError `cancelled` */
 function mustGoOn(signal: AbortSignal | undefined): void {

@@ -1,6 +1,6 @@
 import { isInteger, isObject, shown, systemClock, warn } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
-import { BatchStream } from './batch-stream.ts';
+import { BatchStream, type Failures } from './batch-stream.ts';
 import { Claim, holderOf, partitionOf } from './claim.ts';
 import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
@@ -53,6 +53,8 @@ export class BatchClient {
   readonly #link: CatalogLink;
   readonly #storage: StorageManager;
   readonly #partition: string;
+  /** Of streams without order, by partition and task. */
+  readonly #failures: Map<string, Failures> = new Map();
   readonly #closing: AbortController;
 
   private constructor(link: CatalogLink, storage: StorageManager, partition: string, closing: AbortController) {
@@ -194,7 +196,6 @@ export class BatchClient {
     if (typeof work !== 'function') throw new BatchError('bad_request', `a stage needs a function; got ${shown(work)}`);
     const { reads, size = 32, concurrency = 1, lease = 60_000, partition, signal, onError = warnOnce(task) } = options;
     const [columns, { ordered }] = [[...reads], options];
-    const waits = `Later rows of the stage "${task}" wait while a row is retried`;
     const claim = (own: AbortSignal): Promise<Claim | undefined> =>
       this.#claim(columns, size, { task, partition, lease, signal: own }, concurrency > 1 || ordered === false);
     return await new Stage({
@@ -205,9 +206,7 @@ export class BatchClient {
       concurrency,
       backoff: options.backoff,
       isOrdered: ordered !== false,
-      onWait: () =>
-        ordered ??
-        this.#link.warn(waits, 'Let them pass with `ordered: false`, or confirm the wait with `ordered: true`.'),
+      onWait: () => ordered ?? this.#warnOfWait(`stage "${task}"`),
       signal,
       work,
       onError,
@@ -266,7 +265,9 @@ export class BatchClient {
     if (options.step !== undefined)
       throw new BatchError('bad_request', `a stream would get step ${options.step} for ever; use claim for each step`);
     const names = namesFrom(columns);
-    const { size = 32, claimed = size, prefetch = 1, lease = 60_000, backoff, signal, ...rest } = options;
+    const { size = 32, claimed = size, prefetch = 1, lease = 60_000, backoff, ordered, signal, ...rest } = options;
+    const key = JSON.stringify([rest.partition ?? this.#partition, rest.task]);
+    if (ordered === false && !this.#failures.has(key)) this.#failures.set(key, { inARow: 0 });
     return new BatchStream({
       clock: this.#link.clock,
       lease,
@@ -274,12 +275,19 @@ export class BatchClient {
       size,
       prefetch,
       backoff,
+      passing: ordered === false ? this.#failures.get(key) : undefined,
+      onWait: () => ordered ?? this.#warnOfWait(`stream "${rest.task}"`),
       signal,
-      claim: (own) => this.#claim(names, claimed, { ...rest, lease, signal: own }, prefetch > 0),
+      claim: (own) => this.#claim(names, claimed, { ...rest, lease, signal: own }, prefetch > 0 || ordered === false),
       get: (meta, bounds) => this.#storage.getData(meta, bounds),
       watch: (meta) => this.#storage.changed.watch(meta),
       remaining: (meta) => this.#storage.remaining(meta),
     });
+  }
+
+  #warnOfWait(of: string): void {
+    const todo = 'Let them pass with `ordered: false`, or confirm the wait with `ordered: true`.';
+    this.#link.warn(`Later rows of the ${of} wait while a row is retried`, todo);
   }
 
   /** The next rows of a task, without taking them. */

@@ -110,6 +110,8 @@ export interface BatchStreamOptions extends Omit<ClaimOptions, 'timeout'> {
   readonly prefetch?: number | undefined;
   /** Milliseconds for which a loop waits before a second attempt; twice as many before each further one, up to a minute. Default: 1,000. */
   readonly backoff?: number | undefined;
+  /** Whether later rows wait for a part that has failed. With false they pass it, except while nothing succeeds. Default: true, with a warning. */
+  readonly ordered?: boolean | undefined;
 }
 
 export interface BatchListOptions extends CallBounds {
@@ -238,4 +240,5 @@ export const streamRules: Rules<BatchStreamOptions> = {
   claimed: positive,
   prefetch: count,
   backoff: count,
+  ordered: { holds: (value) => typeof value === 'boolean', is: 'true or false' },
 };

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, pause } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import { StoreError } from '@muster/store';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -170,4 +170,93 @@ it('Only a limit of tokens that nobody has chosen is worth a warning', () => {
   expect(isAtDefaultLimit(full)).toBe(true);
   full.options = { tokens: defaultKept };
   expect(isAtDefaultLimit(full)).toBe(false);
+});
+
+it.each([
+  ['maintenance', 6],
+  ['down', 30],
+] as const)('A stage keeps its order and its whole claims through a long outage with %s', async (code, most) => {
+  const { clock, batches, seconds } = await lab(64);
+  const done: (readonly number[])[] = [];
+  let calls = 0;
+  const stage = batches.stage('t', { ...quiet, size: 32 }, async (_, { rows }) => {
+    calls += 1;
+    await pause(100, { clock });
+    if (seconds() < 6) throw new ClusterError(code, 'Not now.');
+    done.push(rows);
+  });
+  await Promise.all([stage, clock.pass(20_000)]);
+  expect([done.length, done.flat()]).toEqual([2, [...Array(64).keys()]]);
+  expect(calls).toBeLessThan(most);
+});
+
+it.each([
+  [4, 1],
+  [1, 0],
+])('Without order, claims of %i pass the row %i that is always interrupted, one call at a time', async (size, bad) => {
+  const { clock, batches, seconds } = await lab(40);
+  let [running, most] = [0, 0];
+  const stage = batches.stage('t', { ...quiet, size, ordered: false }, async (_, { rows }) => {
+    most = Math.max(most, (running += 1));
+    await pause(500, { clock });
+    running -= 1;
+    if (rows.includes(bad) && seconds() < 60) throw new ClusterError('unavailable', 'Its shard is away.');
+  });
+  await clock.pass(40_000);
+  expect((await batches.status()).partitions['main']?.tasks['t']?.done).toBe(39);
+  await clock.pass(90_000);
+  expect([await stage, most]).toEqual([{ done: 40, dropped: 0, failed: 0 }, 1]);
+});
+
+it('Without order, a stage claims nothing new while the cluster interrupts all rows', async () => {
+  const { clock, batches, seconds } = await lab(40);
+  const refused = new Set<number>();
+  const stage = batches.stage('t', { ...quiet, size: 4, ordered: false }, (_, { rows }) => {
+    if (seconds() >= 60) return;
+    for (const row of rows) refused.add(row);
+    throw new ClusterError('down', 'Not now.');
+  });
+  await clock.pass(70_000);
+  expect([(await stage).done, refused.size]).toEqual([40, 4]);
+});
+
+/** A loop over single rows that begins again after each error. */
+async function looping(batches: BatchClient, ordered: boolean | undefined, work: (row: number) => void): Promise<void> {
+  try {
+    for await (const { meta } of batches.stream(['x'], { task: 't', size: 1, ordered })) work(meta.rows[0]!);
+  } catch {
+    await looping(batches, ordered, work);
+  }
+}
+
+it('A stream names the option that lets rows pass', async () => {
+  const { clock, batches, said } = await lab(1);
+  await Promise.all([looping(batches, undefined, () => JSON.parse('{')), clock.pass(16_000)]);
+  expect(said()).toEqual([expect.stringContaining('`ordered: false`'), expect.stringContaining('set aside')]);
+});
+
+it('Without order, the later parts of a stream pass bad ones, which keep their backoff', async () => {
+  const { clock, batches, seconds } = await lab(30);
+  const [done, tries] = [[] as number[], [] as number[]];
+  const working = looping(batches, false, (row) => {
+    if (row === 10) tries.push(seconds());
+    if (row % 10 === 0) throw new Error('bad');
+    done.push(row);
+  });
+  await clock.pass(900);
+  expect(done).toHaveLength(27);
+  await Promise.all([working, clock.pass(16_000)]);
+  expect(tries).toEqual([0, 1, 3, 7, 15]);
+});
+
+it('Without order, an outage stops the claims of a stream, and sets nothing aside', async () => {
+  const { clock, batches, seconds } = await lab(30);
+  const [done, refused] = [new Set<number>(), new Set<number>()];
+  const working = looping(batches, false, (row) => {
+    if (row < 10 || seconds() >= 14) return void done.add(row);
+    refused.add(row);
+    throw new Error('refused');
+  });
+  await Promise.all([working, clock.pass(40_000)]);
+  expect([done.size, [...refused]]).toEqual([30, [10, 11]]);
 });

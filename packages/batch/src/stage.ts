@@ -59,10 +59,15 @@ interface Progress {
   /** Rows that the cluster has interrupted in this round. */
   readonly interrupted: BatchMeta[];
   round: number;
+  /** Whether a call has succeeded, so that an interruption does not hit all rows. */
+  hasGoneOn: boolean;
 }
 
 /** Rounds in which an interrupted claim stays whole, and so in order. Later, its other rows no longer wait for those that are affected. */
 const wholeRounds = 2;
+
+/** Interruptions that have nothing to do with the rows, so that a split would only break their order. */
+const hitsAllRows = ({ code }: ClusterError): boolean => code === 'maintenance' || code === 'overloaded';
 
 /** The function has failed on some rows, or its cells were refused. */
 class RowsFailed extends Error {}
@@ -79,6 +84,8 @@ export class Stage {
   readonly #turn: () => Promise<void> | undefined;
   /** The claims that are not over, also those that have left their slot to wait for a backoff. */
   readonly #open: Set<Promise<unknown>> = new Set();
+  /** Keeps the calls within `concurrency`, since an interrupted claim goes on after it has left its slot. */
+  readonly #calls: Slots;
   /** The rows that had succeeded when new ones failed last. */
   #succeeded = 0;
   /** Whether none had succeeded since the failure before that. This looks like an outage, in which further rows would fail too. */
@@ -86,6 +93,7 @@ export class Stage {
 
   constructor(parts: StageParts) {
     this.#turn = turns(parts.clock);
+    this.#calls = new Slots(parts.concurrency);
     this.#parts = parts;
   }
 
@@ -130,12 +138,12 @@ export class Stage {
   /** Never rejects. `leave` gives the claim's slot to the next one. */
   async #finish(claim: Claim, before: Promise<unknown> | undefined, leave: () => void): Promise<void> {
     const renewal = renew(claim, this.#parts);
-    const progress: Progress = { ended: new Set(), backoffs: [], interrupted: [], round: 1 };
+    const progress: Progress = { ended: new Set(), backoffs: [], interrupted: [], round: 1, hasGoneOn: false };
     try {
       await before;
       const begun = beginRetry(claim, this.#parts.lease);
       await begun
-        .then(() => this.#settleAll(claim, progress))
+        .then(() => this.#settleAll(claim, progress, leave))
         .catch((error: unknown) => {
           if (!hasCode(error, 'expired')) throw error;
           const open = [...claim].filter((row) => !progress.ended.has(row));
@@ -160,12 +168,18 @@ export class Stage {
     return !this.#parts.isOrdered && (hasGoneOn || !this.#wasInVain);
   }
 
-  async #settleAll(claim: Claim, progress: Progress): Promise<void> {
-    for (let open = [claim.meta]; open.length > 0; progress.round += 1) {
-      if (progress.round > 1) await this.#pause(progress.round - 1);
-      for (const meta of open) await this.#settle(claim, meta, progress);
-      open = progress.interrupted.splice(0);
-      for (const row of open.flatMap((meta) => BatchMeta.rows(meta))) progress.ended.delete(row);
+  async #settleAll(claim: Claim, progress: Progress, leave: () => void): Promise<void> {
+    for (let open = claim.meta, hasLeft = false; ; progress.round += 1) {
+      await this.#calls.take(this.#over.signal);
+      await this.#settle(claim, open, progress).finally(() => this.#calls.give());
+      if (progress.interrupted.length === 0) return;
+      open = BatchMeta.concat(progress.interrupted.splice(0));
+      for (const row of BatchMeta.rows(open)) progress.ended.delete(row);
+      // Only another claim can show whether a single row is an outage.
+      const isAlone = progress.round > wholeRounds && this.#open.size === 1 && BatchMeta.count(open) === 1;
+      hasLeft ||= !this.#parts.isOrdered && (this.#letsPass(claim) || isAlone);
+      if (hasLeft) leave();
+      await this.#pause(progress.round);
     }
   }
 
@@ -179,17 +193,21 @@ export class Stage {
     await this.#turn();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
+    const { interrupted, round } = progress;
+    // If the first rows are interrupted one by one, it looks like an outage, at whose end the others would pass them.
+    if (!progress.hasGoneOn && interrupted.length >= Math.max(1, round - 1)) return void interrupted.push(meta);
     try {
       if (count > 0) await this.#work(claim, meta, progress.ended);
+      progress.hasGoneOn = true;
     } catch (error) {
       this.#over.signal.throwIfAborted();
       const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
       if (hasCode(error, 'gone'))
         return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
       if (!(error instanceof RowsFailed)) throw error;
-      if (isInterruption(error.cause) && (count === 1 || progress.round <= wholeRounds)) {
+      if (isInterruption(error.cause) && (count === 1 || round <= wholeRounds || hitsAllRows(error.cause))) {
         await this.#parts.onError(error.cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));
-        return void progress.interrupted.push(BatchMeta.slice(meta));
+        return void interrupted.push(BatchMeta.slice(meta));
       }
       if (count === 1) return this.#blame(claim, BatchMeta.rows(meta)[0] as number, error, progress);
       for (const half of BatchMeta.chunk(meta, 2)) {
