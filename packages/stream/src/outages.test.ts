@@ -119,3 +119,48 @@ it('A producer names the option with which it waits for a full topic when it clo
   expect(await patient.rest()).toEqual(['1/1', '2/1', '3/1']);
   await filling;
 });
+
+it('A loop makes no last attempt without the whole wait, also if it is the second', async () => {
+  const [lab, done] = [new Lab(), [] as number[]];
+  await lab.fill(8);
+  const start = lab.clock.now();
+  const work: Work = async (event) => {
+    const n = await event.get();
+    if (n >= 5 && lab.clock.now() - start < 4_000) throw new Error('refused');
+    done.push(n);
+  };
+  await lab.within(6_000, ways.loop(await lab.consumer({ attempts: 2, backoff: 5_000 }), work));
+  expect(done).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+});
+
+it('Later events pass a bad one also if each error opens a new consumer', async () => {
+  const [lab, done] = [new Lab(), [] as number[]];
+  warnings();
+  await lab.fill(30);
+  const reopening = async (): Promise<void> => {
+    await using consumer = await lab.consumer({ backoff: undefined, subscriber: lab.events });
+    for await (const event of consumer) {
+      const n = await event.get();
+      if (n % 10 === 5) throw new Error('bad');
+      done.push(n);
+    }
+  };
+  const loop = (): Promise<void> => reopening().catch(loop);
+  const working = loop();
+  await lab.clock.pass(900);
+  expect(done).toHaveLength(27);
+  await lab.within(16_000, working);
+});
+
+it('A first event that is bad holds the others with a warning, and not during its last wait', async () => {
+  const [lab, said, calls] = [new Lab(), warnings(), [] as string[]];
+  await lab.fill(2);
+  const start = lab.clock.now();
+  const work: Work = async (event) => {
+    const n = await event.get();
+    calls.push(`${n}@${Math.floor((lab.clock.now() - start) / 1_000)}`);
+    if (n === 1) throw new Error('bad');
+  };
+  await lab.within(16_000, ways.loop(await lab.consumer({ backoff: undefined }), work));
+  expect([calls.join(' '), said[0]]).toEqual(['1@0 1@1 1@3 1@7 2@7 1@15', expect.stringContaining('Later events')]);
+});

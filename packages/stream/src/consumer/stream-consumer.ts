@@ -86,7 +86,8 @@ export interface StreamConsumerOptions {
   readonly attempts?: number | undefined;
   /**
    * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. Later events pass it,
-   * unless nothing succeeds or `window` is 1. Default 1,000.
+   * unless nothing succeeds or `window` is 1. Since a loop may be left by `break`, its second attempt then comes at once, unless it
+   * is the last; the third makes up for that wait. Default 1,000.
    */
   readonly backoff?: number | undefined;
   /**
@@ -168,6 +169,12 @@ export interface Controls<T> {
 
 const controls = new WeakMap<object, unknown>();
 
+/** The consumer of an event system that has closed last. A loop may open a new one after each error, which then knows as much. */
+const closedLast = new WeakMap<
+  Subscriber,
+  { readonly topic: string; readonly group: unknown; readonly failedInARow: number }
+>();
+
 /** @throws ClusterError `bad_options` */
 export function controlsOf<T>(consumer: StreamConsumer<T>): Controls<T> {
   const found = controls.get(consumer);
@@ -203,6 +210,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #warn: SpacedWarnings = spacedWarnings(() => this.#clock.now(), warn);
   /** Events that have failed for the first time since one has succeeded. */
   #failedInARow = outageAfter;
+  /** The ID of the last event that a loop has left with a delay, so that it need not wait again. */
+  #delayed: string | undefined;
   #usesRetry = false;
   #hasWarned = false;
   #hasDropped = false;
@@ -251,6 +260,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#attempts = attempts;
     this.#figures = figures;
     this.window = window;
+    const last = closedLast.get(subscriber);
+    if (last?.topic === topic && last.group === group) this.#failedInARow = last.failedInARow;
     this.#owed = new OwedRetries(this.#isBroadcast);
     this.#removal = new Removal(clock);
     const own = isPublisher(subscriber) && isDurable(subscriber) ? subscriber : undefined;
@@ -431,6 +442,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   async #close(options: CloseOptions): Promise<void> {
     removeConsumer(this);
+    closedLast.set(this.#options.subscriber, {
+      topic: this.topic,
+      group: this.group,
+      failedInARow: this.#failedInARow,
+    });
     this.#intake.close();
     this.#leaving.abort();
     for (const { event, error } of this.#owed.takeAll()) this.#giveUp(event, error);
@@ -549,7 +565,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   async #backOff(event: StreamEvent<T>, before: number): Promise<boolean> {
     const [{ backoff }, { signal }] = [this.#options, this.#leaving];
     // After a repeated event the outage is over, and one that comes from `retry` has waited already.
-    if (backoff === 0 || this.#letsPass || before > 1 || (before === 1 && this.#usesRetry)) return true;
+    const hasWaited = event.id === this.#delayed || (before > 0 && this.#usesRetry);
+    // Only a later wait can make up for a second attempt that came at once.
+    const isLast = event.attempt === 2 && this.#attempts === 2 && !this.#usesRetry;
+    if (event.id === this.#delayed) this.#delayed = undefined;
+    if (backoff === 0 || hasWaited || (!isLast && (this.#letsPass || before > 1))) return true;
+    this.#warnOfHold(event.attempt - 1);
     const owed = this.#owed.before(event);
     if (owed) this.#owe(event, owed.error);
     await pause(delayAfter(event.attempt - 1, backoff), { clock: this.#clock, signal, holdsProcess: true });
@@ -561,6 +582,15 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /** Whether later events pass one that waits for its retry. In an outage, they would only lose their attempts too. */
   get #letsPass(): boolean {
     return this.#failedInARow < outageAfter && this.window > 1;
+  }
+
+  /** The first failure may be a `break`. */
+  #warnOfHold(failures: number): void {
+    if (failures > 1 && this.window > 1)
+      this.#warn(
+        `Later events of "${this.topic}" wait while one is retried`,
+        'Nothing succeeds, which looks like an outage. Call event.reject(error) for an event that can never succeed.',
+      );
   }
 
   #excuses(error: unknown): boolean {
@@ -602,7 +632,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     // After a `break`, the next loop begins with the same event. One that fails again makes way, and waits for both attempts.
     const { cameWith } = event;
     const waited = (failures: number): number => delayAfter(failures, this.#options.backoff);
-    const after = cameWith > 1 && this.#letsPass ? waited(cameWith) + (cameWith === 2 ? waited(1) : 0) : 0;
+    // Another member may know of no outage, and must not make the last attempt at once.
+    const makesWay = cameWith > 1 && (this.#letsPass || (cameWith === this.#attempts - 1 && this.window > 1));
+    const after = makesWay ? waited(cameWith) + (cameWith === 2 && this.#letsPass ? waited(1) : 0) : 0;
+    if (makesWay) this.#delayed = event.id;
     const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
     await endsWithin(Promise.all([stored, this.#intake.handBack([], stored)]), leavePatience, this.#clock);
   }
@@ -646,6 +679,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const staysFirst = holdsOthers && (this.#isBroadcast || this.window === 1);
     if (staysFirst) this.#intake.rest(delay);
     const waitsHere = staysFirst || (holdsOthers && this.#intake.keepPlace(event, delay));
+    if (waitsHere && delay > 0) this.#warnOfHold(event.cameWith);
     const ms = delay > 0 && !waitsHere ? delay : 0;
     const stored = this.#decisions.tell(() =>
       counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms),
