@@ -34,7 +34,7 @@ export class ServiceObjects {
   }
 
   async exists(key: string): Promise<boolean> {
-    return this.#table.read(parseObjectKey(key)).is === 'here';
+    return this.#table.find(parseObjectKey(key)).is === 'here';
   }
 
   async drop(key: string): Promise<boolean> {

@@ -36,6 +36,15 @@ describe('ObjectService', () => {
     expect(Buffer.compare(Buffer.concat(bytes), pattern(2000))).toBe(0);
   });
 
+  it('counts a transfer as a read, but not the question whether an object exists', () => {
+    const { table, put, get } = setup();
+    const object = put(10);
+    get(1, object, 0);
+    expect(table.lastRead()).toBe(Infinity);
+    get(2, object);
+    expect(table.lastRead()).toBe(0);
+  });
+
   it('sends nothing after its link has ended', () => {
     const { sent, service, put, get } = setup();
     get(1, put(10_000));

@@ -58,7 +58,9 @@ export class ObjectService {
     if (this.#transfers.has(id)) throw violation(`asked twice under the number ${id}`);
     if (credit > maxCredit) throw violation(`gave a credit of ${credit} bytes, more than ${maxCredit}`);
     if (this.#transfers.size >= maxTransfers) throw violation(`has more than ${maxTransfers} transfers open`);
-    const found = this.#options.table.read(object);
+    const { table } = this.#options;
+    // A question is no read, after which a drain would let the object go.
+    const found = credit === 0 ? table.find(object) : table.read(object);
     if (found.is !== 'here') return this.#answer([{ type: 'object-end', id, code: found.is }]);
     const { chunk } = this.#options;
     const sender = new ObjectSender({ id, bytes: found.bytes, credit, ...(chunk === undefined ? {} : { chunk }) });
