@@ -371,8 +371,9 @@ export class Transaction extends Reader {
     const { isLocal } = this.#seams.port;
     const other = (value: object): unknown =>
       isLocal ? structuredClone(value) : value instanceof Error ? copiedError(value) : value;
+    const limits = isLocal ? undefined : valueLimits;
     const copy =
-      'fields' in operation ? { ...operation, fields: storedFields(operation.fields, size, other) } : operation;
+      'fields' in operation ? { ...operation, fields: storedFields(operation.fields, size, other, limits) } : operation;
     const texts = operation.do === 'insert' ? operation.name.length + operation.type.length : 0;
     size.bytes += sizes[operation.do].bytes + operation.id.length + texts;
     size.items += sizes[operation.do].items;

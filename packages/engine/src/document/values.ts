@@ -1,7 +1,8 @@
 /** The values of fields: their copies, their sizes, and a form of them that JSON can hold. */
 // oxlint-disable no-restricted-globals -- dates are values here, and no time is read
 import { isObject } from '@muster/base';
-import { unfitField, valueLimits } from '@muster/rexi';
+import { largeLimits, unfitField, valueLimits, type ValueLimits } from '@muster/rexi';
+import { EngineError } from '../errors.ts';
 import type { Fields } from './tree.ts';
 
 export function isPlain(value: unknown): value is Fields {
@@ -46,8 +47,42 @@ export interface Size {
   badKey?: string;
 }
 
-/** Copies fields for the owner, and adds to `size`. `other` copies instances of other classes. */
-export function storedFields(fields: Fields, size: Size, other: (value: object) => unknown): Fields {
+/** Weighs each part only once. @throws EngineError `bad_options` if shared parts make a value exceed the limits when it is written out */
+export function checkShared(value: unknown, limits: ValueLimits = largeLimits): void {
+  const weights = new Map<object, readonly [items: number, bytes: number]>();
+  let [items, bytes] = [0, 0];
+  const weigh = (part: unknown): void => {
+    items += 1;
+    if (typeof part === 'string') bytes += part.length;
+    if (typeof part !== 'object' || part === null) return;
+    const known = weights.get(part);
+    if (known !== undefined) {
+      [items, bytes] = [items + known[0], bytes + known[1]];
+      if (items <= limits.items && bytes <= limits.bytes) return;
+      throw new EngineError('bad_options', {
+        detail: `a value may have ${limits.bytes} bytes and ${limits.items} items, and this one has more when its shared parts are written out`,
+      });
+    }
+    const before = [items, bytes] as const;
+    weights.set(part, [0, 0]); // It may contain itself.
+    if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer) bytes += part.byteLength;
+    else for (const inner of part instanceof Map || part instanceof Set ? part : Object.values(part)) weigh(inner);
+    weights.set(part, [items - before[0], bytes - before[1]]);
+  };
+  weigh(value);
+}
+
+/** A copy is checked for shared parts only once it has so many bytes, so that ordinary ones pay nothing. */
+const uncheckedBytes = 2 ** 18;
+
+/** Copies fields for the owner, and adds to `size`. `other` copies instances of other classes. @throws as `checkShared` */
+export function storedFields(
+  fields: Fields,
+  size: Size,
+  other: (value: object) => unknown,
+  limits?: ValueLimits,
+): Fields {
+  let checkAt = size.bytes + uncheckedBytes;
   const open = new Map<object, unknown>();
   const filled = <T>(value: object, made: T, fill: (made: T) => void): T => {
     open.set(value, made);
@@ -64,6 +99,10 @@ export function storedFields(fields: Fields, size: Size, other: (value: object) 
     size.items += 1;
     size.bytes += 1 + (typeof value === 'string' ? Buffer.byteLength(value) : 0);
     if (typeof value !== 'object' || value === null) return value;
+    if (size.bytes > checkAt) {
+      checkAt = Infinity;
+      checkShared(fields, limits);
+    }
     if (open.has(value)) {
       size.levels = Infinity;
       return open.get(value);

@@ -1,7 +1,7 @@
 import { anInteger, aSwitch, aText, checkOptions, shown, type Rule, type Rules } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { checkPattern, overlap } from '../document/scope.ts';
-import { storedFields } from '../document/values.ts';
+import { checkShared, storedFields } from '../document/values.ts';
 
 /** One checkpoint of a run. */
 export interface CheckpointOptions {
@@ -188,6 +188,7 @@ function disturbance(one: Checkpoint, other: Checkpoint): string | undefined {
 
 /** A loop may change a value anew for each checkpoint. What cannot travel stays as it is, and is refused later. */
 export function copyOf<T>(value: T): T {
+  checkShared(value); // Also within instances, which are not copied but hashed.
   return storedFields({ value }, { bytes: 0, items: 0, levels: 0 }, (other) => other)['value'] as T;
 }
 
