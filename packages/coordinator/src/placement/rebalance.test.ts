@@ -59,8 +59,24 @@ describe('rebalance', () => {
     const map = ring({ shards: 8, replicas: 2, nodes: nodes.slice(0, 2), spread: 'rack' });
     const next = rebalance(map, nodes).map;
     expect(sharesOf(next)[0]).toMatchObject({ node: 'a', copies: 8 });
-    expect(() => rebalance(next, names)).toThrow(/"rack", but node \w is only a name/);
+    expect(rebalance(next, names).moves).toEqual([]);
+    expect(() => rebalance(next, [...names, 'g'])).toThrow(/"rack", but node \w is only a name/);
   });
+
+  it.each(['vwxyz', 'uvwxyz', 'xxyyzz'])(
+    'removes a node by name from the racks %s, and keeps replicas apart',
+    (racks) => {
+      const nodes = Array.from(racks, (rack, i) => ({ name: names[i]!, labels: { rack } }));
+      const map = ring({ shards: 16, replicas: 3, nodes, spread: 'rack' });
+      const all = nodes.map(({ name }) => name);
+      const { moves } = rebalance(map, nodes.slice(0, -1));
+      for (const plan of [rebalance(map, all.slice(0, -1)), rebalance(map, all, { lost: all.slice(-1) })]) {
+        expect(plan.moves).toHaveLength(moves.length);
+        for (const shard of plan.map.shards)
+          expect(new Set(shard.nodes.map((name) => racks[names.indexOf(name)])).size).toBe(3);
+      }
+    },
+  );
 
   it('needs no labels for nodes that the ring has put together already, or for single replicas', () => {
     const nodes = ['a', 'b', 'c'].map((name) => ({ name, labels: { rack: name } }));

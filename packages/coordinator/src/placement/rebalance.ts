@@ -57,7 +57,9 @@ export function rebalance<Given extends ShardMap>(
       replicas: shard.nodes.length,
       at: shard.nodes.flatMap((name) => places.get(name) ?? []),
     })),
-    staying.map(({ labels }: RingNode) => labels?.[spread ?? 'zone']),
+    spread !== options.spread && bare.length === names.length
+      ? likelyZones(from, names)
+      : staying.map(({ labels }: RingNode) => labels?.[spread ?? 'zone']),
   );
   const shards = from.shards.map((shard, i) =>
     placed(
@@ -98,13 +100,27 @@ function placed(shard: Shard, chosen: readonly string[]): Shard {
   return { ...shard, nodes: shard.nodes.map((name) => (chosen.includes(name) ? name : (fresh.shift() as string))) };
 }
 
+const pairsOf = ({ nodes }: Shard): string[] =>
+  nodes.flatMap((a) => nodes.flatMap((b) => (a === b ? [] : `${a},${b}`)));
+
+/** Nodes that the map has never put together may share a zone, so a plan should not do it either. */
+function likelyZones(from: ShardMap, names: readonly string[]): string[] {
+  const known = new Set(from.shards.flatMap(pairsOf));
+  const zones: string[][] = [];
+  return names.map((name) => {
+    const found = zones.findIndex((zone) => zone.every((other) => !known.has(`${name},${other}`)));
+    const at = found < 0 ? zones.length : found;
+    (zones[at] ??= []).push(name);
+    return String(at);
+  });
+}
+
 /** Nodes without labels are known to be apart only if the map has put them together before. `planned`: the shards that had a choice. */
 function checkApart(from: ShardMap, planned: readonly Shard[], bare: readonly string[]): void {
-  const groupOf = ({ nodes }: Shard): string => nodes.toSorted().join();
-  const known = new Set(from.shards.map(groupOf));
+  const known = new Set(from.shards.flatMap(pairsOf));
   for (const shard of planned) {
     const name = shard.nodes.find((node) => bare.includes(node));
-    if (name === undefined || shard.nodes.length === 1 || known.has(groupOf(shard))) continue;
+    if (name === undefined || pairsOf(shard).every((pair) => known.has(pair))) continue;
     throw badOptions(
       `The map spreads its replicas by the label "${from.spread}", but node ${name} is only a name; pass nodes with their labels, as cluster.nodes() lists them.`,
     );
