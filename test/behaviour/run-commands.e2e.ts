@@ -109,7 +109,7 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.document.find('/late')).toHaveLength(2);
   });
 
-  it.each(['document', 'file', 'command', 'connection', 'job', 'query', 'pool', 'download'])(
+  it.each(['document', 'file', 'command', 'connection', 'job', 'query', 'pool', 'download', 'writing-server'])(
     'fails if its unawaited work with a %s goes on',
     async (kind) => {
       const server = createServer((socket) => {
@@ -133,6 +133,7 @@ describe('An attempt on a node with one executor', () => {
   it.each([
     ['sleeps', 'idle'],
     ['is an idle server, though it reads and logs', 'server'],
+    ['is an idle UDP server', 'udp-server'],
   ])('only warns of a child process that %s', async (_, kind) => {
     const engine = new Engine(cluster, { run: kind }).register('goesOn', { args: { kind } });
     expect((await engine.execute().done).status).toBe('completed');

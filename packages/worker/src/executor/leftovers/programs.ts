@@ -17,6 +17,8 @@ const starterName = 'MUSTER_STARTED_BY';
 /** Seconds of processor time that the timers of an idle program may take while a job's work is watched. A server may take some times more. */
 const idleCpu = 0.05;
 const serverFactor = 5;
+/** Bytes that idle servers may read and write meanwhile. */
+const idleBytes = 256 * 1024;
 
 /** The method of Node that starts a child. Its types do not contain it. */
 type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?: boolean }): unknown };
@@ -73,7 +75,7 @@ export class Programs {
 
   /** Returns a function that says whether programs of jobs have computed, read or written since its last call. Without /proc it says yes. */
   watchUse(): () => boolean {
-    let last = { io: '', cpu: 0 };
+    let last = { io: '', cpu: 0, bytes: 0 };
     const hasWorked = (): boolean => {
       const own = [...this.#children.keys()].filter((pid) => !this.isKept(pid));
       const trees = own.map((pid) => [pid, ...processes.view().descendantsOf(pid)]);
@@ -82,8 +84,9 @@ export class Programs {
       const others = trees.flat().filter((pid) => !servers.includes(pid));
       const io = others.map((pid) => pid + readFileSync(`/proc/${pid}/io`, 'latin1')).join();
       const cpu = cpuOf(others) + cpuOf(servers) / serverFactor;
-      if (own.length > 0 && io === last.io && cpu - last.cpu < idleCpu) return false;
-      last = { io, cpu };
+      const bytes = servers.reduce((sum, pid) => sum + bytesOf(pid), 0);
+      if (own.length > 0 && io === last.io && cpu - last.cpu < idleCpu && bytes - last.bytes < idleBytes) return false;
+      last = { io, cpu, bytes };
       return true;
     };
     return () => !existsSync('/proc/self/io') || (orUndefined(hasWorked) ?? true);
@@ -236,12 +239,20 @@ function cpuOf(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (statOf(pid)?.cpuSeconds ?? 0), 0);
 }
 
-/** The lines of listening sockets in the kernel's tables, with their inodes. */
-const listening = /^ *\S+ \S+ \S+ 0A(?: +\S+){5} +(\d+)|^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+)/gm;
+/** What a process has read and written. The kernel hides it if the process has changed its user. */
+function bytesOf(pid: number): number {
+  const [read = 0, written = 0] = orUndefined(() => readFileSync(`/proc/${pid}/io`, 'latin1'))?.match(/\d+/g) ?? [];
+  return Number(read) + Number(written);
+}
+
+/** The lines of listening sockets and of unconnected UDP ones in the kernel's tables, with their inodes. */
+const listening = /^ *\S+ \S+ \S+ 0[A7](?: +\S+){5} +(\d+)|^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+)/gm;
 
 /** Whether one of these processes listens on a socket. */
 function isServer(pids: readonly number[]): boolean {
-  const tables = ['tcp', 'tcp6', 'unix'].map((name) => orUndefined(() => readFileSync(`/proc/net/${name}`, 'latin1')));
+  const tables = ['tcp', 'tcp6', 'udp', 'udp6', 'unix'].map((name) =>
+    orUndefined(() => readFileSync(`/proc/net/${name}`, 'latin1')),
+  );
   const sockets = new Set(
     Array.from(tables.join('\n').matchAll(listening), ([, tcp, unix]) => `socket:[${tcp ?? unix}]`),
   );
