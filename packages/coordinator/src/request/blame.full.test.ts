@@ -13,6 +13,12 @@ const module = {
   async *result() {
     return { rows: [1] };
   },
+  async *set() {
+    return new Set([1, 2, 3]);
+  },
+  async *numbers() {
+    return new Float64Array(4);
+  },
   async *empty() {
     return { rows: [], count: 0 };
   },
@@ -61,9 +67,12 @@ it('A generator that returns its rows instead of yielding them causes a warning'
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   onTestFinished(() => warnings.mockRestore());
   const { scene, cluster } = await started();
-  for (const job of ['list', 'list', 'result', 'empty']) await scene.world.run(cluster.stream(job).toArray());
+  for (const job of ['list', 'list', 'result', 'set', 'numbers', 'empty'])
+    await scene.world.run(cluster.stream(job).toArray());
   expect(warnings.mock.calls.map(([text]) => /"\w+" has returned \d/.exec(String(text))?.[0])).toEqual([
     '"list" has returned 2',
     '"result" has returned 1',
+    '"set" has returned 3',
+    '"numbers" has returned 4',
   ]);
 });

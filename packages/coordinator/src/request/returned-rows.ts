@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import { isObject, warn } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 
@@ -9,9 +10,15 @@ export function warnOfReturnedRows(job: string, packed: Uint8Array, codec: Value
   const value = codec.large().unpack(packed);
   // Drivers of databases return a list, or a result that has one.
   const rows = isObject(value) && 'rows' in value ? value.rows : value;
-  if (!Array.isArray(rows) || rows.length === 0) return;
+  const count =
+    Array.isArray(rows) || types.isTypedArray(rows)
+      ? rows.length
+      : types.isSet(rows) || types.isMap(rows)
+        ? rows.size
+        : 0;
+  if (count === 0) return;
   warned.add(job);
   warn(
-    `The generator "${job}" has returned ${rows.length} rows and yielded none, so its answer is empty. Use yield* instead of return.`,
+    `The generator "${job}" has returned ${count} rows and yielded none, so its answer is empty. Use yield* instead of return.`,
   );
 }
