@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/rexi';
 import { type Child, childrenOf, isAlive } from '@muster/testkit/chaos';
-import { rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { spawnNode } from '../harness/child.ts';
@@ -92,6 +92,30 @@ describe('a node whose jobs module is loaded anew', () => {
     deployed(3);
     expect((await muster(...reload)).ending?.code).toBe(0);
     expect([await cluster.call('version'), await afterAllHaveDied()]).toEqual([3.25, 3.25]);
+    await cluster.close();
+  });
+
+  it('blames an unknown job on the deployment only until the reload is over, also if that fails', async () => {
+    deploy(1);
+    const node = await lab.node('t', { jobs });
+    const cluster = await lab.cluster([node.address]);
+    const error = (): Promise<unknown> => cluster.call('missing').catch((error: unknown) => error);
+    const loading = join(lab.dir, 'loading');
+    writeFileSync(
+      jobs,
+      `import fs from 'node:fs';
+      fs.writeFileSync(${JSON.stringify(loading)}, '');
+      while (fs.existsSync(${JSON.stringify(loading)})) await new Promise((go) => setTimeout(go, 20));
+      throw new Error('broken on purpose');`,
+    );
+    node.signal('SIGHUP');
+    await until('the new module loads', () => existsSync(loading));
+    expect(await error()).toMatchObject({ code: 'unknown_job', detail: 'deployment' });
+    await until('the reload has failed', () => {
+      rmSync(loading, { force: true });
+      return node.errors.includes('the previous one stays in use');
+    });
+    expect(await error()).toMatchObject({ code: 'unknown_job', detail: expect.not.stringContaining('deployment') });
     await cluster.close();
   });
 
