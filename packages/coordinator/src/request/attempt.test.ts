@@ -50,7 +50,7 @@ function bench(): {
   const attempt = new Attempt(options, { part, node, ordinal: 0 });
   attempt.counter = 5;
   const rows = (first: number, ...values: unknown[]): number => {
-    const batch = codec.packRows(values.map((value) => codec.snapshot(value)));
+    const batch = Buffer.from(codec.packRows(values.map((value) => codec.snapshot(value))));
     attempt.rows({ type: 'rows', counter: 5, first, count: values.length, batch });
     batch.fill(0xdb); // A link uses the memory of a frame again after the call.
     return batch.length;
