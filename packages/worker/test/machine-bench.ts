@@ -137,7 +137,13 @@ export class MachineBench {
             ...{ jobs: 'jobs.mjs', node: 'n', clock, limits: { executors: 64, shared: 2 }, loadTimeout: 60_000 },
             ...{ processors: 2, starts: 2 / nodes, spares: 2 / nodes, warn: (line) => void this.warnings.push(line) },
             neighbours: nodes > 1 ? new Neighbours(2, nodes, boardOf(index)) : undefined,
-            memory: container && { limit: container.limit, nodes, used: () => this.bytes, of },
+            memory: container && {
+              limit: container.limit,
+              nodes,
+              keepsSpares: 'spares' in options,
+              used: () => this.bytes,
+              of,
+            },
             ...options,
           },
           {

@@ -178,9 +178,8 @@ class EmbeddedNode {
     const preloads = hasPreloads([...flags, ...wordsOf(variables['NODE_OPTIONS'])]);
     return code.startServicePool({
       ...{ jobs: module, node: nodeId, dataDir: dir, lease: constants.lease, warn: this.#warn, hasCopies },
-      ...this.#poolOptions,
       maxWaitingPerProcessor,
-      ...defined({ env: options.env }),
+      ...defined({ env: options.env, spares: options.spares, limits: this.#poolOptions.limits }),
       directory: absolute(String(options.directory ?? '.')),
       execArgv: [...(hasSourceMap(module) ? ['--enable-source-maps'] : []), ...flags],
       service: { dataDir, variables, hasPreloads: preloads, patience: constants.vouch },

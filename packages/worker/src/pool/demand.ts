@@ -37,6 +37,10 @@ export class Demand {
     return this.#makes.size === 0 && !this.#load.isUnserved && this.#sparesNow(make) <= this.coming(make);
   }
 
+  loaded(slot: PoolSlot): void {
+    this.#budget?.loaded(slot);
+  }
+
   /** A job has asked for these start options. */
   note(make: string): void {
     if (make !== this.defaultMake) this.#makes.add(make);
@@ -56,8 +60,7 @@ export class Demand {
     const count = (make: string): number => {
       const own = wishes.filter((wish) => wish.make === make);
       const used = own.some(({ fresh }) => fresh) ? [...this.#slots].filter(isUsedSpare).length : 0;
-      const needed = this.#needed(make, own, used);
-      return this.#withinBudget(make, Math.max(used, this.#sparesNow(make)) + executorsFor(own), needed);
+      return this.#withinBudget(make, own, used);
     };
     return new Map(makes.map((make) => [make, count(make)]));
   }
@@ -74,18 +77,21 @@ export class Demand {
     return this.#budget?.mustShrink(() => this.#functions(make).length > 1) === true;
   }
 
-  /** The executors that are started whatever memory they take. Only functions can wait, and only for another one that runs. */
-  #needed(make: string, wishes: readonly ExecutorRequest[], used: number): number {
-    const others = wishes.filter((wish) => wish.name === undefined || isStream(wish));
-    const idle = others.length < wishes.length ? 1 : this.sparesOf(make);
-    return executorsFor(others) + Math.max(used, this.#functions(make).length > 0 ? 0 : idle);
-  }
-
-  #withinBudget(make: string, wanted: number, needed: number): number {
+  /** Only functions wait for memory, and only while another one runs. `used`: spares that are of no use to these requests. */
+  #withinBudget(make: string, wishes: readonly ExecutorRequest[], used: number): number {
+    const wanted = Math.max(used, this.#sparesNow(make)) + executorsFor(wishes);
     const coming = this.coming(make);
-    if (this.#budget === undefined || wanted <= Math.max(coming, needed)) return wanted;
-    const isStalled = this.#functions(make).every(({ isOverdue }) => isOverdue) && this.#load.isUnserved;
-    return Math.max(needed, Math.min(wanted, coming + this.#budget.room(isStalled && coming === 0)));
+    if (this.#budget === undefined || wanted <= coming) return wanted;
+    const others = wishes.filter((wish) => wish.name === undefined || isStream(wish));
+    const names = [...new Set(wishes.flatMap((wish) => (isStream(wish) ? [] : (wish.name ?? []))))];
+    const running = this.#functions(make);
+    const alone = running.length > 0 ? 0 : names.length > 0 ? 1 : this.sparesOf(make);
+    const needed = executorsFor(others) + Math.max(used, alone);
+    if (wanted <= needed) return wanted;
+    // Overdue jobs may be waiting for these.
+    const isStalled = coming === 0 && running.every(({ isOverdue }) => isOverdue);
+    const isUrgent = names.length > 0 ? isStalled : this.#settings.memory?.keepsSpares === true;
+    return Math.max(needed, Math.min(wanted, coming + this.#budget.room(names, isUrgent)));
   }
 
   #functions(make: string): Run[] {

@@ -182,6 +182,23 @@ describe('Two local nodes', () => {
     expect(machine.processes.size).toBe(6);
   });
 
+  it('start a process for a small job beside a large one that has not ended', async () => {
+    const machine = await MachineBench.open({ nodes: 2, container });
+    machine.run({ name: 'large', waits: 60_000, allocates: 200 * mebi });
+    await machine.pass(1_000);
+    machine.run({ name: 'small', waits: 60_000 });
+    machine.run({ name: 'tiny', priority: 200 });
+    await machine.pass(4_000, () => machine.ended.length > 0);
+    expect(machine.ended[0]?.name).toBe('tiny');
+  });
+
+  it('keep the spares that were asked for beside a large job', async () => {
+    const machine = await MachineBench.open({ spares: 2, container });
+    machine.run({ waits: 60_000, allocates: 200 * mebi });
+    await machine.pass(2_000);
+    expect(machine.processes.size).toBe(3);
+  });
+
   it('end executors when their jobs outgrow the container', async () => {
     const machine = await MachineBench.open({ nodes: 2, container });
     const stop = machine.load(32, { waits: 50 });

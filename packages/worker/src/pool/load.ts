@@ -222,7 +222,8 @@ export class Load {
       this.processors = neighbours?.claim(this.#use().processors, now) ?? this.processors;
       this.#lookIn(Math.max(lookMs.min, Math.min(pauseMs.pressed, ...runs.map(({ lookAt }) => lookAt - now))), now);
     } else if (runs.some(({ isBrief }) => isBrief)) this.#lookIn(pauseMs.calm, now);
-    if (aged.length > 0 || this.processors - this.#use().processors > room) changed();
+    // Memory may have become free too.
+    if (aged.length > 0 || this.processors - this.#use().processors > room || this.isUnserved) changed();
   }
 
   #lookAt(run: Run, runs: readonly Run[], now: number): void {

@@ -6,17 +6,19 @@ export interface Memory {
   readonly limit: number;
   /** Number of nodes that share it. */
   readonly nodes: number;
+  /** Whether the number of spares was chosen. Then they are kept as long as they fit at all. */
+  readonly keepsSpares?: boolean;
   /** What these nodes, their executors and their service use. Undefined: that cannot be measured now. */
   used(): number | undefined;
   /** What an executor and its programs use. */
   of(slot: PoolSlot): number | undefined;
 }
 
-/** The pool fills this part of the limit, since jobs need memory while they run. Up to `full`, it serves jobs that overdue ones may wait for. */
+/** The pool fills this part of the limit, since jobs need memory while they run. Up to `full`, it serves those that cannot wait for long. */
 const marks = { usual: 0.75, full: 0.9 };
 
-/** What an executor is taken to need at least, in bytes. */
-const minExecutor = 24 * 2 ** 20;
+/** What a job has taken counts for this part at the next measurement, which may fall between its peaks. */
+const fading = 0.9;
 
 /** For how many ms a measurement may forbid a start, and allow one. */
 const holdsMs = { forbids: 500, allows: 50 };
@@ -24,9 +26,7 @@ const holdsMs = { forbids: 500, allows: 50 };
 interface Reading {
   readonly at: number;
   readonly used: number;
-  /** The largest executor of functions. */
-  readonly each: number;
-  /** What the smaller ones may still grow. */
+  /** What running jobs may still grow. */
   readonly growth: number;
   readonly slots: number;
 }
@@ -36,6 +36,10 @@ export class MemoryBudget {
   readonly #clock: Clock;
   readonly #memory: Memory;
   readonly #slots: ReadonlySet<PoolSlot>;
+  /** The size of an executor that has run a job of this name. */
+  readonly #sizes: Map<string, number> = new Map();
+  /** The size of one that has only loaded the jobs. */
+  #smallest = 2 ** 20;
   #reading: Reading | undefined;
 
   constructor(clock: Clock, memory: Memory, slots: ReadonlySet<PoolSlot>) {
@@ -44,13 +48,18 @@ export class MemoryBudget {
     this.#slots = slots;
   }
 
-  /** Number of executors that may be added. `isStalled`: all running functions are overdue. */
-  room(isStalled: boolean): number {
+  /** This executor has loaded the jobs, and run none. */
+  loaded(slot: PoolSlot): void {
+    this.#smallest = this.#memory.of(slot) || this.#smallest;
+  }
+
+  /** Number of executors that may be added: for the smallest of these jobs, or else for any job. `isUrgent`: they cannot wait for long. */
+  room(names: readonly string[], isUrgent: boolean): number {
     const known = this.#reading;
     const age = this.#clock.now() - (known?.at ?? -Infinity);
-    if (known === undefined || age >= (this.#roomBy(known, isStalled) > 0 ? holdsMs.allows : holdsMs.forbids))
-      this.#reading = this.#read();
-    return this.#reading === undefined ? Infinity : this.#roomBy(this.#reading, isStalled);
+    if (known === undefined || age >= (this.#roomBy(known, names, isUrgent) > 0 ? holdsMs.allows : holdsMs.forbids))
+      this.#reading = this.#read() ?? known;
+    return this.#reading === undefined ? Infinity : this.#roomBy(this.#reading, names, isUrgent);
   }
 
   /** Whether an executor should end, since jobs have grown. True once for a measurement, and only if the pool `canShrink`. */
@@ -62,20 +71,27 @@ export class MemoryBudget {
     return true;
   }
 
-  #roomBy({ used, each, growth, slots }: Reading, isStalled: boolean): number {
+  #roomBy({ used, growth, slots }: Reading, names: readonly string[], isUrgent: boolean): number {
     const { limit, nodes } = this.#memory;
+    const sizes = names.map((name) => this.#sizes.get(name) ?? 0);
+    const forAny = isUrgent ? 0 : Math.max(0, ...this.#sizes.values());
+    const each = Math.max(this.#smallest, names.length > 0 ? Math.min(...sizes) : forAny);
     // The other nodes may be starting as many right now.
-    const free = isStalled ? marks.full * limit - used : (marks.usual * limit - used - growth) / nodes;
+    const free = isUrgent ? marks.full * limit - used : (marks.usual * limit - used - growth) / nodes;
     return Math.floor(free / each) - Math.max(0, this.#slots.size - slots);
   }
 
   #read(): Reading | undefined {
     const used = this.#memory.used();
     if (used === undefined) return undefined;
-    const own = [...this.#slots].filter(({ state }) => state.is !== 'shared' && state.is !== 'ending');
-    const sizes = own.filter(({ state }) => state.is !== 'starting').map((slot) => this.#memory.of(slot) ?? 0);
-    const each = Math.max(minExecutor, ...sizes);
-    const growth = sizes.reduce((sum, size) => sum + each - size, 0);
-    return { at: this.#clock.now(), used, each, growth, slots: this.#slots.size - own.length + sizes.length };
+    for (const [name, size] of this.#sizes) this.#sizes.set(name, fading * size);
+    const ofJobs = [...this.#slots].flatMap((slot) => {
+      const { job, state } = slot;
+      return job === undefined || state.is === 'ending' ? [] : { job, size: this.#memory.of(slot) ?? 0 };
+    });
+    for (const { job, size } of ofJobs) this.#sizes.set(job, Math.max(size, this.#sizes.get(job) ?? 0));
+    const growth = ofJobs.reduce((sum, { job, size }) => sum + (this.#sizes.get(job) ?? size) - size, 0);
+    const starting = [...this.#slots].filter(({ state }) => state.is === 'starting').length;
+    return { at: this.#clock.now(), used, growth, slots: this.#slots.size - starting };
   }
 }

@@ -58,9 +58,10 @@ export interface PoolSettings {
 export function poolSettings({
   limits,
   localNodes,
-  spares = (localNodes?.count ?? 1) > 1 ? 1 : 2,
+  service,
+  spares = service !== undefined || (localNodes?.count ?? 1) > 1 ? 1 : 2,
   loadTimeout = 30_000,
-}: Pick<PoolOptions, 'limits' | 'localNodes' | 'spares' | 'loadTimeout'>): Pick<
+}: Pick<PoolOptions, 'limits' | 'localNodes' | 'service' | 'spares' | 'loadTimeout'>): Pick<
   PoolSettings,
   'limits' | 'spares' | 'loadTimeout'
 > & {
@@ -75,6 +76,7 @@ export function poolSettings({
 /** What bounds the growth of a pool on this machine. A given number of executors replaces all but the processors. */
 export function growthSettings({
   limits,
+  spares,
   localNodes,
   maxWaitingPerProcessor,
 }: PoolOptions): Pick<PoolSettings, 'processors' | 'neighbours' | 'memory' | 'maxWaitingPerProcessor'> {
@@ -86,6 +88,7 @@ export function growthSettings({
   const memory: Memory = {
     limit: capacity.memory,
     nodes,
+    keepsSpares: spares !== undefined,
     used: () => processes.privateMemory?.(service),
     of: ({ executor }) => (executor?.pid === undefined ? undefined : processes.privateMemory?.(executor.pid)),
   };

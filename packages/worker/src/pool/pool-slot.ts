@@ -86,6 +86,8 @@ export class PoolSlot implements Slot {
   isLowered = false;
   /** Whether it computed when `Priorities` last looked at it. */
   wasComputing = false;
+  /** The name of the exclusive job that it was last lent to. */
+  job: string | undefined;
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;

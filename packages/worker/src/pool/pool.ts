@@ -391,6 +391,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (state.is === 'ending') return executor;
     if (state.is !== 'shared') executor.lend(isolation);
     slot.verdict = undefined;
+    slot.job = wish.name;
     slot.yields = yields;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };
     else if (state.is === 'shared') state.tasks += 1;
@@ -522,6 +523,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     // Executors with the old module end after their running jobs. So do those that were started before the outcome was known.
     if (isReload) this.#spoil([...this.#slots].filter((other) => other !== slot));
     this.#metrics.started(slot);
+    this.#demand.loaded(slot);
     this.#makeSpare(slot);
   }
 
