@@ -178,7 +178,8 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     });
     if (!codecs.understands('finish')) refuseFinishing(table.values());
     stopTracking();
-    (process as NodeJS.EventEmitter).emit('muster:loaded'); // See port-guard.ts.
+    const isOfJob = (): boolean => (currentHolder() ?? runtime?.untracked) !== undefined;
+    (process as NodeJS.EventEmitter).emit('muster:loaded', isOfJob); // See port-guard.ts.
     const unkept = anew ? await keep(imprint, entry) : '';
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
     let blocking: BlockingRequests | undefined;
