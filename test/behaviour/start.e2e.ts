@@ -1,7 +1,7 @@
 import { freePort } from '@muster/rigs/servers';
 import { Cluster, type ClusterError } from 'muster';
 import { execFileSync } from 'node:child_process';
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -201,17 +201,30 @@ describe('The options of Node that jobs of Cluster.start get', slow, () => {
       "import { createServer } from 'node:net'; await new Promise((up) => createServer().listen(PORT, '127.0.0.1', up).unref());",
     ],
     ['--require', 'port.cjs', "require('node:http').createServer().listen({ port: PORT, host: '127.0.0.1' }).unref();"],
-  ])('may have a preload that opens a port: %s', async (flag, file, code) => {
+    [
+      '--import',
+      'late.js',
+      `import { createServer } from 'node:net';
+      const listen = () => new Promise((up) => createServer().listen(PORT, '127.0.0.1', up).unref());
+      if (process.argv[1]?.includes('service-')) await listen();
+      else {
+        const timer = setInterval(() => globalThis.late && (clearInterval(timer), listen().then(globalThis.late)), 20).unref();
+      }`,
+    ],
+  ])('may have a preload that opens a port: %s %s', async (flag, file, code) => {
     const [taken, own] = [await freePort(), await freePort()];
     const project = new Project(`
       import { createServer } from 'node:net';
       export const exit = () => process.exit();
+      export const late = () => new Promise((up) => { const timer = setTimeout(up, 60_000); globalThis.late = () => up(clearTimeout(timer)); });
       export const listen = (port) => new Promise((done) => {
         const server = createServer().listen(port, '127.0.0.1', () => (done(server.address().port), server.close()));
       });`);
     project.write(file, code.replace('PORT', String(taken)));
     // Later executors load the module in another way.
-    const calls = `await cluster.jobs.exit().catch(() => undefined); console.log(await cluster.jobs.listen(${own}));`;
+    const calls = `await cluster.jobs.exit().catch(() => undefined);
+      ${file === 'late.js' ? 'await cluster.jobs.late();' : ''}
+      console.log(await cluster.jobs.listen(${own}));`;
     expect(await project.run(calls, { flags: [flag, `./${file}`] })).toEqual(printed(`${own}\n`));
   });
 });
@@ -229,6 +242,27 @@ describe('The state of Cluster.start', slow, () => {
       execFileSync('git', words, { cwd: project.dir, encoding: 'utf8', stdio: 'pipe' });
     git('init');
     expect(git('status', '--porcelain')).not.toContain('.muster');
+  });
+
+  it('is outside a build folder that has a package.json, and apart for each package of a workspace', async () => {
+    const project = new Project('');
+    const manifests = {
+      '.': { workspaces: ['a', 'b'] },
+      a: { name: 'a' },
+      'a/dist': { name: 'a' },
+      'a/dist/esm': {},
+      b: {},
+    };
+    for (const [dir, manifest] of Object.entries(manifests)) {
+      mkdirSync(project.path(dir), { recursive: true });
+      project.write(`${dir}/package.json`, JSON.stringify(manifest));
+    }
+    for (const [built, home] of Object.entries({ 'a/dist/esm': 'a', b: 'b' })) {
+      project.write(`${built}/jobs.mjs`, 'export const where = (_, ctx) => ctx.dataDir;');
+      const cluster = await Cluster.start(project.path(`${built}/jobs.mjs`), { spares: 0 });
+      onTestFinished(() => cluster.close());
+      expect(await cluster.call('where')).toBe(join(realpathSync(project.path(home)), '.muster/state/n1'));
+    }
   });
 
   it('has a lasting ctx.dataDir, which is made when a job asks for it', async () => {

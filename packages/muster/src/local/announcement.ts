@@ -30,8 +30,8 @@ export function temporaryDirectory(): Promise<string> {
 
 /** The text of the file. The cluster belongs to the projects of its jobs module and of the service's main module. */
 export function announcement(nodes: readonly string[], jobs: string): string {
-  const projects = [jobs, process.argv[1] ?? jobs].map((file) =>
-    orUndefined(() => projectOf(dirname(realpathSync(file)))),
+  const projects = [jobs, process.argv[1] ?? jobs].flatMap((file) =>
+    [projectOf, sourceProjectOf].map((find) => orUndefined(() => find(dirname(realpathSync(file))))),
   );
   return JSON.stringify({ pid: process.pid, nodes, projects } satisfies Announcement);
 }
@@ -68,8 +68,23 @@ function announcedIn(dir: string): Announcement | undefined {
 }
 
 /** The nearest folder with a package.json, or else the folder itself. */
-export function projectOf(folder: string): string {
+function projectOf(folder: string): string {
   for (let dir = folder; dir !== dirname(dir); dir = dirname(dir))
     if (existsSync(join(dir, 'package.json'))) return dir;
   return folder;
+}
+
+/**
+ * The same, but never a build folder, which the next build removes. Its package.json is a copy of the project's, or has no name and only
+ * sets a type. The packages of a workspace stay apart, though they may have no node_modules either.
+ */
+export function sourceProjectOf(folder: string): string {
+  const project = projectOf(folder);
+  const outer = projectOf(dirname(project));
+  const [own, around] = [project, outer].map((dir) =>
+    orUndefined(() => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')) as Record<string, unknown>),
+  );
+  if (!own || !around || outer === project || around['workspaces'] !== undefined) return project;
+  const isRoot = ['node_modules', '.git'].some((name) => existsSync(join(project, name)));
+  return !isRoot && (own['name'] ?? around['name']) === around['name'] ? sourceProjectOf(outer) : project;
 }

@@ -3,7 +3,7 @@ import type { JobEntry, NodeOptions } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
 import { realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { projectOf } from '../local/announcement.ts';
+import { sourceProjectOf } from '../local/announcement.ts';
 import { keptDirectory, sharedSnapshots } from '../local/kept-directory.ts';
 import type { StartOptions } from './start-cluster.ts';
 
@@ -18,10 +18,10 @@ export interface State {
   readonly release?: () => Promise<void>;
 }
 
-/** It does not depend on the working directory, and outlasts an installation. */
+/** It does not depend on the working directory, and outlasts an installation and a build. */
 export function defaultFolder(module: string): string {
   const [outsidePackages = ''] = `${dirname(realpathSync(module))}${sep}`.split(`${sep}node_modules${sep}`);
-  return join(projectOf(outsidePackages), '.muster', 'state');
+  return join(sourceProjectOf(outsidePackages), '.muster', 'state');
 }
 
 /** The kinds of actors whose state lasts. Queues, runs and catalogs are such actors. */
