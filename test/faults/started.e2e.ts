@@ -64,6 +64,65 @@ describe('A service on Cluster.start', slow, () => {
     expect((await project.run(`console.log(await cluster.queue('work').result('${id}'));`)).output).toBe('done\n');
   });
 
+  const counting = `${stateful.replace('3_000', '600_000')}
+    export const counter = actor({
+      init: () => ({ count: 0 }),
+      snapshot: (state) => state,
+      restore: (_key, state) => state,
+      handlers: { add: (state) => (state.count += 1) },
+    });`;
+  const busy = `
+    await cluster.actor('counter', 'a').call('add');
+    writeFileSync('id', (await cluster.queue('work').add('stay', 'queued')).id);
+    await cluster.jobs.spin().finally(() => console.log('the call has ended'));`;
+  /** As signal-exit does. */
+  const polite = `process.on('SIGINT', function last() {
+    if (process.listenerCount('SIGINT') > 1) return;
+    process.off('SIGINT', last).kill(process.pid, 'SIGINT');
+  });`;
+
+  it.each([
+    ['no listener', '', 'SIGTERM', 'SIGTERM', 2],
+    ['a listener that acts only if it is alone', polite, 'SIGINT', 'SIGINT', 2],
+    [
+      'a listener that exits',
+      "process.once('SIGTERM', () => setTimeout(() => process.exit(7), 1_000));",
+      'SIGTERM',
+      7,
+      1,
+    ],
+  ] as const)('counts no crash of a queued job at a signal with %s', async (_, listen, signal, ending, count) => {
+    const project = new Project(counting);
+    const first = project.start(listen + busy);
+    const [id] = await Promise.all(['id', 'queued', 'spins'].map((file) => project.read(file)));
+    first.signal(signal);
+    const ended = await first.ended;
+    expect([ended.signal ?? ended.code, first.output, errorsOf(first)]).toEqual([ending, '', '']);
+    await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
+    project.write('go');
+    const { output } = await project.run(`
+      await cluster.queue('work').result('${id}');
+      const { attempts } = await cluster.queue('work').get('${id}');
+      console.log(...attempts.map(({ outcome }) => outcome), await cluster.actor('counter', 'a').call('add'));`);
+    expect(output).toBe(`interrupted completed ${count}\n`);
+  });
+
+  it('stores the snapshots of all its clusters at a signal that arrives twice, as under npm', async () => {
+    const project = new Project(counting);
+    const code = `
+      const other = await Cluster.start(new URL('jobs.js', import.meta.url), { dataDir: 'other' });
+      console.log(...(await Promise.all([cluster, other].map((each) => each.actor('counter', 'a').call('add')))));
+      cluster.keepAlive();
+      for (const _ of [1, 2]) process.emit('SIGINT', 'SIGINT');`;
+    expect([(await project.run(code)).output, (await project.run(code)).output]).toEqual(['1 1\n', '2 2\n']);
+  });
+
+  it.skipIf(lacksPostgres())('warns that copies do not share actors that only have snapshots', async () => {
+    const options = { database: await newDatabase(await lazyServer()) };
+    const { errors } = await new Project(counting).run('await cluster.close();', { options });
+    expect(errors.match(/its own actors of .*/g)).toEqual([expect.stringMatching(/of "counter", and .*durable: true/)]);
+  });
+
   it('loses its jobs when it hangs, and runs new ones if it wakes', async () => {
     const project = new Project(jobs);
     const service = project.start(

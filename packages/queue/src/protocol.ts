@@ -270,6 +270,8 @@ export interface WorkMessage {
   readonly progress: readonly (readonly [id: string, fence: number, value: Uint8Array])[];
   /** Earlier runners of this node, whose jobs are surely dead. */
   readonly dead?: readonly string[] | undefined;
+  /** Those of `dead` whose service has chosen to exit, which is no crash of their jobs. */
+  readonly exited?: readonly string[] | undefined;
   readonly wait: boolean;
 }
 

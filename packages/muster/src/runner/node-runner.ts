@@ -71,7 +71,13 @@ export class NodeRunner {
     // Inside a service, their jobs had no other node, and have ended with that service.
     const ms = inside === undefined ? Math.max(...all.map(({ dying }) => dying)) : this.#confirmMs;
     if (all.length > 0) clock.after(ms, () => this.#buryPredecessors());
+    // oxlint-disable-next-line no-restricted-globals -- the service's process is this one
+    if (inside !== undefined) process.on('exit', this.#noteExit);
   }
+
+  /** 1 is also the code of an uncaught error, which a job may have caused. */
+  readonly #noteExit = (code: number): void =>
+    this.#predecessors.note({ runner: this.#name, node: this.#setup.node, dying: this.dying, hasExited: code !== 1 });
 
   /**
    * The worst case after the end of a lease, step by step: this process waits for a kill to be confirmed, and is stopped just before it gives
@@ -206,6 +212,8 @@ export class NodeRunner {
   }
 
   async close(): Promise<void> {
+    // oxlint-disable-next-line no-restricted-globals -- see the constructor
+    process.off('exit', this.#noteExit);
     for (const runner of this.#runners.values()) runner.stop();
     this.#link = undefined;
     await (await this.#connecting)?.close();
@@ -278,7 +286,7 @@ export class NodeRunner {
     // A queue that comes back gets another name, since serials begin anew.
     const name = this.#served.has(queue) ? `${this.#name}/${clock.now()}` : this.#name;
     const runner = new Runner({ runner: name, node, hasGate, confirmMs: this.#confirmMs }, port);
-    if (this.#dead !== undefined) runner.bury(this.#dead);
+    if (this.#dead !== undefined) runner.bury(this.#dead, this.#predecessors.exited);
     this.#served.add(queue);
     this.#runners.set(queue, runner);
     return runner;
@@ -286,7 +294,7 @@ export class NodeRunner {
 
   #buryPredecessors(): void {
     const dead = (this.#dead = this.#predecessors.all.map(({ runner }) => runner));
-    for (const runner of this.#runners.values()) runner.bury(dead);
+    for (const runner of this.#runners.values()) runner.bury(dead, this.#predecessors.exited);
   }
 
   #checkFinished(): void {

@@ -8,6 +8,8 @@ export interface Predecessor {
   readonly node: string;
   /** Milliseconds after its end within which its jobs are dead. */
   readonly dying: number;
+  /** It ran inside a service that has called `process.exit`. */
+  readonly hasExited?: boolean;
 }
 
 /** The jobs of older ones return when their leases are over. */
@@ -26,6 +28,10 @@ export class Predecessors {
     } catch {
       this.all = [];
     }
+  }
+
+  get exited(): string[] {
+    return this.all.flatMap(({ runner, hasExited }) => (hasExited === true ? runner : []));
   }
 
   /** May be called again with another time. */

@@ -3,7 +3,7 @@ import { holdProcess, orUndefined, systemClock as clock, systemEntropy as entrop
 import { defined } from '@muster/base/cli';
 import { warnOnce } from '@muster/base/files';
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
-import type { Constants } from '@muster/rexi';
+import type { Constants, Link, Transport } from '@muster/rexi';
 import { constants as tableOf, logLevels } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool, removeTree } from '@muster/worker';
@@ -18,6 +18,7 @@ import { report } from '../local/report.ts';
 import { reloadOnSave } from '../local/watcher.ts';
 import { InsideRunner } from './inside-runner.ts';
 import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
+import { beforeFatalSignal } from './signals.ts';
 import type { StartOptions } from './start-cluster.ts';
 import type { State } from './state.ts';
 import { databaseState, defaultFolder, folderState, nodeId, statefulKinds, temporaryState } from './state.ts';
@@ -83,6 +84,9 @@ class EmbeddedNode {
   #executors: Executors | undefined;
   #state: State | undefined;
   #node: WorkerNode | undefined;
+  /** From the service's handle to the node. */
+  #link: Link | undefined;
+  #forgetSignals: (() => void) | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(setup: Setup) {
@@ -115,6 +119,7 @@ class EmbeddedNode {
     const pool = await this.#startPool(join(folder, nodeId), database !== undefined);
     const { jobs } = (this.#executors = pool.executors);
     const hasState = statefulKinds(jobs).length > 0;
+    if (database !== undefined) this.#warnOfSnapshots(jobs);
     const state = (this.#state ??=
       hasState && !temporary
         ? await folderState(folder, { jobs, drainMs: constants.drain, lock: pool.lock })
@@ -140,8 +145,10 @@ class EmbeddedNode {
         },
       },
     }));
+    const dial: Transport['dial'] = async (...to) => (this.#link = await transport.dial(...to));
     const seams: ConnectOptions['seams'] = {
       ...inside,
+      transport: { ...transport, dial },
       willFinish: () => (this.#queues.willFinish(), state.announceEnd?.()),
       finishing: (ms) => this.#queues.finish(cluster, ms),
       willClose: () => (this.#ending.abort(), state.announceEnd?.()),
@@ -160,7 +167,10 @@ class EmbeddedNode {
     const reload = (): void => void node.reload().catch(() => undefined); // The node logs why.
     reloadOnSave(module, { end: this.#ending.signal, warn: this.#warn, reload });
     await this.#queues.watch(cluster);
-    if (hasState && !temporary) this.#closeBeforeExit(cluster);
+    if (hasState && !temporary) {
+      this.#closeBeforeExit(cluster);
+      this.#forgetSignals = beforeFatalSignal(() => this.#stopUnheard());
+    }
     return cluster;
   }
 
@@ -187,6 +197,14 @@ class EmbeddedNode {
     });
   }
 
+  #warnOfSnapshots(jobs: Executors['jobs']): void {
+    const kinds = new Set(statefulKinds(jobs).flatMap(({ kind, rules }) => (rules.durable ? [] : `"${kind}"`)));
+    if (kinds.size === 0) return;
+    this.#warn(
+      `each copy of this service runs its own actors of ${[...kinds].join(', ')}, and they overwrite each other's snapshots; with several copies, give them durable: true`,
+    );
+  }
+
   /** Lets commands in the project find the node. */
   #announce(nodes: readonly string[]): void {
     const { dir, module } = this.#setup;
@@ -206,6 +224,18 @@ class EmbeddedNode {
     this.#ending.signal.addEventListener('abort', () => process.off('beforeExit', ends));
   }
 
+  /**
+   * The service would be dead by now, so its calls get no answer. If they failed, its code would act on that, or crash before the snapshots
+   * are stored.
+   */
+  async #stopUnheard(): Promise<void> {
+    this.#state?.announceEnd?.();
+    const left = this.#queues.leave(0);
+    this.#link?.handle({ frame: () => undefined, drained: () => undefined, ended: () => undefined });
+    this.#link?.abort('The service ends.');
+    await Promise.all([left, this.stop()]);
+  }
+
   /** May be called twice. */
   stop(): Promise<void> {
     return (this.#stopped ??= this.#stop().finally(holdProcess()));
@@ -219,6 +249,7 @@ class EmbeddedNode {
     } finally {
       await this.#state?.release?.();
       await removeTree(this.#setup.dir);
+      this.#forgetSignals?.();
     }
   }
 }

@@ -75,6 +75,7 @@ export class RunnerCore {
   #effects: RunnerEffect[] = [];
   #jobs: readonly string[] = [];
   #dead: readonly string[] | undefined;
+  #exited: readonly string[] | undefined;
   #serial = 0;
   #lease = { ms: usualLease, until: -Infinity, serial: 0 };
   /** The end of the last lease that has run out. */
@@ -129,7 +130,8 @@ export class RunnerCore {
   }
 
   /** The jobs of these runners are surely dead. */
-  bury(runners: readonly string[]): void {
+  bury(runners: readonly string[], exited?: readonly string[]): void {
+    this.#exited = exited;
     this.#dead = runners;
     this.#hasNews = true;
   }
@@ -327,7 +329,8 @@ export class RunnerCore {
     this.#hasNews = this.#hasLeft = false;
     const { dying } = this;
     const ahead = this.#ahead.wanted(now);
-    const message = { runner, node, serial, settled, dying, jobs, ahead, ...lists, ended, progress, dead, wait };
+    const buried = { dead, ...(dead && this.#exited && { exited: this.#exited }) };
+    const message = { runner, node, serial, settled, dying, jobs, ahead, ...lists, ended, progress, ...buried, wait };
     const { ms } = this.#lease;
     this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + patienceOf(ms) });
   }

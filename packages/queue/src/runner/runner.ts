@@ -87,8 +87,8 @@ export class Runner {
     this.#stepSoon();
   }
 
-  bury(runners: readonly string[]): void {
-    this.#core.bury(runners);
+  bury(runners: readonly string[], exited?: readonly string[]): void {
+    this.#core.bury(runners, exited);
     this.#stepSoon();
   }
 

@@ -88,7 +88,8 @@ export class Runners {
     if (jobs.length !== heard.jobs.length || jobs.some((name, at) => name !== heard.jobs[at])) this.#learn(heard, jobs);
     this.#takeBackUnheard(message, now);
     for (const dead of message.dead ?? [])
-      if (dead !== runner) this.#giveUp(dead, 'or its runner of the queues has restarted', now);
+      if (dead !== runner)
+        this.#giveUp(dead, 'or its runner of the queues has restarted', now, message.exited?.includes(dead));
     for (const [id, fence, value] of message.progress) this.#progressed(id, fence, value, serial);
     const asking: Asking = {
       runner,
@@ -256,13 +257,14 @@ export class Runners {
         this.#giveUp(runner, 'has fallen silent', now);
   }
 
-  #giveUp(runner: string, why: string, { wall }: Now): void {
+  #giveUp(runner: string, why: string, { wall }: Now, hasExited: boolean = false): void {
     this.#heard.delete(runner);
     const lease = this.#core.table.leases.get(runner);
     if (lease === undefined) return;
     const error: AttemptError = { name: 'ClusterError', code: 'down', message: `The node ${lease.node} ${why}.` };
+    const begun: Outcome = hasExited ? { is: 'interrupted' } : { is: 'crashed', error };
     for (const [fence, { id, life }] of [...lease.jobs].toReversed()) {
-      const outcome: Outcome = life?.run?.gate === 'closed' ? { is: 'refused', ms: 0 } : { is: 'crashed', error };
+      const outcome: Outcome = life?.run?.gate === 'closed' ? { is: 'refused', ms: 0 } : begun;
       this.#core.end({ id, fence, outcome }, wall);
     }
     this.#core.record(['left', runner]);
