@@ -3,14 +3,14 @@ import { existsSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type * as Api from '@duckdb/node-api';
-import { importPeer } from '@muster/backends';
-import { aFunction, anObject, badOptions, checkOptions, ClusterError, messageOf } from '@muster/base';
+import { aFunction, anObject, checkOptions, ClusterError, messageOf } from '@muster/base';
 import { Database } from './database.ts';
 import type { Connection } from './driver.ts';
 import { KeptChecks } from './duckdb-checks.ts';
 import { bindingOf } from './duckdb-parameters.ts';
 import { batchesOf, columnsOf } from './duckdb-values.ts';
 import { clone, type FileOptions, inFiles, publish, rightsOf, setRights, watchFile } from './files.ts';
+import { load } from './load-duckdb.ts';
 import { codeOf, sql, type Sql, subquery } from './statement.ts';
 
 type Settings = Readonly<Record<string, string>>;
@@ -26,12 +26,6 @@ interface Instance {
   users: number;
   /** A job has changed a setting, which may hold for all connections. */
   isSpoiled?: boolean;
-}
-
-export async function load(): Promise<typeof Api> {
-  const api = await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api'));
-  if (!/^v[01]\./.test(api.version())) return api;
-  throw badOptions(`The duckdb adapter needs @duckdb/node-api 2; got DuckDB ${api.version()}.`);
 }
 
 function instanceOf(path: string, settings: Settings = {}): Instance {

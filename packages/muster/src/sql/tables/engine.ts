@@ -4,7 +4,7 @@ import type * as Api from '@duckdb/node-api';
 import { badOptions, LruCache, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { parametersOf } from '../duckdb-parameters.ts';
-import { load } from '../duckdb.ts';
+import { load } from '../load-duckdb.ts';
 import type { Sql } from '../statement.ts';
 import { type FunctionRow, Functions, functionsQuery } from './functions.ts';
 import type { Bound, Typed } from './messages.ts';

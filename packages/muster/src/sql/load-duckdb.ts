@@ -1,0 +1,10 @@
+import type * as Api from '@duckdb/node-api';
+import { importPeer } from '@muster/backends';
+import { badOptions } from '@muster/base';
+
+/** No file with public types may export this, since they would then need the optional package. */
+export async function load(): Promise<typeof Api> {
+  const api = await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api'));
+  if (!/^v[01]\./.test(api.version())) return api;
+  throw badOptions(`The duckdb adapter needs @duckdb/node-api 2; got DuckDB ${api.version()}.`);
+}
