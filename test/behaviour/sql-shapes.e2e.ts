@@ -165,6 +165,16 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
         );
         expect(await groupsOf(await table(['smallint', '5'], ['int', '5']))).toMatchObject([{ value: { n: 2n } }]);
         expect(await groupsOf(await table(['bigint', '5'], ['text', 'NULL']))).toHaveLength(2);
+        expect(await groupsOf(await table(['int', '5'], ['bigint', '3000000000']))).toHaveLength(2);
+        if (kind === 'sqlite') return;
+        const decimals = await table(['decimal(9, 2)', '1.25'], ['numeric', kind === 'postgres' ? '1.25' : '1.5']);
+        expect(await groupsOf(decimals)).toHaveLength(kind === 'postgres' ? 1 : 2);
+        for (const [one, other, value] of [
+          ['decimal(9, 2)', 'numeric', '1.5'],
+          ['date', 'timestamptz', "'2024-01-10'"],
+          ['date', 'timestamp', "'2024-01-10'"],
+        ] as const)
+          await expect(groupsOf(await table([one, value], [other, value]))).rejects.toThrow(/"k" differs/);
       });
 
       if (kind !== 'sqlite')
@@ -241,6 +251,7 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
             ['double', Number.NaN, -Infinity],
             ['text', '"\\\0\n😀', 'null', '[1]', ''],
             ['text', 1, 1.5],
+            ['text', 1, 1e21, 1e-7, 1e16],
             ['int', 1, 2.5, -3.5],
             ['bigint', 2n ** 63n - 1n, -(2n ** 63n), 1.5],
             ['decimal(30, 2)', 2n ** 63n - 1n, 97.5],

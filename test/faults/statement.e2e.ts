@@ -166,6 +166,26 @@ async function expectSame(shop: Shop, asked: Asked, options?: Options & { withou
 
 const sum = (numbers: number[]): number => numbers.reduce((all, each) => all + each, 0);
 
+/** Row 3 has a `price` that is refused, so a filter passes only if the database has applied it. */
+async function expectFiltersInDatabase(shop: Shop, more: readonly [string, ...unknown[]][] = []): Promise<void> {
+  const filters: [string, ...unknown[]][] = [
+    ['made < $1', new Date('2024-02-01')],
+    ["made <= TIMESTAMP '2024-01-31 20:00:00'"],
+    ["stamp BETWEEN '2024-01-31' AND TIMESTAMPTZ '2024-01-31 20:00:00+00'"],
+    ['k = ANY($1)', [1, 7]],
+    ['k IN $1', [1, 7]],
+    ['paid'],
+    ['paid = $1', true],
+    ['NOT late'],
+    ...more,
+  ];
+  for (const [filter, ...values] of filters) {
+    const rows = shop.ask({ text: `SELECT k, price > 0 AS costs FROM timed WHERE ${filter}`, values });
+    expect(await rows.toArray().catch(String), filter).toMatchObject([{ costs: true }]);
+  }
+  await expect(shop.rows('SELECT price FROM timed')).rejects.toThrow(/"price" of "timed" counts as DECIMAL/);
+}
+
 describe('A statement over shards in DuckDB', () => {
   const shop = new Shop(['n1']);
   beforeAll(async () => {
@@ -237,6 +257,10 @@ describe('A statement over shards in DuckDB', () => {
     'WITH a AS (FROM b) SELECT (WITH a AS (FROM a WHERE k > 3) SELECT count(*) FROM a), count(*), (SELECT count(*) FROM main.a) FROM a',
     "PIVOT a ON s IN ('a', 'b') USING sum(n) GROUP BY k",
     'SELECT count(*) FROM (FROM a USING SAMPLE 5 ROWS)',
+    'SELECT count(*) FROM a TABLESAMPLE reservoir(100%)',
+    'SELECT s, count(*) FROM a GROUP BY ROLLUP (s, a.s)',
+    'SELECT s, count(*) FROM a GROUP BY CUBE (s, s)',
+    'SELECT EXISTS (SELECT * FROM a GROUP BY ALL HAVING count(*) > 30)',
     'SELECT count(DISTINCT r) FROM (SELECT uuid() AS r FROM w) AS x, a',
     "SELECT count(DISTINCT now()), bool_and(now() = (SELECT now())) FROM a WHERE current_date > '2020-01-01'",
     'SELECT unnest([k, n]), list_transform([1], lambda k: k + n) FROM a',
@@ -322,6 +346,39 @@ describe('A statement over shards in DuckDB', () => {
     await expect(shop.rows('SELECT name FROM uneven')).rejects.toThrow(
       /"name" of "uneven" is VARCHAR COLLATE nocase on shard/,
     );
+  });
+
+  it('uses a shard column that follows any rule, but none whose rows are astray', async () => {
+    const keys = Array.from({ length: 4_000 }, (_, k) => k);
+    const fill = (shardsOf: (k: number) => number[]) =>
+      shop.write(
+        (at) =>
+          `CREATE OR REPLACE TABLE astray AS SELECT unnest([${keys.filter((k) => shardsOf(k).includes(at)).join()}]) AS k`,
+      );
+    const count = async () => {
+      const rows = shop.ask({ text: 'SELECT count(DISTINCT k) AS n FROM astray' }, { explain: true });
+      expect(await rows.toArray()).toEqual([{ n: 4_000n }]);
+      return sum(rows.plan?.queries.flatMap(({ shards }) => shards.map((sent) => sent.rows)) ?? []);
+    };
+    await fill((k) => [k % 4]);
+    expect(await count()).toBe(4);
+    await fill((k) => (k === 3_999 ? [0, 1, 2, 3] : [shop.indexOf(k)]));
+    expect(await count()).toBe(4_003);
+    await fill((k) => [k % 4, k % 3]);
+    expect(await count()).toBeGreaterThan(4_000);
+  });
+
+  it('takes the name of a file as it is, and skips hidden files', async () => {
+    const folder = join(shop.folder, 'named[1]');
+    mkdirSync(join(folder, '_temporary'), { recursive: true });
+    for (const [at, name] of ['a[1]', 'a1', '.a', '_temporary/a'].entries())
+      writeFileSync(join(folder, `${name}.csv`), `n\n${10 ** at}\n`);
+    expect(await shop.rows('SELECT sum(n) AS n FROM named', { tables: 'sharedFiles' })).toEqual([{ n: 11n }]);
+  });
+
+  it('shows the line of a mistake as it was written, and the way to another schema', async () => {
+    await expect(shop.rows('SELECT nothing FROM a')).rejects.toThrow('LINE 1: SELECT nothing');
+    await expect(shop.rows('FROM sales.a')).rejects.toThrow(/another schema; declare a view/);
   });
 
   it('reads CSV files with the types of them all, and sees new ones without a shard map', async () => {
@@ -445,6 +502,20 @@ describe.skipIf(lacksSqlite())('A statement over shards in SQLite', () => {
     for await (const statement of shop.statements(rounds(30, 6), 4)) await expectSame(shop, statement);
   });
 
+  it('lets SQLite filter, follows the offset of a time, and refuses a number for one', async () => {
+    const rows = `INSERT INTO timed VALUES (1, '2024-01-31T22:00:00+02:00', '2024-01-31 20:00:00', 'true', 0, 1, 1700000000),
+      (3, '2025-01-01', '2025-01-01', 0, 1, 'x', NULL)`;
+    await shop.write(
+      (at) =>
+        `CREATE TABLE timed (k INTEGER, made DATETIME, stamp TIMESTAMP, paid BOOLEAN, late BOOLEAN, price DECIMAL(9, 2), epoch TIMESTAMP); ${at ? '' : rows}`,
+    );
+    await expectFiltersInDatabase(shop);
+    expect(await shop.rows('SELECT min(made) AS made FROM timed')).toEqual([{ made: '2024-01-31T20:00:00.000000' }]);
+    await expect(shop.rows('SELECT epoch FROM timed')).rejects.toThrow(/"epoch" of "timed" counts as TIMESTAMP/);
+    await shop.write(() => "UPDATE timed SET epoch = 'soon'");
+    await expect(shop.rows('SELECT epoch FROM timed')).rejects.toThrow(/column epoch/);
+  });
+
   it('compares as DuckDB does, and refuses a value that does not fit its column', async () => {
     const rows = "INSERT INTO odd VALUES (1, 'a', '10', '2024-01-31', x'00ff', 2), (2, 'B', '9', NULL, NULL, 10)";
     await shop.write(
@@ -471,6 +542,30 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
 
   it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
     for await (const statement of shop.statements(rounds(30, 6), 5)) await expectSame(shop, statement);
+  });
+
+  it('lets PostgreSQL filter, keeps numbers exact, and has the time zone of the database', async () => {
+    const rows = `INSERT INTO timed VALUES (1, '2024-01-31 20:00Z', '2024-01-31 20:00', true, false, 12345678901234567.89, 1000.5, 10, 0.1),
+      (3, '2025-01-01', '2025-01-01', false, true, 1 / 3.0, 9, 9, 2)`;
+    await shop.write(
+      (at) =>
+        `CREATE TABLE timed (k int, made timestamptz, stamp timestamp, paid bool, late bool, price numeric, cash money, id oid, share float8); ${at ? '' : rows}`,
+    );
+    const made = new Date('2024-01-31T20:00Z');
+    await expectFiltersInDatabase(shop, [
+      ['made = $1', made],
+      ['stamp = $1', made],
+      ['share = $1', 0.1],
+    ]);
+    expect(await shop.rows('SELECT price FROM timed WHERE k = 1')).toEqual([{ price: '12345678901234567.890000000' }]);
+    expect(await shop.rows('SELECT max(cash) AS cash, max(id) AS id FROM timed')).toEqual([
+      { cash: '1000.500000000', id: 10 },
+    ]);
+    const day = {
+      text: "SELECT made::DATE AS day FROM timed WHERE made = $1 AND made >= '2024-02-01'",
+      values: [made],
+    };
+    expect(await shop.ask(day, { tables: 'inTokyo' }).toArray()).toEqual([{ day: '2024-02-01' }]);
   });
 
   it('reads its types as those of DuckDB, and compares as DuckDB does', async () => {

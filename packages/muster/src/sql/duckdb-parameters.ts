@@ -33,6 +33,7 @@ async function withLists(api: typeof Api, handle: Api.DuckDBConnection, insert: 
 function listOf(api: typeof Api, items: readonly unknown[], target: Api.DuckDBTypeId | undefined): Sql | undefined {
   const fromJson = (all: readonly unknown[], type: string): Sql => sql`from_json(${sql.json(all)}, ${`["${type}"]`})`;
   const areAll = (types: RegExp): boolean => items.every((item) => item === null || types.test(typeof item));
+  if (target === api.DuckDBTypeId.VARCHAR && items.some(isPrintedOtherwise)) return undefined;
   // As a double, 1 would become '1.0' in a column of text. In JSON each number keeps its own type, but rounds to a decimal in another way.
   const type = commonTypeOf(api, items, target === api.DuckDBTypeId.TIMESTAMP_TZ);
   if (areAll(/number|bigint/) && items.every(isExactInJson))
@@ -46,6 +47,10 @@ function listOf(api: typeof Api, items: readonly unknown[], target: Api.DuckDBTy
   const fits = /^(?:BOOLEAN|TIMESTAMP[ A-Z]*)$/.test(String(type)) && items.every(isExactInJson);
   return fits ? fromJson(items, String(type)) : sql`${items}`;
 }
+
+/** DuckDB has its own spelling for such numbers, as in 1e-07. */
+const isPrintedOtherwise = (item: unknown): boolean =>
+  typeof item === 'number' && item !== 0 && !(Math.abs(item) >= 1e-4 && Math.abs(item) < 2 ** 53);
 
 function isExactInJson(item: unknown): boolean {
   if (typeof item === 'number') return Number.isFinite(item) && !Object.is(item, -0);

@@ -9,6 +9,7 @@ it.each([
   ['SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY k) FROM t', 'percentile_cont()'],
   ['SELECT k FROM t ORDER BY k LIMIT ?', 'LIMIT'],
   ['SELECT k FROM t FETCH FIRST ROW ONLY', 'LIMIT'],
+  ['CREATE TEMP TABLE u AS SELECT DISTINCT k FROM t', 'DISTINCT'],
   ['SELECT k FROM t OFFSET 5', 'OFFSET'],
   ['SELECT rank() OVER (ORDER BY k) FROM t', 'a window function'],
   ['SELECT sum(k) OVER w FROM t WINDOW w AS ()', 'a window function'],
@@ -23,6 +24,7 @@ it.each([
 
 it.each([
   'SELECT k, count(*), sum(n), min(n) FROM t JOIN u USING (k) GROUP BY k ORDER BY k',
+  'CREATE OR REPLACE VIEW v AS WITH x AS (SELECT k FROM t) SELECT k FROM x',
   'SELECT avg, "having", t.limit, \'(SELECT DISTINCT\' FROM t -- LIMIT 1',
   'SELECT k FROM t WHERE k IS NOT DISTINCT FROM n UNION ALL SELECT extract(year FROM made) FROM u',
 ])('The statement %s has no such form', (text) => {

@@ -24,6 +24,8 @@ export function formsIn(statement: Sql): string[] {
   const code = codeOf(statement)
     .replaceAll(/"[^"]*"/g, '""')
     .toLowerCase();
+  // Of the definitions, only that of a table runs its query.
+  if (/^\s*create\b(?!\s+(?:\w+\s+){0,3}table\b)/.test(code)) return [];
   return forms.flatMap(([pattern, name]) => {
     const found = pattern.exec(code)?.[0];
     return found === undefined ? [] : (name ?? `${found}()`);

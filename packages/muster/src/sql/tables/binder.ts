@@ -23,7 +23,7 @@ export class Binder {
 
   constructor(session: Session, settings: object, tree: Query, values: readonly unknown[]) {
     // The value of a parameter may decide a type, as in round(x, $1), but not if it is only compared.
-    const comparisons = nodesIn(tree).filter(({ type = '' }) => type.startsWith('COMPARE_'));
+    const comparisons = nodesIn(tree).filter((node) => node.class && node.type?.startsWith('COMPARE_'));
     const operands = comparisons.flatMap(({ left, right, lower, upper, children = [] }) => [
       left,
       right,

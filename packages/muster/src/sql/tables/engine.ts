@@ -100,7 +100,12 @@ export class Session {
 
   /** Binds a query, and reads no row. */
   async describe(text: string, values?: readonly unknown[]): Promise<Typed[]> {
-    const rows = await this.rows<{ column_name: string; column_type: string }>(`DESCRIBE ${text}`, values);
+    const rows = await this.rows<{ column_name: string; column_type: string }>(`DESCRIBE\n${text}`, values).catch(
+      (error: Error) => {
+        error.message = error.message.replace(/(?<=^LINE )\d+/m, (line) => String(Number(line) - 1));
+        throw error;
+      },
+    );
     return rows.map(({ column_name: name, column_type: type }) => ({ name, type }));
   }
 

@@ -1,6 +1,6 @@
 // Tables that are Parquet or CSV files.
 import { statSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, join, resolve, sep } from 'node:path';
 import { badOptions, ClusterError, LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { replicaOf } from '../connections.ts';
@@ -17,9 +17,19 @@ const described = new LruCache<string, Found>(2 ** 24);
 const untyped = '"NULL"';
 const isCsv = (file: string): boolean => /\.[ct]sv(\.gz|\.zst)?$/i.test(file);
 
+/** DuckDB takes each path for a pattern. */
+const escaped = (path: string): string => path.replace(/[*?[]/g, '[$&]');
+
+/** Writers keep unfinished files and their own records under such names. It counts only if the pattern does not ask for it. */
+function isHidden(file: string, pattern: string): boolean {
+  const isAsked = (name: string): boolean =>
+    pattern.split(sep).some((part) => part === name || (part[0] === name[0] && /[*?[]/.test(part)));
+  return file.split(sep).some((name) => /^[._][^=]*$/.test(name) && !isAsked(name));
+}
+
 function readerOf(files: readonly string[], options = ''): string {
   const reader = files.every(isCsv) ? 'read_csv' : 'read_parquet';
-  return `${reader}([${files.map(literal).join(', ')}], union_by_name = true${options})`;
+  return `${reader}([${files.map(escaped).map(literal).join(', ')}], union_by_name = true${options})`;
 }
 
 export class FileTables implements Tables {
@@ -72,11 +82,14 @@ export class FileTables implements Tables {
     const [base, paths] = typeof given === 'function' ? [this.#ctx.dataDir, given(replicaOf(this.#ctx))] : ['.', given];
     const files = new Set<string>();
     for (const path of [paths].flat().map((each) => resolve(base, each))) {
-      const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory();
+      const stats = statSync(path, { throwIfNoEntry: false });
+      const isFolder = stats?.isDirectory();
       const rows = await this.#session.rows<{ file: string }>('SELECT file FROM glob($1) ORDER BY file', [
-        isFolder ? join(path, '**') : path,
+        isFolder ? join(escaped(path), '**') : stats ? escaped(path) : path,
       ]);
-      const found = rows.filter(({ file }) => !isFolder || isCsv(file) || /\.parquet$/i.test(file));
+      const found = rows.filter(
+        ({ file }) => !isHidden(file, path) && (!isFolder || isCsv(file) || /\.parquet$/i.test(file)),
+      );
       // A replica that lacks its files must not pass for an empty one.
       if (found.length === 0)
         throw new ClusterError(
@@ -106,8 +119,8 @@ export class FileTables implements Tables {
           filled.push(file);
       found = await inspect(this.#session, readerOf(filled.length > 0 ? filled : files), key);
       if (filled.length === 0) found = { columns: found.columns.map(({ name }) => ({ name, type: untyped })) };
+      described.set(version, found, version.length + JSON.stringify(found).length);
     }
-    described.set(version, found, version.length + JSON.stringify(found).length);
     return found;
   }
 }

@@ -3,17 +3,50 @@ import { badOptions, shown } from '@muster/base';
 import type { Connection } from '../driver.ts';
 import { identifier, sql, type Sql } from '../statement.ts';
 import type { Dialect, ForeignColumn } from './foreign-tables.ts';
-import { isInteger } from './schema.ts';
 import { literal } from './tree.ts';
 
 /** Equal texts are equal in every collation. The database may find more of them, which DuckDB drops. */
-const textOperand: ForeignColumn['operandOf'] = ({ kind, text }, isOrder) =>
-  kind === 'text' && !isOrder && !text.includes('\0') ? sql`${text}` : undefined;
+const textOperand: ForeignColumn['operandOf'] = ({ kind, text }, operator) =>
+  kind === 'text' && operator === 'IN' && !text.includes('\0') ? sql`${text}` : undefined;
 
 const numberOperand =
   (kinds: RegExp): ForeignColumn['operandOf'] =>
   ({ kind, text }) =>
     kinds.test(kind) && /^-?\d+(\.\d+)?$/.test(text) ? sql.raw(text) : undefined;
+
+const booleanOperand: ForeignColumn['operandOf'] = ({ kind, text }) =>
+  kind === 'boolean' ? (text === 'true' ? sql`TRUE` : sql`FALSE`) : undefined;
+
+const timeForm = /^[1-8]\d{3}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-]\d\d(?::\d\d)?)?)?$/;
+
+/** Where zones or casts could make the database read a time otherwise, a bound is moved outwards by more than they can. */
+const marginOf = (operator: string): string | undefined => ({ '<': '+3 days', '>': '-3 days' })[operator[0] as '<'];
+
+const sqliteTimeOperand: ForeignColumn['operandOf'] = ({ text }, operator) =>
+  timeForm.test(text) && marginOf(operator) ? sql`date(${text.slice(0, 10)}, ${marginOf(operator)})` : undefined;
+
+const postgresTimeOperand =
+  (base: string): ForeignColumn['operandOf'] =>
+  ({ kind, text }, operator) => {
+    const [time, zone] = timeForm.exec(text) ?? [];
+    if (time === undefined) return undefined;
+    const isExact =
+      base === 'timestamptz'
+        ? zone !== undefined && kind !== 'date' && kind !== 'timestamp'
+        : kind !== 'timestamptz' &&
+          (time.length === 10 || (base === 'timestamp' && kind !== 'date' && (zone ?? 'Z') === 'Z'));
+    if (isExact) return sql`${time}`;
+    return marginOf(operator) ? sql`${time}::timestamp + ${marginOf(operator)}::interval` : undefined;
+  };
+
+/** DuckDB would drop an offset. SQLite's own functions turn such a time into UTC. */
+const inUtc = (cell: string): string =>
+  `if(regexp_matches(${cell}, ':[0-9.]+ ?[+-][0-9:]+$'), timezone('UTC', ${cell}::TIMESTAMPTZ), ${cell}::TIMESTAMP)`;
+
+const misfit = (table: string, name: string, type: string, value: unknown): Error =>
+  badOptions(
+    `The column "${name}" of "${table}" counts as ${type}, but has the value ${shown(value)}; correct it, or cast it in a view.`,
+  );
 
 const noOperand = (): undefined => undefined;
 
@@ -41,7 +74,8 @@ export const sqliteDialect: Dialect = async (connection, table) => {
         ? `DECIMAL(${digits},${scale})`
         : sqliteTypes.find(([pattern]) => pattern.test(declared))?.[1];
     const type = known ?? (await storedType(connection, table, name));
-    const operands = { BIGINT: numberOperand(/integer/), VARCHAR: textOperand } as Record<
+    const isTime = /^(DATE|TIMESTAMP)/.test(type);
+    const operands = { BIGINT: numberOperand(/integer/), VARCHAR: textOperand, BOOLEAN: booleanOperand } as Record<
       string,
       ForeignColumn['operandOf']
     >;
@@ -51,15 +85,16 @@ export const sqliteDialect: Dialect = async (connection, table) => {
       isNullable: nullable !== 0n,
       selected: sql`+${identifier(name)}`,
       ...(type === 'BLOB' && { decoded: (cell: string) => `unhex(${cell})` }),
-      operandOf: (known && operands[known]) || noOperand,
+      ...(type === 'TIMESTAMP' && { decoded: inUtc }),
+      ...(type === 'BOOLEAN' && { unusual: sql`${identifier(name)} NOT IN (0, 1)` }),
+      ...(isTime && { unusual: sql`${identifier(name)} NOT GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]*'` }),
+      operandOf: isTime ? sqliteTimeOperand : (known && operands[known]) || noOperand,
       textOf(value) {
         if (type === 'BLOB' && typeof value === 'string') return Buffer.from(value).toString('hex');
         if (type === 'BLOB' && value instanceof Uint8Array) return Buffer.from(value).toString('hex');
         const fits = type === 'BIGINT' ? typeof value === 'bigint' : type !== 'BLOB' && !(value instanceof Uint8Array);
-        if (fits && (typeof value !== 'string' || !/^(DOUBLE|DECIMAL)/.test(type))) return String(value);
-        throw badOptions(
-          `The column "${name}" of "${table}" counts as ${type}, but has the value ${shown(value)}; correct it, or cast it in a view.`,
-        );
+        if (fits && (typeof value === 'string' ? !/^(DOUBLE|DECIMAL)/.test(type) : !isTime)) return String(value);
+        throw misfit(table, name, type, value);
       },
     });
   }
@@ -75,6 +110,10 @@ async function storedType(connection: Connection, table: string, name: string): 
   return types.find(([stored]) => rows.some((row) => row['stored'] === stored))?.[1] ?? '"NULL"';
 }
 
+/** For numbers without a precision that DuckDB has. With a greater scale, everyday products would overflow. */
+const wideDecimal = 'DECIMAL(38,9)';
+const beyondWideDecimal = /\.\d{9}0*[1-9]|(?<![.\d])\d{30}|NaN|Infinity/;
+
 /** Any other type is the text that PostgreSQL prints. */
 const postgresTypes = new Map(
   Object.entries({
@@ -84,7 +123,9 @@ const postgresTypes = new Map(
     int8: 'BIGINT',
     float4: 'FLOAT',
     float8: 'DOUBLE',
-    numeric: 'DOUBLE',
+    numeric: wideDecimal,
+    money: wideDecimal,
+    oid: 'UINTEGER',
     date: 'DATE',
     time: 'TIME',
     timestamp: 'TIMESTAMP',
@@ -117,40 +158,42 @@ export const postgresDialect: Dialect = async (connection, table) => {
       JOIN pg_type own ON own.oid = coalesce(nullif(named.typbasetype, 0), named.oid)
       JOIN pg_type item ON item.oid = CASE own.typcategory WHEN 'A' THEN own.typelem ELSE own.oid END
     WHERE a.attrelid = to_regclass(quote_ident(${table})) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`);
-  return (rows as unknown as PostgresColumn[]).map(postgresColumn);
+  return (rows as unknown as PostgresColumn[]).map((column) => postgresColumn(table, column));
 };
 
-function postgresColumn({ name, base, modifier, list, nullable, labels }: PostgresColumn): ForeignColumn {
+function postgresColumn(
+  table: string,
+  { name, base, modifier, list, nullable, labels }: PostgresColumn,
+): ForeignColumn {
   const [digits, scale] = [(modifier - 4) >> 16, (modifier - 4) & 0xffff];
   const isDecimal = base === 'numeric' && modifier >= 0 && digits <= 38 && scale <= digits;
   const labelled = labels && `ENUM(${(JSON.parse(labels) as string[]).map(literal).join(', ')})`;
   const type = isDecimal ? `DECIMAL(${digits},${scale})` : (labelled ?? postgresTypes.get(base) ?? 'VARCHAR');
-  const value = identifier(name);
-  const column = { name, type, isNullable: nullable, selected: sql`${value}::text`, operandOf: noOperand };
+  const value = base === 'money' ? sql`${identifier(name)}::numeric${sql.raw(list ? '[]' : '')}` : identifier(name);
+  const textOf = (text: unknown): string => {
+    if (type === wideDecimal && beyondWideDecimal.test(text as string)) throw misfit(table, name, type, text);
+    return text as string;
+  };
+  const column = { name, type, isNullable: nullable, selected: sql`${value}::text`, textOf, operandOf: noOperand };
   if (list && /^(BLOB|INTERVAL)$/.test(type)) return { ...column, type: 'VARCHAR' };
   if (list)
     return {
       ...column,
       type: `${type}[]`,
-      selected: sql`to_json(${value}${sql.raw(isDecimal ? '::text[]' : '')})::text`,
+      selected: sql`to_json(${value}${sql.raw(type.startsWith('DECIMAL') ? '::text[]' : '')})::text`,
       decoded: (cell) => `${cell}::JSON`,
     };
   if (type === 'BLOB')
     return { ...column, selected: sql`encode(${value}, 'hex')`, decoded: (cell) => `unhex(${cell})` };
   if (type === 'INTERVAL') return { ...column, selected: intervalText(value) };
-  if (isInteger(type) || isDecimal) return { ...column, operandOf: numberOperand(/integer|decimal/) };
+  if (/^(int[248]|numeric)$/.test(base)) return { ...column, operandOf: numberOperand(/integer|decimal/) };
+  if (base === 'float8') return { ...column, operandOf: numberOperand(/integer|decimal|double/) };
+  if (base === 'bool') return { ...column, operandOf: booleanOperand };
+  if (/^(date|timestamp(tz)?)$/.test(base)) return { ...column, operandOf: postgresTimeOperand(base) };
   if (/^(text|varchar|bpchar|citext)$/.test(base)) return { ...column, operandOf: textOperand };
-  const form = {
-    uuid: /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/,
-    date: /^[1-9]\d{3}-\d\d-\d\d$/,
-    timestamp: /^[1-9]\d{3}-\d\d-\d\d( \d\d:\d\d:\d\d)?$/,
-  }[base as 'uuid'];
-  if (!(form instanceof RegExp)) return column;
-  return {
-    ...column,
-    operandOf: ({ kind, text }) =>
-      form.test(text) && (kind === 'text' || text.length === 10) ? sql`${text}` : undefined,
-  };
+  if (base !== 'uuid') return column;
+  const form = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
+  return { ...column, operandOf: ({ text }) => (form.test(text) ? sql`${text}` : undefined) };
 }
 
 function intervalText(value: Sql): Sql {

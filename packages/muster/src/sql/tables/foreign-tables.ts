@@ -6,7 +6,7 @@ import type { Session } from './engine.ts';
 import type { Condition, Read, Typed } from './messages.ts';
 import { projection } from './schema.ts';
 import type { Found, Tables } from './storage.ts';
-import { folded } from './tree.ts';
+import { folded, quoted } from './tree.ts';
 
 export interface ForeignColumn extends Typed {
   readonly isNullable: boolean;
@@ -16,11 +16,10 @@ export interface ForeignColumn extends Typed {
   readonly textOf?: (value: unknown) => string;
   /** DuckDB's SQL for what the text in `cell` is cast from. Default: the text. */
   readonly decoded?: (cell: string) => string;
-  /**
-   * An operand for which the database finds at least the rows that DuckDB would. Undefined: there is none. `isOrder`: it is for < or >,
-   * in which collations differ.
-   */
-  operandOf(operand: Condition['operands'][number], isOrder: boolean): Sql | undefined;
+  /** An operand for which the database finds at least the rows that DuckDB would. Undefined: there is none. */
+  operandOf(operand: Condition['operands'][number], operator: Condition['operator']): Sql | undefined;
+  /** Finds the values for which that does not hold. They pass every filter. */
+  readonly unusual?: Sql;
 }
 
 /** Returns no column if there is no such table. */
@@ -48,11 +47,13 @@ export class ForeignTables implements Tables {
     const columns = all.map(({ name, type }) => ({ name, type }));
     const key = all.find(({ name }) => keyName !== undefined && folded(name) === folded(keyName));
     if (key === undefined) return { columns, hasNullKey: true };
-    const { rows } = await this.#connection.run(sql`SELECT ${key.selected} AS cell FROM ${identifier(table)} LIMIT 64`);
+    const { rows } = await this.#connection.run(
+      sql`SELECT ${key.selected} AS cell FROM ${identifier(table)} LIMIT 256`,
+    );
     return {
       columns,
       hasNullKey: key.isNullable,
-      sample: rows.flatMap(({ cell }) => (cell === null ? [] : String(cell as string))),
+      sample: [...new Set(rows.flatMap(({ cell }) => (cell === null ? [] : String(cell as string))))],
     };
   }
 
@@ -63,7 +64,7 @@ export class ForeignTables implements Tables {
     const [copy, cells] = [`muster_copy_${(this.#copies += 1)}`, columns.map((_, at) => `cell${at}`)];
     // The first column counts the rows, even if no other is read.
     await this.#session.run(
-      `CREATE TEMP TABLE ${copy} (${['row_ BOOLEAN', ...cells.map((cell) => `${cell} VARCHAR`)].join(', ')})`,
+      `CREATE TEMP TABLE ${copy} (${[`${copy} BOOLEAN`, ...columns.map(({ name }) => `${quoted(name)} VARCHAR`)].join(', ')})`,
     );
     const list = sql.join([
       sql`1 AS row_`,
@@ -95,7 +96,7 @@ export class ForeignTables implements Tables {
     }
     const valueOf = (column: Typed): string | undefined => {
       const at = columns.indexOf(column as ForeignColumn);
-      return at < 0 ? undefined : (columns[at]?.decoded ?? String)(`cell${at}`);
+      return at < 0 ? undefined : (columns[at]?.decoded ?? String)(quoted(column.name));
     };
     return `${projection(all, valueOf)} FROM ${copy}`;
   }
@@ -107,11 +108,12 @@ function filterOf({ columns, conditions }: Read, own: readonly ForeignColumn[]):
     // With another type, the whole table may compare in another way.
     if (column === undefined || column.type !== columns.find((each) => folded(each.name) === name)?.type) return [];
     if (!/^(IN|[<>]=?|IS( NOT)? NULL)$/.test(operator)) throw badOptions(`Unknown operator ${operator}.`);
-    const values = operands.map((operand) => column.operandOf(operand, operator !== 'IN'));
+    const values = operands.map((operand) => column.operandOf(operand, operator));
     if (values.includes(undefined) || values.length > 1_000) return [];
     // In PostgreSQL, a row type whose fields are null is null too.
     if (operator === 'IS NOT NULL') return sql`${column.selected} IS NOT NULL`;
-    return sql`${identifier(column.name)} ${sql.raw(operator)} ${values.length > 0 ? sql`(${sql.join(values)})` : sql``}`;
+    const test = sql`${identifier(column.name)} ${sql.raw(operator)} ${values.length > 0 ? sql`(${sql.join(values)})` : sql``}`;
+    return column.unusual ? sql`(${test} OR ${column.unusual})` : test;
   });
   return sql.join([sql`1 = 1`, ...filters], ' AND ');
 }

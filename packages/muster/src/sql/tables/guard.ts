@@ -64,6 +64,8 @@ export function check(statement: Query, declared: readonly string[]): Checked {
     const cte = schema === '' || schema === 'recurring' ? visible.get(name) : undefined;
     const found =
       cte ?? (schema === '' || schema === 'main' ? declared.find((each) => folded(each) === name) : undefined);
+    if (found === undefined && schema !== '' && schema !== 'main')
+      throw badOptions(`A statement cannot read "${path.join('.')}" from another schema; declare a view of it.`);
     if (found === undefined)
       throw badOptions(`The table "${path.join('.')}" is not declared; the declared tables: ${declared.join(', ')}.`);
     if (cte === undefined) tables.add(found);

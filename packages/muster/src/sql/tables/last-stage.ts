@@ -14,7 +14,7 @@ import { check } from './guard.ts';
 import type { Description, LastRequest, Rows, TableFacts, Typed } from './messages.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
-import { digestOf, noRows, projection, type Table, unified } from './schema.ts';
+import { digestOf, noRows, projection, type Table, unified, withoutSamples } from './schema.ts';
 import { gathered } from './splits.ts';
 import { literal, type Query, quoted } from './tree.ts';
 
@@ -53,7 +53,7 @@ export async function* lastStage(
     try {
       plan = await planOf({ declaration, request, parsed, described, engine, session, isPlain: fault !== undefined });
       const fragments = plan.fetches.map(({ fragment }) => fragment);
-      fetched = await shards.gather(parsed.tables, described, fragments);
+      fetched = await shards.gather(parsed.tables, kept ?? described.map(withoutSamples), fragments);
     } catch (error) {
       ctx.signal.throwIfAborted();
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);

@@ -63,7 +63,12 @@ export interface Read {
 export interface Condition {
   readonly column: string;
   readonly operator: 'IN' | '<' | '<=' | '>' | '>=' | 'IS NULL' | 'IS NOT NULL';
-  readonly operands: readonly { readonly kind: 'integer' | 'decimal' | 'text' | 'date'; readonly text: string }[];
+  /** An `instant` is a bound Date. The other kinds of times are texts with a cast. */
+  readonly operands: readonly {
+    readonly kind:
+      'integer' | 'decimal' | 'double' | 'boolean' | 'text' | 'instant' | 'date' | 'timestamp' | 'timestamptz';
+    readonly text: string;
+  }[];
 }
 
 export interface Typed {
@@ -78,8 +83,10 @@ export interface TableFacts {
   readonly columns: readonly Typed[];
   /** Whether the shard column may have a null. */
   readonly hasNullKey?: boolean;
-  /** Whether a sample of the shard column is where the ring would put it. Undefined: there is no row. */
-  readonly followsRing?: boolean | undefined;
+  /** Whether a sample of the shard column is where the ring would put it. `mostly`: too much of it for chance. Undefined: there is no row. */
+  readonly followsRing?: boolean | 'mostly' | undefined;
+  /** If it follows another rule: the hashes of some values, which no other shard may have. */
+  readonly hashes?: readonly number[] | undefined;
   /** Files that all nodes see, and of which each shard takes its share. */
   readonly sharedFiles?: readonly string[];
 }

@@ -5,6 +5,7 @@ import { optionsOf } from './spread.ts';
 import type { Expression, From, Query, Select } from './tree.ts';
 import {
   conjunctsOf,
+  constant,
   folded,
   isColumn,
   isJoin,
@@ -35,7 +36,11 @@ export function usesIn(tree: Query): Use[] {
     const inner = nodesIn(query);
     // EXISTS (SELECT * …) reads nothing.
     const isIdle =
-      tested.has(query) && isSelect(query) && query.modifiers.length === 0 && query.group_sets.length === 0;
+      tested.has(query) &&
+      isSelect(query) &&
+      query.modifiers.length === 0 &&
+      query.group_sets.length === 0 &&
+      query.aggregate_handling === 'STANDARD_HANDLING';
     const idle = isIdle ? query.select_list.filter((item) => !item.columns && !item.exclude_list?.length) : [];
     const readsAll =
       !isSelect(query) ||
@@ -138,24 +143,50 @@ function simplified({ condition, scope }: Placed, values: readonly unknown[]): C
   const of = (
     operator: Condition['operator'],
     [tested, ...others]: readonly (Expression | undefined)[],
+    given = values,
   ): Condition[] => {
     const column = tested && resolve(scope, tested)?.name;
-    const operands = others.flatMap((other) => (other && operandOf(other, values)) ?? []);
+    const operands = others.flatMap((other) => (other && operandOf(other, given)) ?? []);
     return column !== undefined && operands.length === others.length ? [{ column, operator, operands }] : [];
   };
+  const [sought, list] = searchIn(condition);
+  const items = values[Number(list?.identifier) - 1];
+  if (Array.isArray(items) && items.length > 0)
+    return of('IN', [sought, ...items.map((_, at) => ({ class: 'PARAMETER', identifier: String(at + 1) }))], items);
   const { type, left, right, input, lower, upper, children = [] } = condition;
   const comparison = comparisons.get(type);
   if (comparison !== undefined) return of(comparison, [left, right]);
   if (type === 'COMPARE_BETWEEN') return [...of('>=', [input, lower]), ...of('<=', [input, upper])];
+  if (isColumn(condition)) return of('IN', [condition, constant('BOOLEAN', true)]);
+  if (type === 'OPERATOR_NOT') return of('IN', [children[0], constant('BOOLEAN', false)]);
   if (type === 'OPERATOR_IS_NULL') return of('IS NULL', children);
   return type === 'OPERATOR_IS_NOT_NULL' ? of('IS NOT NULL', children) : of('IN', optionsOf(condition));
 }
 
+/** The two sides of `x IN list` or `x = ANY(list)`, which DuckDB parses as a call and as a subquery. */
+function searchIn(node: Expression): (Expression | undefined)[] {
+  const given = (call: Expression | undefined, name: string): Expression[] =>
+    call?.function_name === name ? (call.arguments ?? []).map(({ expression }) => expression) : [];
+  const query = node.subquery_type === 'ANY' && node.comparison_type === 'COMPARE_EQUAL' && node.subquery?.node;
+  return query && isSelect(query)
+    ? [node.child ?? undefined, ...given(query.select_list[0], 'unnest')]
+    : given(node, 'contains').toReversed();
+}
+
 function operandOf(node: Expression, values: readonly unknown[]): Condition['operands'][number] | undefined {
-  const isDate = node.class === 'CAST' && folded(node.type_expr?.type_name ?? '') === 'date';
-  const value = valueOf((isDate && node.child) || node, values);
-  if (typeof value === 'string') return { kind: isDate ? 'date' : 'text', text: value };
-  if (value !== undefined && !isDate) return { kind: 'integer', text: String(value) };
+  if (node.class === 'CAST' && node.child && !node.type_expr?.children?.length) {
+    const kind = folded(node.type_expr?.type_name ?? '').replace(' with time zone', 'tz');
+    const inner = operandOf(node.child, values);
+    const isTime = kind === 'date' || kind === 'timestamp' || kind === 'timestamptz';
+    return isTime && (inner?.kind === 'text' || inner?.kind === 'instant') ? { kind, text: inner.text } : undefined;
+  }
+  const value: unknown = valueOf(node, values) ?? values[Number(node.identifier) - 1];
+  if (value instanceof Date) return { kind: 'instant', text: value.toJSON() };
+  const bound = ({ string: 'text', bigint: 'integer', number: 'double', boolean: 'boolean' } as const)[
+    typeof value as 'string'
+  ];
+  if (bound) return { kind: bound, text: String(value) };
   const { kind, text = '' } = node.literal ?? {};
+  if (kind === 'BOOLEAN') return { kind: 'boolean', text };
   return kind === 'NUMERIC' && /^-?\d{1,9}\.\d{1,6}$/.test(text) ? { kind: 'decimal', text } : undefined;
 }

@@ -34,6 +34,12 @@ export function digestOf(description: Description): string {
   return digest;
 }
 
+/** Samples may differ between replicas, and with each write. So a description that was just fetched holds whatever they are. */
+export const withoutSamples = (description: Description): Description => ({
+  ...description,
+  tables: description.tables.map((facts) => ({ ...facts, hashes: undefined })),
+});
+
 export const isInteger = (type: string): boolean => /^(U?(TINYINT|SMALLINT|INTEGER|BIGINT)|HUGEINT)$/.test(type);
 
 export const cast = (value: string, { type, collation }: Omit<Typed, 'name'>): string =>
@@ -130,8 +136,11 @@ function keyOf(
   if (collation || !/^(integer|VARCHAR|UUID|DATE|BLOB|BOOLEAN|TIMESTAMP.*|DECIMAL.*\)|ENUM.*\))$/.test(family))
     return undefined;
   if (shards.some(({ sharedFiles }) => sharedFiles)) return undefined;
-  const samples = shards.flatMap(({ followsRing }) => followsRing ?? []);
-  const followsRing = samples.length > 0 && samples.every(Boolean);
+  const verdicts = new Set(shards.flatMap(({ followsRing }) => followsRing ?? []));
+  const hashes = shards.flatMap((facts) => facts.hashes ?? []);
+  // Some rows are astray: the ring holds only in part, or a value is on two shards.
+  if (verdicts.size > 1 || verdicts.has('mostly') || new Set(hashes).size < hashes.length) return undefined;
+  const followsRing = verdicts.has(true);
   const hasNulls = shards.some(({ hasNullKey }) => hasNullKey);
   return { column: folded(name), domain: followsRing ? `${family} by ring` : family, hasNulls, followsRing };
 }

@@ -5,6 +5,7 @@ import { badOptions, ClusterError } from '@muster/base';
 import { placeOf } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Transaction } from '../connections.ts';
+import { sql } from '../statement.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, Session } from './engine.ts';
 import { FileTables } from './file-tables.ts';
@@ -75,8 +76,11 @@ export class ShardData implements AsyncDisposable {
   }
 
   static async open(declaration: Declaration, ctx: JobContext): Promise<ShardData> {
-    const engine = await Engine.of(ctx, declaration.settings, { isSealed: false });
     const transaction = await declaration.connections?.begin(ctx, 'read');
+    const engine = await engineOf(declaration, ctx, transaction).catch(async (error: unknown) => {
+      await transaction?.[Symbol.asyncDispose]();
+      throw error;
+    });
     const handle = transaction?.connection.handle as Api.DuckDBConnection | undefined;
     const session = handle ? new Session(engine.api, handle) : await engine.connect(ctx.signal);
     return new ShardData(declaration, ctx, session, handle ?? engine, transaction);
@@ -104,15 +108,15 @@ export class ShardData implements AsyncDisposable {
 
   async describe(names: readonly string[]): Promise<Description> {
     const tables: TableFacts[] = [];
-    const [first, last] = this.#range ?? [];
-    const isHere = (key: string): boolean =>
-      typeof first === 'number' && typeof last === 'number' && first <= placeOf(key) && placeOf(key) <= last;
     for (const name of names) {
       const { sample = [], ...facts } = await this.of(name).describe(
         name,
         this.#declaration.tables.get(name) ?? undefined,
       );
-      tables.push({ ...facts, followsRing: sample.length > 0 ? sample.every(isHere) : undefined });
+      tables.push({
+        ...facts,
+        ...(await remember(sample, String(this.#range), async () => placementOf(sample, this.#range))),
+      });
     }
     const settings = await remember(this.#owner, '', async () => {
       const list = meaningful.map((name) => `current_setting('${name}')::VARCHAR AS ${name}`);
@@ -122,6 +126,23 @@ export class ShardData implements AsyncDisposable {
   }
 }
 
+async function engineOf({ settings }: Declaration, ctx: JobContext, transaction?: Transaction): Promise<Engine> {
+  const shown =
+    transaction?.driver.dialect === 'postgres' ? await transaction.connection.run(sql`SHOW TimeZone`) : undefined;
+  const zone = shown?.rows[0]?.['TimeZone'] ?? 'UTC';
+  return Engine.of(ctx, zone === 'UTC' ? settings : { TimeZone: zone as string, ...settings }, { isSealed: false });
+}
+
+function placementOf(sample: readonly string[], range: Description['range']): Partial<TableFacts> {
+  if (sample.length === 0) return {};
+  const [first, last] = (typeof range?.[0] === 'number' ? range : [1, 0]) as [number, number];
+  const hashes = sample.map(placeOf);
+  const strays = hashes.filter((hash) => !(first <= hash && hash <= last)).length;
+  const byChance = hashes.length * (1 - (last - first + 1) / 2 ** 32);
+  if (strays === 0) return { followsRing: true };
+  return strays < byChance / 2 ? { followsRing: 'mostly' } : { followsRing: false, hashes: hashes.slice(0, 256) };
+}
+
 function ownTables(session: Session): Tables {
   return {
     provide: async () => undefined,
@@ -129,13 +150,13 @@ function ownTables(session: Session): Tables {
       const stored = await remember(session.handle, 'tables', () =>
         session.rows<{ name: string }>('SELECT table_name AS name FROM duckdb_tables()'),
       );
-      const ask = async (): Promise<Found> => {
-        const found = await inspect(session, quoted(table), key);
+      const ask = async (most?: number): Promise<Found> => {
+        const found = await inspect(session, quoted(table), key, most);
         return { ...found, columns: await withCollations(session, table, found.columns) };
       };
       return stored.some(({ name }) => folded(name) === folded(table))
         ? remember(session.handle, JSON.stringify([table, key]), ask)
-        : ask();
+        : ask(256);
     },
   };
 }

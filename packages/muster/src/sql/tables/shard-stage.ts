@@ -8,7 +8,7 @@ import { Engine } from './engine.ts';
 import { check } from './guard.ts';
 import type { Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
 import { isFaultOfStatement, overBudget } from './messages.ts';
-import { digestOf } from './schema.ts';
+import { digestOf, withoutSamples } from './schema.ts';
 import { ShardData } from './shard-data.ts';
 import { literal, nodesIn, quoted } from './tree.ts';
 
@@ -51,7 +51,9 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
   const { tables, known, fragments, maxBytes } = request;
   await using data = await ShardData.open(declaration, ctx);
   const index = known.findIndex(([shard]) => shard === data.id);
-  if (known[index]?.[1] !== digestOf(await data.describe(tables))) return { is: 'stale', isLast: true };
+  const description = await data.describe(tables);
+  if (![description, withoutSamples(description)].some((each) => digestOf(each) === known[index]?.[1]))
+    return { is: 'stale', isLast: true };
   await data.moveSpills(ctx);
   const files: (Sent | undefined)[] = [];
   let budget = maxBytes;

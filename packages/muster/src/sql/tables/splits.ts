@@ -180,6 +180,8 @@ export function splitGroups(
     [...sent.set(spelled(node), { ...node, alias: '' }).keys()].indexOf(spelled(node));
   const keys = groups.map(send);
   const [groupCount, grouping] = [sent.size, new Set(keys)];
+  // DuckDB may tell two uses of one key apart.
+  if (query.group_sets.length > 1 && groupCount < keys.length) return undefined;
   /** The SQL that combines each aggregate, once the types of the partial ones are known. */
   const combined: ((types: readonly Typed[]) => string | undefined)[] = [];
   const doubts: Expression[] = [];

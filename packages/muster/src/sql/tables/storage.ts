@@ -2,8 +2,8 @@ import type { Session } from './engine.ts';
 import type { Read, TableFacts } from './messages.ts';
 import { folded, quoted } from './tree.ts';
 
-/** What a shard finds out about a table. `sample`: some values of the shard column, as texts. */
-export type Found = Omit<TableFacts, 'followsRing'> & { readonly sample?: readonly string[] };
+/** What a shard finds out about a table. `sample`: some distinct values of the shard column, as texts. */
+export type Found = Omit<TableFacts, 'followsRing' | 'hashes'> & { readonly sample?: readonly string[] };
 
 /** One kind of storage. */
 export interface Tables {
@@ -16,14 +16,15 @@ export interface Tables {
   ): Promise<string | undefined>;
 }
 
-/** Describes what DuckDB itself can read. */
-export async function inspect(session: Session, from: string, key: string | undefined): Promise<Found> {
+/** Describes what DuckDB itself can read. The sample has the `most` lowest values in a hundred times as many rows. */
+export async function inspect(session: Session, from: string, key: string | undefined, most = 10_000): Promise<Found> {
   const columns = await session.describe(`FROM ${from}`);
   if (key === undefined || !columns.some(({ name }) => folded(name) === folded(key)))
     return { columns, hasNullKey: true };
   const hasNullKey = await session.value<boolean>(`EXISTS (FROM ${from} WHERE ${quoted(key)} IS NULL)`);
   const rows = await session.rows<{ key: string }>(
-    `SELECT CAST(${quoted(key)} AS VARCHAR) AS key FROM ${from} AS t WHERE t.${quoted(key)} IS NOT NULL LIMIT 256`,
+    `SELECT CAST(own AS VARCHAR) AS key FROM (SELECT DISTINCT own FROM (SELECT ${quoted(key)} FROM ${from} LIMIT ${100 * most}) AS t(own))
+      WHERE own IS NOT NULL ORDER BY own LIMIT ${most}`,
   );
   return { columns, hasNullKey, sample: rows.map((row) => row.key) };
 }

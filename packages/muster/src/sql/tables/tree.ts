@@ -2,6 +2,7 @@
 
 /** Any object of the tree. Expressions have a `class`; queries, tables and modifiers have only a `type`. */
 export interface Node {
+  /** In the size of a sample, it is an object. */
   readonly type?: string;
   readonly class?: string;
   readonly alias?: string;
@@ -27,7 +28,7 @@ export interface Expression extends Node {
   readonly upper?: Expression;
   readonly child?: Expression | null;
   readonly children?: readonly Expression[];
-  readonly type_expr?: { readonly type_name: string };
+  readonly type_expr?: { readonly type_name: string; readonly children?: readonly unknown[] };
   readonly subquery?: { readonly node: Query };
   readonly subquery_type?: string;
   readonly comparison_type?: string;

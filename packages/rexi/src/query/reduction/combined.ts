@@ -1,7 +1,7 @@
 import { ClusterError, isObject } from '@muster/base';
 import type { Block, GroupPart } from './group-columns.ts';
 import { fitsBlock, GroupColumns } from './group-columns.ts';
-import type { KeyId } from './keys.ts';
+import type { GroupKey, KeyId } from './keys.ts';
 import { idOf } from './keys.ts';
 import type { Partial } from './measures.ts';
 import { combinerOf, isMeasure, kindOfMeasure, resultOf } from './measures.ts';
@@ -14,7 +14,7 @@ export const defaultMaxGroups = 100_000;
 interface GroupsLimits {
   readonly combine?: Readonly<Record<string, unknown>>;
   readonly maxGroups?: number;
-  /** The `forms` of all dialects so far. The buckets of one request share them. */
+  /** The `forms` of all dialects so far. The buckets of one request share them. Equal keys in two forms may be in two buckets, so any difference is then refused. */
   readonly forms?: Map<string, string>;
 }
 
@@ -28,13 +28,17 @@ export class Groups {
   readonly #combine: Readonly<Record<string, unknown>>;
   readonly #selection: Selection;
   readonly #forms: Map<string, string>;
+  readonly #isBucket: boolean;
+  /** The error to throw if two keys turn out to be equal. Undefined: all have the same forms. */
+  #mixed: ClusterError | undefined;
 
   constructor(
     job: string,
-    { combine = {}, maxGroups = defaultMaxGroups, forms = new Map() }: GroupsLimits,
+    { combine = {}, maxGroups = defaultMaxGroups, forms }: GroupsLimits,
     selection: Selection = {},
   ) {
-    this.#forms = forms;
+    this.#forms = forms ?? new Map<string, string>();
+    this.#isBucket = forms !== undefined;
     this.#selection = selection;
     this.#job = job;
     this.#maxGroups = maxGroups;
@@ -90,10 +94,12 @@ export class Groups {
     for (const name in forms) {
       const [known, form] = [this.#forms.get(name), forms[name] as string];
       if (known === undefined) this.#forms.set(name, form);
-      else if (known !== form)
-        throw this.#invalid(
-          `The type of the column "${name}" differs between shards (${known} and ${form}), so equal keys would form different groups. Cast it to one type in the query.`,
-        );
+      if (known === undefined || known === form) continue;
+      this.#mixed ??= this.#invalid(
+        `The type of the column "${name}" differs between shards (${known} and ${form}), so equal keys would form different groups. Cast it to one type in the query.`,
+      );
+      // Only the database knows which instant a day or a plain time is.
+      if (this.#isBucket || /timestamptz|time zone/.test(known + form)) throw this.#mixed;
     }
   }
 
@@ -130,6 +136,8 @@ export class Groups {
 
   /** The selected groups, in their order. @throws ClusterError `bad_options` if the selection does not fit them. */
   get value(): Finished[] {
+    if (this.#mixed && new Set(this.parts.map(({ key }) => idOf(key.map(formless) as GroupKey))).size < this.size)
+      throw this.#mixed;
     const [columns, selection, sample] = [this.#columns, this.#selection, this.sample as GroupPart];
     if (columns !== undefined) return selected(candidatesIn(columns, selection), () => sample, selection);
     const like = ({ key }: Finished): GroupPart => this.#groups.get(idOf(key)) as GroupPart;
@@ -185,6 +193,14 @@ export class Groups {
   #invalid(text: string): ClusterError {
     return new ClusterError('bad_options', text, { job: this.#job });
   }
+}
+
+/** One text for all forms in which databases give a number or a time. */
+function formless(part: unknown): unknown {
+  if (typeof part === 'object') return part;
+  const text = String(typeof part === 'boolean' || Number.isInteger(part) ? BigInt(part as number) : (part as string));
+  if (/^-?\d+\.\d+$/.test(text)) return /\.0+$/.test(text) ? text.replace(/\.0+$/, '') : String(Number(text));
+  return /^[\d-]{10}T[\d:]{8}\.\d+Z?$/.test(text) ? text.replace(/(T00:00:00\.)?0*Z?$/, '') : text;
 }
 
 function partsOf(groups: GroupColumns): GroupPart[] {
