@@ -208,6 +208,25 @@ it.each([
   expect([await stage, most]).toEqual([{ done: 40, dropped: 0, failed: 0 }, 1]);
 });
 
+it('A stage splits a claim that is too much for a node', async () => {
+  const { clock, batches } = await lab(32);
+  const stage = batches.stage('t', { ...quiet, size: 32 }, (_, { rows }) => {
+    if (rows.length > 16) throw new ClusterError('overloaded', 'Too many jobs wait.');
+  });
+  await clock.pass(10_000);
+  expect((await stage).done).toBe(32);
+});
+
+it('Without order, the other rows pass several interrupted ones at the head of a claim', async () => {
+  const { clock, batches, seconds } = await lab(64);
+  const stage = batches.stage('t', { ...quiet, size: 32, ordered: false }, (_, { rows }) => {
+    if (rows.some((row) => row < 8) && seconds() < 30) throw new ClusterError('unavailable', 'Its shard is away.');
+  });
+  await clock.pass(10_000);
+  expect((await batches.status()).partitions['main']?.tasks['t']?.done).toBe(56);
+  await Promise.all([stage, clock.pass(90_000)]);
+});
+
 it('Without order, a stage claims nothing new while the cluster interrupts all rows', async () => {
   const { clock, batches, seconds } = await lab(40);
   const refused = new Set<number>();

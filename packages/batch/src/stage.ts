@@ -66,9 +66,6 @@ interface Progress {
 /** Rounds in which an interrupted claim stays whole, and so in order. Later, its other rows no longer wait for those that are affected. */
 const wholeRounds = 2;
 
-/** Interruptions that have nothing to do with the rows, so that a split would only break their order. */
-const hitsAllRows = ({ code }: ClusterError): boolean => code === 'maintenance' || code === 'overloaded';
-
 /** The function has failed on some rows, or its cells were refused. */
 class RowsFailed extends Error {}
 
@@ -195,7 +192,8 @@ export class Stage {
     const count = BatchMeta.count(meta);
     const { interrupted, round } = progress;
     // If the first rows are interrupted one by one, it looks like an outage, at whose end the others would pass them.
-    if (!progress.hasGoneOn && interrupted.length >= Math.max(1, round - 1)) return void interrupted.push(meta);
+    const mayBeOutage = !progress.hasGoneOn && interrupted.length >= Math.max(1, round - 1);
+    if (mayBeOutage && this.#parts.isOrdered) return void interrupted.push(meta);
     try {
       if (count > 0) await this.#work(claim, meta, progress.ended);
       progress.hasGoneOn = true;
@@ -205,7 +203,8 @@ export class Stage {
       if (hasCode(error, 'gone'))
         return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
       if (!(error instanceof RowsFailed)) throw error;
-      if (isInterruption(error.cause) && (count === 1 || round <= wholeRounds || hitsAllRows(error.cause))) {
+      // A drain has nothing to do with the rows, so a split would only break their order.
+      if (isInterruption(error.cause) && (count === 1 || round <= wholeRounds || error.cause.code === 'maintenance')) {
         await this.#parts.onError(error.cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));
         return void interrupted.push(BatchMeta.slice(meta));
       }
