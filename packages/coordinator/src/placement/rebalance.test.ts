@@ -67,7 +67,7 @@ describe('rebalance', () => {
     'removes a node by name from the racks %s, and keeps replicas apart',
     (racks) => {
       const nodes = Array.from(racks, (rack, i) => ({ name: names[i]!, labels: { rack } }));
-      const map = ring({ shards: 16, replicas: 3, nodes, spread: 'rack' });
+      const map = ring({ shards: 64, replicas: 3, nodes, spread: 'rack' });
       const all = nodes.map(({ name }) => name);
       const { moves } = rebalance(map, nodes.slice(0, -1));
       for (const plan of [rebalance(map, all.slice(0, -1)), rebalance(map, all, { lost: all.slice(-1) })]) {
@@ -77,6 +77,22 @@ describe('rebalance', () => {
       }
     },
   );
+
+  it.each(['xxxxyy', 'xxxyyy', 'xxxyy'])('never puts a shard wholly into one of the two racks %s', (racks) => {
+    const nodes = Array.from(racks, (rack, i) => ({ name: names[i]!, labels: { rack } }));
+    const all = nodes.map(({ name }) => name);
+    const outcomes = [8, 16, 64].flatMap((shards) =>
+      [all, all.slice(0, -1), all.slice(1)].map((staying) => {
+        try {
+          const { map } = rebalance(ring({ shards, replicas: 3, nodes, spread: 'rack' }), staying);
+          return map.shards.every((shard) => new Set(shard.nodes.map((name) => racks[all.indexOf(name)])).size === 2);
+        } catch (error) {
+          return /only a name/.test(String(error));
+        }
+      }),
+    );
+    expect(outcomes).not.toContain(false);
+  });
 
   it('needs no labels for nodes that the ring has put together already, or for single replicas', () => {
     const nodes = ['a', 'b', 'c'].map((name) => ({ name, labels: { rack: name } }));

@@ -118,13 +118,36 @@ function likelyZones(from: ShardMap, names: readonly string[]): string[] {
 /** Nodes without labels are known to be apart only if the map has put them together before. `planned`: the shards that had a choice. */
 function checkApart(from: ShardMap, planned: readonly Shard[], bare: readonly string[]): void {
   const known = new Set(from.shards.flatMap(pairsOf));
+  const groups = distinctGroups(from.shards);
   for (const shard of planned) {
     const name = shard.nodes.find((node) => bare.includes(node));
-    if (name === undefined || pairsOf(shard).every((pair) => known.has(pair))) continue;
+    if (name === undefined || shard.nodes.length === 1 || groups.has(groupOf(shard))) continue;
+    if (pairsOf(shard).every((pair) => known.has(pair)) && !mayLackZone([...groups.values()], shard)) continue;
     throw badOptions(
       `The map spreads its replicas by the label "${from.spread}", but node ${name} is only a name; pass nodes with their labels, as cluster.nodes() lists them.`,
     );
   }
+}
+
+const groupOf = ({ nodes }: Shard): string => nodes.toSorted().join();
+
+const distinctGroups = (shards: readonly Shard[]): Map<string, readonly string[]> =>
+  new Map(shards.map((shard) => [groupOf(shard), shard.nodes]));
+
+/** Beyond so many other nodes, there are too many possible zones to try. */
+const maxOthers = 12;
+
+/**
+ * With fewer zones than replicas, a map also pairs nodes of one zone, and each of its groups has every zone. Returns whether some of
+ * the nodes that this shard lacks could be such a zone.
+ */
+function mayLackZone(groups: readonly (readonly string[])[], { nodes }: Shard): boolean {
+  const others = [...new Set(groups.flat())].filter((node) => !nodes.includes(node));
+  if (others.length > maxOthers) return true;
+  const bits = groups.map((group) => group.map((node) => (others.includes(node) ? 2 ** others.indexOf(node) : 0)));
+  for (let zone = 1; zone < 2 ** others.length; zone += 1)
+    if (bits.every((group) => group.some((bit) => bit & zone) && group.some((bit) => !(bit & zone)))) return true;
+  return false;
 }
 
 function check({ shards }: ShardMap, names: readonly string[], lost: readonly string[]): void {
