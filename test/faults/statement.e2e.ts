@@ -503,7 +503,7 @@ describe.skipIf(lacksSqlite())('A statement over shards in SQLite', () => {
   });
 
   it('lets SQLite filter, follows the offset of a time, and refuses a number for one', async () => {
-    const rows = `INSERT INTO timed VALUES (1, '2024-01-31T22:00:00+02:00', '2024-01-31 20:00:00', 'true', 0, 1, 1700000000),
+    const rows = `INSERT INTO timed VALUES (1, '2024-01-31 22:00:00.000 +02:00', '2024-01-31 20:00:00', 'true', 0, 1, 1700000000),
       (3, '2025-01-01', '2025-01-01', 0, 1, 'x', NULL)`;
     await shop.write(
       (at) =>
@@ -546,7 +546,7 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
 
   it('lets PostgreSQL filter, keeps numbers exact, and has the time zone of the database', async () => {
     const rows = `INSERT INTO timed VALUES (1, '2024-01-31 20:00Z', '2024-01-31 20:00', true, false, 12345678901234567.89, 1000.5, 10, 0.1),
-      (3, '2025-01-01', '2025-01-01', false, true, 1 / 3.0, 9, 9, 2)`;
+      (3, '2025-01-01', '2025-01-01', false, true, 1 / 30000.0, 9, 9, 2)`;
     await shop.write(
       (at) =>
         `CREATE TABLE timed (k int, made timestamptz, stamp timestamp, paid bool, late bool, price numeric, cash money, id oid, share float8); ${at ? '' : rows}`,
@@ -566,6 +566,16 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
       values: [made],
     };
     expect(await shop.ask(day, { tables: 'inTokyo' }).toArray()).toEqual([{ day: '2024-02-01' }]);
+    for (const [condition, value] of [
+      ['made IN $1', [made]],
+      ['made = ANY($1)', [made]],
+      ['made - INTERVAL 1 HOUR = $1 - INTERVAL 1 HOUR', made],
+    ] as const) {
+      const statement = { text: `SELECT k FROM timed WHERE ${condition}`, values: [value] };
+      expect(await shop.ask(statement, { tables: 'inTokyo' }).toArray()).toEqual([{ k: 1 }]);
+    }
+    await shop.write(() => 'UPDATE timed SET k = 5, price = 1 / 3.0 WHERE k = 3');
+    expect(await shop.rows('SELECT price FROM timed WHERE k = 5')).toEqual([{ price: '0.333333333' }]);
   });
 
   it('reads its types as those of DuckDB, and compares as DuckDB does', async () => {

@@ -117,7 +117,8 @@ function valueOf(api: typeof Api, value: unknown, type: Api.DuckDBType): Api.Duc
   return value instanceof Uint8Array ? api.blobValue(value) : (value as Api.DuckDBValue);
 }
 
-const hasDate = (value: unknown): boolean => value instanceof Date || (Array.isArray(value) && value.some(hasDate));
+export const hasDate = (value: unknown): boolean =>
+  value instanceof Date || (Array.isArray(value) && value.some(hasDate));
 
 /** Stands for the Date with the index 0 in a plan, in µs. No statement has such a time of its own. */
 const firstMark = 7_777_777_000_000_000;

@@ -93,6 +93,8 @@ export const sqliteDialect: Dialect = async (connection, table) => {
         if (type === 'BLOB' && typeof value === 'string') return Buffer.from(value).toString('hex');
         if (type === 'BLOB' && value instanceof Uint8Array) return Buffer.from(value).toString('hex');
         const fits = type === 'BIGINT' ? typeof value === 'bigint' : type !== 'BLOB' && !(value instanceof Uint8Array);
+        // DuckDB would take an offset after a space for the name of a zone.
+        if (isTime && typeof value === 'string') return value.replace(/ (?=[+-][\d:]+$)/, '');
         if (fits && (typeof value === 'string' ? !/^(DOUBLE|DECIMAL)/.test(type) : !isTime)) return String(value);
         throw misfit(table, name, type, value);
       },
@@ -112,7 +114,8 @@ async function storedType(connection: Connection, table: string, name: string): 
 
 /** For numbers without a precision that DuckDB has. With a greater scale, everyday products would overflow. */
 const wideDecimal = 'DECIMAL(38,9)';
-const beyondWideDecimal = /\.\d{9}0*[1-9]|(?<![.\d])\d{30}|NaN|Infinity/;
+/** Further decimals are rounded, unless fewer than seven digits would remain. */
+const beyondWideDecimal = /(?<!\d)0\.000\d{6}0*[1-9]|(?<![.\d])\d{30}|NaN|Infinity/;
 
 /** Any other type is the text that PostgreSQL prints. */
 const postgresTypes = new Map(

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import { ClusterError, LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
-import { bindingOf } from '../duckdb-parameters.ts';
+import { bindingOf, hasDate } from '../duckdb-parameters.ts';
 import { numbered, Sql } from '../statement.ts';
 import { Binder } from './binder.ts';
 import { readsClock, withTime } from './clock.ts';
@@ -51,7 +51,16 @@ export async function* lastStage(
     using session = await engine.connect(ctx.signal);
     let [plan, fetched]: [Planned | undefined, Gathered[]] = [undefined, []];
     try {
-      plan = await planOf({ declaration, request, parsed, described, engine, session, isPlain: fault !== undefined });
+      plan = await planOf({
+        declaration,
+        request,
+        parsed,
+        described,
+        engine,
+        session,
+        isPlain: fault !== undefined,
+        ctx,
+      });
       const fragments = plan.fetches.map(({ fragment }) => fragment);
       fetched = await shards.gather(parsed.tables, kept ?? described.map(withoutSamples), fragments);
     } catch (error) {
@@ -101,6 +110,7 @@ interface Situation {
   /** It will run the last stage. */
   readonly session: Session;
   readonly isPlain: boolean;
+  readonly ctx: JobContext;
 }
 
 async function planOf(situation: Situation): Promise<Planned> {
@@ -120,16 +130,9 @@ async function planOf(situation: Situation): Promise<Planned> {
   return plan;
 }
 
-async function makePlan({
-  declaration,
-  request,
-  parsed,
-  described,
-  engine,
-  session: running,
-  isPlain,
-}: Situation): Promise<Planned> {
-  const [text, { without = [] }] = [numbered(request), request];
+async function makePlan(situation: Situation): Promise<Planned> {
+  const { declaration, request, parsed, described, engine, session: running, isPlain, ctx } = situation;
+  const [text, { values, without = [] }] = [numbered(request), request];
   // A statement that does not bind would spoil the transaction of the other session.
   using session = await engine.connect();
   const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
@@ -140,7 +143,8 @@ async function makePlan({
     binder.declare(name, table.columns);
     tables.set(name, table);
   }
-  const values = await withInstants(request, session, binder);
+  const exact = await withInstants(request, session, binder);
+  if (exact) return makePlan({ ...situation, request: exact, parsed: await parse(declaration, numbered(exact), ctx) });
   // DuckDB finds its own errors before any row is sent.
   const columns = await binder.describe({ text, values });
   let { tree } = parsed;
@@ -166,18 +170,25 @@ async function makePlan({
   return { ...(rewritten ?? (await new Planner(planning).plain())), columns };
 }
 
-/** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, its text says which instant is meant. */
+/** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, it becomes a text with a cast. Undefined: none does. */
 async function withInstants(
-  { texts, values }: LastRequest,
+  request: LastRequest,
   { api, handle }: Session,
   binder: Binder,
-): Promise<readonly unknown[]> {
-  if (!values.some((value) => value instanceof Date)) return values;
+): Promise<LastRequest | undefined> {
+  const { texts, values } = request;
+  if (!values.some(hasDate)) return undefined;
   await binder.flush();
   const [, , types = []] = await bindingOf(api, handle, new Sql(texts, values));
-  return values.map((value, at) =>
-    value instanceof Date && types[at] === api.TIMESTAMPTZ ? value.toISOString() : value,
-  );
+  const casts = types.map((type) => (String(type).startsWith(String(api.TIMESTAMPTZ)) ? `::${String(type)} ` : ''));
+  if (casts.every((cast) => cast === '')) return undefined;
+  const textOf = (value: unknown): unknown =>
+    Array.isArray(value) ? value.map(textOf) : ((value as Date | null)?.toISOString() ?? null);
+  return {
+    ...request,
+    texts: texts.map((text, at) => (casts[at - 1] ?? '') + text),
+    values: values.map((value, at) => (casts[at] === '' ? value : textOf(value))),
+  };
 }
 
 function rowsOf({ columns, sent }: Fetch, files: readonly string[]): string {

@@ -156,7 +156,15 @@ function simplified({ condition, scope }: Placed, values: readonly unknown[]): C
   const { type, left, right, input, lower, upper, children = [] } = condition;
   const comparison = comparisons.get(type);
   if (comparison !== undefined) return of(comparison, [left, right]);
-  if (type === 'COMPARE_BETWEEN') return [...of('>=', [input, lower]), ...of('<=', [input, upper])];
+  if (type === 'COMPARE_BETWEEN') {
+    // DuckDB gives all three one type, so it reads the offset of a text only beside a timestamptz.
+    const bounds = [...of('>=', [input, lower]), ...of('<=', [input, upper])];
+    const mayBeLifted = bounds.length < 2 || bounds.some(({ operands }) => operands[0]?.kind === 'timestamptz');
+    return bounds.filter(
+      ({ operands: [bound] }) =>
+        !(mayBeLifted && bound?.kind === 'text' && /(Z|:[\d.]+ ?[+-][\d:]+)$/.test(bound.text)),
+    );
+  }
   if (isColumn(condition)) return of('IN', [condition, constant('BOOLEAN', true)]);
   if (type === 'OPERATOR_NOT') return of('IN', [children[0], constant('BOOLEAN', false)]);
   if (type === 'OPERATOR_IS_NULL') return of('IS NULL', children);
