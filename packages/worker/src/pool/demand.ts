@@ -72,6 +72,24 @@ export class Demand {
     ).length;
   }
 
+  /** The executors without the spares in which this function would outgrow the memory, while it can wait for another one. */
+  usableBy(wish: ExecutorRequest): Iterable<PoolSlot> {
+    const { name, make } = wish;
+    const budget = this.#budget;
+    if (budget?.isTight !== true || name === undefined || isStream(wish)) return this.#slots;
+    const running = this.#functions(make);
+    const isStalled = (): boolean => running.every(({ isOverdue }) => isOverdue);
+    if (running.length === 0) return this.#slots;
+    return [...this.#slots].filter((slot) => slot.state.is !== 'spare' || budget.allows(name, slot, isStalled));
+  }
+
+  /** Whether there are spares, but this request may use none of them. */
+  lacksMemory(wish: ExecutorRequest): boolean {
+    const usable = this.usableBy(wish);
+    const hasSpare = (slots: Iterable<PoolSlot>): boolean => [...slots].some(({ state }) => state.is === 'spare');
+    return usable !== this.#slots && hasSpare(this.#slots) && !hasSpare(usable);
+  }
+
   /** Whether this executor, whose job has ended, should end because memory is short. */
   isTooMuch({ make }: PoolSlot): boolean {
     return this.#budget?.mustShrink(() => this.#functions(make).length > 1) === true;

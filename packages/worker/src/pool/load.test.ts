@@ -192,6 +192,18 @@ describe('Two local nodes', () => {
     expect(machine.ended[0]?.name).toBe('tiny');
   });
 
+  it('give the process that was started for a small job to no large one', async () => {
+    const machine = await MachineBench.open({ spares: 0, container: { limit: 400 * mebi, executor: 20 * mebi } });
+    machine.burst(8, { name: 'large', waits: 3_000, allocates: 140 * mebi });
+    for (let round = 1; round <= 5; round += 1) {
+      await machine.pass(1_500);
+      machine.run({ name: 'tiny' });
+      expect(await machine.endsWithin(1_200, 'tiny')).toBe(1);
+    }
+    expect(machine.peak.bytes).toBeLessThanOrEqual(400 * mebi);
+    expect(machine.ended).toHaveLength(13);
+  });
+
   it('keep the spares that were asked for beside a large job', async () => {
     const machine = await MachineBench.open({ spares: 2, container });
     machine.run({ waits: 60_000, allocates: 200 * mebi });

@@ -28,6 +28,8 @@ interface Reading {
   readonly used: number;
   /** What running jobs may still grow. */
   readonly growth: number;
+  /** The size of the largest job. */
+  readonly largest: number;
   readonly slots: number;
 }
 
@@ -38,6 +40,8 @@ export class MemoryBudget {
   readonly #slots: ReadonlySet<PoolSlot>;
   /** The size of an executor that has run a job of this name. */
   readonly #sizes: Map<string, number> = new Map();
+  /** The size of each executor, and the job under which it last grew. Memory that a process has taken mostly stays. */
+  readonly #seen: WeakMap<PoolSlot, { readonly size: number; readonly job: string }> = new WeakMap();
   /** The size of one that has only loaded the jobs. */
   #smallest = 2 ** 20;
   #reading: Reading | undefined;
@@ -62,6 +66,21 @@ export class MemoryBudget {
     return this.#reading === undefined ? Infinity : this.#roomBy(this.#reading, names, isUrgent);
   }
 
+  /** Whether any job may be too large for what was last found free. */
+  get isTight(): boolean {
+    const reading = this.#reading;
+    return reading !== undefined && reading.used + reading.growth + reading.largest > marks.full * this.#memory.limit;
+  }
+
+  /** Whether this job may run in this spare, which may have to grow for it. That is not measured anew. */
+  allows(name: string, slot: PoolSlot, isUrgent: () => boolean): boolean {
+    const reading = this.#reading;
+    const lacking = (this.#sizes.get(name) ?? 0) - (this.#seen.get(slot)?.size ?? this.#smallest);
+    if (reading === undefined || lacking < this.#smallest / 2) return true;
+    const free = marks.full * this.#memory.limit - reading.used;
+    return lacking <= free - reading.growth || (lacking <= free && isUrgent());
+  }
+
   /** Whether an executor should end, since jobs have grown. True once for a measurement, and only if the pool `canShrink`. */
   mustShrink(canShrink: () => boolean): boolean {
     const reading = this.#reading;
@@ -71,10 +90,10 @@ export class MemoryBudget {
     return true;
   }
 
-  #roomBy({ used, growth, slots }: Reading, names: readonly string[], isUrgent: boolean): number {
+  #roomBy({ used, growth, largest, slots }: Reading, names: readonly string[], isUrgent: boolean): number {
     const { limit, nodes } = this.#memory;
     const sizes = names.map((name) => this.#sizes.get(name) ?? 0);
-    const forAny = isUrgent ? 0 : Math.max(0, ...this.#sizes.values());
+    const forAny = isUrgent ? 0 : largest;
     const each = Math.max(this.#smallest, names.length > 0 ? Math.min(...sizes) : forAny);
     // The other nodes may be starting as many right now.
     const free = isUrgent ? marks.full * limit - used : (marks.usual * limit - used - growth) / nodes;
@@ -86,12 +105,18 @@ export class MemoryBudget {
     if (used === undefined) return undefined;
     for (const [name, size] of this.#sizes) this.#sizes.set(name, fading * size);
     const ofJobs = [...this.#slots].flatMap((slot) => {
-      const { job, state } = slot;
-      return job === undefined || state.is === 'ending' ? [] : { job, size: this.#memory.of(slot) ?? 0 };
+      if (slot.job === undefined || slot.state.is === 'ending') return [];
+      const [size, before] = [this.#memory.of(slot) ?? 0, this.#seen.get(slot)];
+      // A small job is not to blame for what an earlier one has left, but a large one counts before it has grown.
+      const isItsOwn = before === undefined || size > 1.1 * before.size || (this.#sizes.get(slot.job) ?? 0) > size;
+      const seen = { size, job: isItsOwn ? slot.job : before.job };
+      this.#seen.set(slot, seen);
+      return seen;
     });
     for (const { job, size } of ofJobs) this.#sizes.set(job, Math.max(size, this.#sizes.get(job) ?? 0));
     const growth = ofJobs.reduce((sum, { job, size }) => sum + (this.#sizes.get(job) ?? size) - size, 0);
     const starting = [...this.#slots].filter(({ state }) => state.is === 'starting').length;
-    return { at: this.#clock.now(), used, growth, slots: this.#slots.size - starting };
+    const largest = Math.max(0, ...this.#sizes.values());
+    return { at: this.#clock.now(), used, growth, largest, slots: this.#slots.size - starting };
   }
 }

@@ -213,7 +213,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       { name, isolation: 'exclusive', incarnation, parks: false, make, priority },
       applicant,
     );
-    const found = this.#admit(waiter.wish) ?? (this.#load.holdsBack(waiter) ? undefined : this.#find(waiter.wish));
+    const found = this.#admit(waiter.wish) ?? (this.#holdsBack(waiter) ? undefined : this.#find(waiter.wish));
     if (found instanceof Error) applicant.refused(found);
     else if (found !== undefined) {
       this.#grant(found, waiter);
@@ -221,6 +221,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     } else if (this.#hot.sendAhead(waiter)) this.#load.pressed();
     else this.#wait(waiter);
     return waiter;
+  }
+
+  #holdsBack(waiter: Waiter): boolean {
+    return this.#load.holdsBack(waiter) || this.#demand.lacksMemory(waiter.wish);
   }
 
   #waiterFor(wish: ExecutorRequest, applicant: Waiter['applicant']): Waiter {
@@ -242,7 +246,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** The executor to take now, or why none will come. Undefined: the request has to wait. */
   #find(wish: ExecutorRequest): PoolSlot | Error | undefined {
-    const choice = choose(this.#slots, () => this.#waiters.wishes, wish, this.#settings.limits);
+    const choice = choose(this.#demand.usableBy(wish), () => this.#waiters.wishes, wish, this.#settings.limits);
     if (choice.do === 'refuse') return this.#overloaded();
     const isPromised = this.#serving && this.#waiters.size > 0;
     if (choice.do === 'take' && !(isPromised && choice.slot.state.is === 'spare')) return choice.slot;
@@ -428,7 +432,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#suspensions.serve();
     this.#waiters.serve(
       (waiter) => this.#executorFor(waiter),
-      (waiter) => this.#load.holdsBack(waiter),
+      (waiter) => this.#holdsBack(waiter),
     );
     this.#hot.feed();
     this.#refuseHopeless();
@@ -442,7 +446,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   #executorFor(waiter: Waiter): Executor | undefined {
     const { wish } = waiter;
-    const slot = findSlot([...this.#slots], wish, this.#settings.limits);
+    const slot = findSlot([...this.#demand.usableBy(wish)], wish, this.#settings.limits);
     if (slot === undefined) {
       this.#makeRoomForFresh(wish);
       return undefined;
