@@ -1,7 +1,7 @@
 import { messageOf, warnOfUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { ClusterError, looksLikeRoleKey, temporaryDataMark } from '@muster/rexi';
-import { rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, rmdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { logKinds } from '../actor/journal/log-code.ts';
@@ -198,7 +198,7 @@ export async function prepareFiles({ jobs, dataDir, pool, seams, isTemporary }: 
   });
   const mark = join(dataDir, temporaryDataMark);
   // It only serves a warning, which is not worth a failed start.
-  await (isTemporary ? writeFile(mark, '') : rm(mark)).catch(() => {});
+  await (isTemporary ? mkdir(mark) : rmdir(mark)).catch(() => {});
 }
 
 /** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */
