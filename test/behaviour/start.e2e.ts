@@ -252,17 +252,25 @@ describe('The state of Cluster.start', slow, () => {
       'a/dist': { name: 'a' },
       'a/dist/esm': {},
       b: {},
+      'b/dist': { name: 'generated' },
     };
     for (const [dir, manifest] of Object.entries(manifests)) {
       mkdirSync(project.path(dir), { recursive: true });
       project.write(`${dir}/package.json`, JSON.stringify(manifest));
     }
-    for (const [built, home] of Object.entries({ 'a/dist/esm': 'a', b: 'b' })) {
+    for (const [built, home] of Object.entries({ 'a/dist/esm': 'a', b: 'b', 'b/dist': 'b' })) {
       project.write(`${built}/jobs.mjs`, 'export const where = (_, ctx) => ctx.dataDir;');
       const cluster = await Cluster.start(project.path(`${built}/jobs.mjs`), { spares: 0 });
       onTestFinished(() => cluster.close());
       expect(await cluster.call('where')).toBe(join(realpathSync(project.path(home)), '.muster/state/n1'));
     }
+  });
+
+  it('closes right after its start, and warns of an exit that takes changes of actors with it', async () => {
+    const project = new Project(stateful);
+    const closes = 'await cluster.jobs.double(1); await cluster.close(); await new Promise((go) => setImmediate(go));';
+    expect(await project.run(closes)).toEqual(printed(''));
+    expect((await project.run('process.exit(0);')).errors).toContain('cluster.shutdown()');
   });
 
   it('has a lasting ctx.dataDir, which is made when a job asks for it', async () => {

@@ -6,7 +6,7 @@ import { ownUser } from '@muster/base/files';
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { markedIn } from './marks.ts';
 
 export const announcementFile = 'cluster.json';
@@ -67,6 +67,8 @@ function announcedIn(dir: string): Announcement | undefined {
   return found.projects.includes(projectOf(realpathSync('.'))) ? found : undefined;
 }
 
+const buildFolder = /^(dist|build|out|\.output)([/\\]|$)/;
+
 /** The nearest folder with a package.json, or else the folder itself. */
 function projectOf(folder: string): string {
   for (let dir = folder; dir !== dirname(dir); dir = dirname(dir))
@@ -75,8 +77,8 @@ function projectOf(folder: string): string {
 }
 
 /**
- * The same, but never a build folder, which the next build removes. Its package.json is a copy of the project's, or has no name and only
- * sets a type. The packages of a workspace stay apart, though they may have no node_modules either.
+ * The same, but never a build folder, which the next build removes. Its package.json is a copy of the project's, or lies in a folder with a
+ * usual name. Nothing that comes and goes, such as node_modules, may decide this.
  */
 export function sourceProjectOf(folder: string): string {
   const project = projectOf(folder);
@@ -84,7 +86,8 @@ export function sourceProjectOf(folder: string): string {
   const [own, around] = [project, outer].map((dir) =>
     orUndefined(() => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')) as Record<string, unknown>),
   );
-  if (!own || !around || outer === project || around['workspaces'] !== undefined) return project;
-  const isRoot = ['node_modules', '.git'].some((name) => existsSync(join(project, name)));
-  return !isRoot && (own['name'] ?? around['name']) === around['name'] ? sourceProjectOf(outer) : project;
+  if (!own || !around || outer === project || existsSync(join(project, '.git'))) return project;
+  const isCopy = own['name'] !== undefined && own['name'] === around['name'];
+  const from = own['name'] === undefined && buildFolder.test(basename(outer)) ? dirname(outer) : outer;
+  return isCopy || buildFolder.test(relative(from, project)) ? sourceProjectOf(outer) : project;
 }

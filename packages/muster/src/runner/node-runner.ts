@@ -47,6 +47,7 @@ export class NodeRunner {
   /** Why it has not begun. */
   #doubt: string | undefined = 'The peers are not known yet.';
   #isUp = false;
+  #isClosed = false;
   /** Since when it cannot start jobs, if it cannot. */
   #downSince: number = clock.now();
   #isOrphan = false;
@@ -149,6 +150,7 @@ export class NodeRunner {
       },
     });
     const cluster = await this.#connecting;
+    if (this.#isClosed) return;
     this.#link = { cluster, errands: new Errands(cluster) };
     // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
     const look = (): void => clock.soon(() => this.#look());
@@ -215,6 +217,7 @@ export class NodeRunner {
     // oxlint-disable-next-line no-restricted-globals -- see the constructor
     process.off('exit', this.#noteExit);
     for (const runner of this.#runners.values()) runner.stop();
+    this.#isClosed = true;
     this.#link = undefined;
     await (await this.#connecting)?.close();
   }

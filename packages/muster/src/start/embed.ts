@@ -169,6 +169,7 @@ class EmbeddedNode {
     await this.#queues.watch(cluster);
     if (hasState && !temporary) {
       this.#closeBeforeExit(cluster);
+      if (statefulKinds(jobs).some(({ rules }) => !rules.durable)) this.#warnAtExit();
       this.#forgetSignals = beforeFatalSignal(() => this.#stopUnheard());
     }
     return cluster;
@@ -234,6 +235,14 @@ class EmbeddedNode {
     this.#link?.handle({ frame: () => undefined, drained: () => undefined, ended: () => undefined });
     this.#link?.abort('The service ends.');
     await Promise.all([left, this.stop()]);
+  }
+
+  /** Nothing can be stored any more once `process.exit()` is called. */
+  #warnAtExit(): void {
+    const exits = (): void =>
+      this.#warn('actors lose their changes since the last snapshot; await cluster.shutdown() before process.exit()');
+    process.on('exit', exits);
+    this.#ending.signal.addEventListener('abort', () => process.off('exit', exits));
   }
 
   /** May be called twice. */
