@@ -108,7 +108,8 @@ export function checked(statement: unknown): Sql {
 export const identifier = (name: string): Sql => sql.raw(`"${name.replaceAll('"', '""')}"`);
 
 /** The text with $1, $2, … for its values. */
-export const numbered = ({ texts }: Pick<Sql, 'texts'>): string => texts.reduce((all, text, at) => `${all}$${at}${text}`);
+export const numbered = ({ texts }: Pick<Sql, 'texts'>): string =>
+  texts.reduce((all, text, at) => `${all}$${at}${text}`);
 
 /** The text without comments, and without strings other than SQLite's name for the present. */
 export function codeOf({ texts }: Sql): string {
