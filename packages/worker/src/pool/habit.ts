@@ -30,6 +30,8 @@ export class Habit {
   #points = points.first;
   #computedMs = 0;
   #sleptMs = 0;
+  /** The number of the latest sample that has slept much. */
+  #sleptAt = -Infinity;
   readonly #latestMs: number[] = [];
 
   /** The part of a processor that a run needs. */
@@ -55,9 +57,13 @@ export class Habit {
 
   /** A run of `ms` has computed for a part of that time, and waited for a processor for another. Quick ones gain nothing from more processes. */
   measured(ms: number, computedMs: number, waitedMs: number): void {
+    const sleptMs = ms <= quickMs ? 0 : Math.max(0, ms - computedMs - waitedMs);
+    // Time that the host of a virtual machine takes away looks like sleep. So a name that computes must sleep twice within a few samples.
+    const isException = this.samples > 0 && this.share > 0.8 && this.samples - this.#sleptAt > 2;
+    if (sleptMs > ms / 4) this.#sleptAt = this.samples;
     this.samples += 1;
     this.#computedMs = average(this.#computedMs, computedMs, this.samples);
-    this.#sleptMs = average(this.#sleptMs, ms <= quickMs ? 0 : Math.max(0, ms - computedMs - waitedMs), this.samples);
+    this.#sleptMs = average(this.#sleptMs, isException && sleptMs > ms / 4 ? 0 : sleptMs, this.samples);
   }
 
   /** A run has held others up. */

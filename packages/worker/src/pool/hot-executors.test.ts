@@ -211,3 +211,11 @@ it('A job stays short if a busy machine stretches every fifth run, but not if it
   }
   expect([stretched.pace, waiting.pace]).toEqual(['short', 'long']);
 });
+
+it('A job that computes keeps its share if the machine stands still now and then, but not if it begins to wait', () => {
+  const habit = new Habit();
+  for (let run = 1; run <= 20; run += 1) habit.measured(run % 5 === 0 ? 50 : 10, 10, 0);
+  expect(habit.share).toBe(1);
+  for (let run = 1; run <= 3; run += 1) habit.measured(50, 10, 0);
+  expect(habit.share).toBeLessThan(0.5);
+});
