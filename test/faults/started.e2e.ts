@@ -97,7 +97,8 @@ describe('A service on Cluster.start', slow, () => {
     const [id] = await Promise.all(['id', 'queued', 'spins'].map((file) => project.read(file)));
     first.signal(signal);
     const ended = await first.ended;
-    expect([ended.signal ?? ended.code, first.output, errorsOf(first)]).toEqual([ending, '', '']);
+    const errors = ending === 7 ? expect.stringMatching(/^muster: actors lose their changes.*\n$/) : '';
+    expect([ended.signal ?? ended.code, first.output, errorsOf(first)]).toEqual([ending, '', errors]);
     await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
     project.write('go');
     const { output } = await project.run(`
