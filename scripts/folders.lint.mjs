@@ -181,14 +181,30 @@ const mayImport = {
     reaper: ['supervisor'],
     native: ['reaper'],
     watchdog: ['reaper'],
-    contract: ['type reaper', 'type supervisor', 'wire'],
-    job: ['contract', 'type imprint', 'wire'],
-    actor: ['contract', 'job', 'log', 'supervisor', 'wire'],
-    executor: ['actor', 'contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'],
+    contract: ['type actor', 'type reaper', 'type supervisor', 'wire'], // upward: actor
+    job: ['actor', 'contract', 'type imprint', 'wire'], // upward: actor
+    executor: ['actor', 'contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'], // upward: actor
     pool: ['contract', 'executor', 'imprint', 'job', 'log', 'native', 'reaper', 'wire'],
     inline: ['contract', 'executor', 'imprint', 'job', 'pool', 'wire'],
-    node: ['actor', 'contract', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
-    bin: ['actor', 'contract', 'job', 'log', 'native', 'node', 'pool', 'reaper'],
+    // upward: actor, queue
+    node: [
+      'actor',
+      'contract',
+      'executor',
+      'inline',
+      'job',
+      'log',
+      'nested',
+      'pool',
+      'queue',
+      'reaper',
+      'supervisor',
+      'wire',
+    ],
+    actor: ['contract', 'executor', 'job', 'log', 'node', 'supervisor', 'wire'],
+    queue: ['actor', 'contract', 'log', 'node', 'pool', 'reaper', 'supervisor'],
+    start: ['actor', 'contract', 'log', 'node', 'pool', 'queue', 'reaper', 'supervisor', 'wire'],
+    bin: ['contract', 'job', 'log', 'native', 'node', 'pool', 'reaper', 'start'],
   },
 };
 

@@ -75,7 +75,7 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ['store/src/connectors/file.full.test', 'creates its directory again', windows, modes],
   ['store/src/connectors/file.full.test', 'follows no link', windows, 'only administrators can link to files'],
   ['store/src/connectors/file.full.test', 'few open files', both, proc],
-  ['worker/src/actor/snapshots/snapshots.test', 'a directory that the system does not', both, proc],
+  ['worker/src/actor/agent/snapshots/snapshots.test', 'a directory that the system does not', both, proc],
   [
     'worker/src/executor/direct-sink.full.test',
     '',

@@ -2,7 +2,7 @@
 export { readSecret } from './bin/secret.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
-export { loadServicePool } from './node/load-service-pool.ts';
+export { loadServicePool } from './start/load-service-pool.ts';
 export { removeTree } from './reaper/remove-tree.ts';
 export { supervisorChild } from './supervisor/nested.ts';
 export { startSupervisor, Supervisor } from './supervisor/supervisor.ts';

@@ -1,5 +1,5 @@
-export { startNode } from './node/start.ts';
-export type { WorkerNode } from './node/start.ts';
+export { startNode } from './start/start.ts';
+export type { WorkerNode } from './start/start.ts';
 export type { NodeOptions } from './node/options.ts';
 export type { HealthAddress } from './node/health/health-server.ts';
 export type { LaneOptions } from './node/lanes/lanes.ts';
@@ -18,8 +18,8 @@ export { Locals } from './executor/locals.ts';
 export { loadJobs } from './job/load.ts';
 
 // For `muster actors`.
-export { entriesOf, explain, StoredActors } from './actor/archive/log-archive.ts';
-export { moveLogs } from './actor/archive/move-logs.ts';
+export { entriesOf, explain, StoredActors } from './actor/agent/archive/log-archive.ts';
+export { moveLogs } from './actor/agent/archive/move-logs.ts';
 
 // For processes that start nodes as their children.
 export { ownerOf } from './pool/life.ts';
@@ -28,7 +28,7 @@ export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
 
 // For `Cluster.start`.
-export { loadServicePool } from './node/load-service-pool.ts';
+export { loadServicePool } from './start/load-service-pool.ts';
 export type { RunnerChild } from './node/options.ts';
 
 // The layer below the agent, for tests and simulation.

@@ -1,7 +1,7 @@
 // The exports that a jobs module needs. Executors that load nothing else start faster.
-export { actor } from './job/actor.ts';
-export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './job/actor.ts';
-export type { ActorManner } from './contract/actor-rules.ts';
+export { actor } from './actor/define/actor.ts';
+export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './actor/define/actor.ts';
+export type { ActorManner } from './actor/define/actor-rules.ts';
 export { job } from './job/job.ts';
 export type { Job } from './job/job.ts';
 export type { JobContext } from './job/context.ts';

@@ -4,11 +4,11 @@ import { isStoreFile, readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
 // oxlint-disable-next-line no-restricted-imports -- signals come in real time
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
-import type { WorkerNode } from '../node/start.ts';
-import { describeNode } from '../node/describe.ts';
+import type { WorkerNode } from '../start/start.ts';
+import { describeNode } from '../start/describe.ts';
 import { describeSystem } from '../node/system.ts';
 import { loadJobObjects } from '../native/write-addon.ts';
-import { startNodeBeside } from '../node/start.ts';
+import { startNodeBeside } from '../start/start.ts';
 import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';

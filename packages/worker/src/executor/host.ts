@@ -1,6 +1,6 @@
 import type { Clock, ValueCodec } from '@muster/rexi';
 import type { SoleRefs, Store } from '@muster/store';
-import type { MessageContext } from '../job/actor.ts';
+import type { MessageContext } from '../actor/define/actor.ts';
 import type { LoadedJob } from '../job/load.ts';
 import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';

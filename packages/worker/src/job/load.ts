@@ -1,9 +1,9 @@
 import { badOptions } from '@muster/base';
 import { isReservedName, rowsName } from '@muster/rexi';
 import { resolveRefs } from '@muster/store';
-import type { Actor, Handler } from './actor.ts';
-import { actorMark } from './actor.ts';
-import { readKind } from './kind.ts';
+import type { Actor, Handler } from '../actor/define/actor.ts';
+import { actorMark } from '../actor/define/actor.ts';
+import { readKind } from '../actor/define/kind.ts';
 import type { Isolation, JobEntry } from '../contract/executor.ts';
 import type { JobContext } from './context.ts';
 import type { Job, RefArgs } from './job.ts';

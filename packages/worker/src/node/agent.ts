@@ -35,7 +35,7 @@ import { maxWaiting } from './jobs/backpressure.ts';
 import type { JobsOptions } from './jobs/jobs.ts';
 import { Jobs } from './jobs/jobs.ts';
 import type { Polling } from './jobs/polling.ts';
-import type { QueueGate } from './jobs/queue-gate.ts';
+import type { QueueGate } from '../queue/queue-gate.ts';
 import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';

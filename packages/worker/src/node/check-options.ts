@@ -4,7 +4,7 @@ import { ClusterError, looksLikeRoleKey, temporaryDataMark } from '@muster/rexi'
 import { mkdir, rmdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { logKinds } from '../actor/journal/log-code.ts';
+import { logKinds } from '../actor/agent/journal/log-code.ts';
 import { checkLimits } from '../contract/limits.ts';
 import { flawOf } from './labels.ts';
 import type { NodeOptions } from './options.ts';

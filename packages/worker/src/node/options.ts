@@ -1,5 +1,5 @@
 import type { LogStoreConfig } from '@muster/log';
-import type { SnapshotStore } from '../actor/snapshots/store-snapshots.ts';
+import type { SnapshotStore } from '../actor/agent/snapshots/store-snapshots.ts';
 import type { Registry } from '@muster/metrics';
 import type { Clock, Constants, Entropy, TlsOptions, ToRunner, Transport } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';

@@ -12,10 +12,10 @@ export type { MemoryNodeOptions } from './memory-node.ts';
 
 // The parts of a node around its agent.
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
-export { ActorLogs } from '../actor/journal/actor-logs.ts';
-export { entryKinds, readEntry } from '../actor/journal/journal-entry.ts';
-export { memorySnapshots } from '../actor/snapshots/snapshots.ts';
-export { rulesOf } from '../contract/actor-rules.ts';
+export { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
+export { entryKinds, readEntry } from '../actor/agent/journal/journal-entry.ts';
+export { memorySnapshots } from '../actor/agent/snapshots/snapshots.ts';
+export { rulesOf } from '../actor/define/actor-rules.ts';
 
 // The subreaper of a chaos lab.
 export { writeInit } from '../native/init.ts';

@@ -1,9 +1,9 @@
 import type { LogStore } from '@muster/log';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } from '@muster/rexi';
 import { constants as tableOf, newIdentity } from '@muster/rexi';
-import { ActorLogs } from '../actor/journal/actor-logs.ts';
-import type { StoreMemory } from '../actor/journal/store-memory.ts';
-import type { Snapshots } from '../actor/snapshots/snapshots.ts';
+import { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
+import type { StoreMemory } from '../actor/agent/journal/store-memory.ts';
+import type { Snapshots } from '../actor/agent/snapshots/snapshots.ts';
 import { Agent } from '../node/agent.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';

@@ -1,6 +1,6 @@
 import type { Log, LogStore } from '@muster/log';
 import { memoryLogs } from '@muster/log';
-import type { StoreMemory } from '../actor/journal/store-memory.ts';
+import type { StoreMemory } from '../actor/agent/journal/store-memory.ts';
 import { overriding } from './fragile-logs.ts';
 
 /** What a node keeps of its durable actors from one process to the next: its own logs, and which store it has used. */

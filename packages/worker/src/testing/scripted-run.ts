@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import { entryKinds, readPage } from '../actor/journal/journal-entry.ts';
+import { entryKinds, readPage } from '../actor/agent/journal/journal-entry.ts';
 import type { ExecutorEvents, Task, Totals } from '../contract/executor.ts';
 import { Notices } from '../executor/tasks/notices.ts';
 import { isObjectRef, ObjectRef } from '@muster/store';

@@ -2,7 +2,7 @@ import type { ChildBegin, RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
 import { holdingHook, refHook, soleMark } from '@muster/store';
-import { requestsMs } from '../../contract/actor-rules.ts';
+import { requestsMs } from '../../actor/define/actor-rules.ts';
 import type { HostedTask } from '../host.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 

@@ -1,13 +1,13 @@
 import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
-import type { MessageContext } from '../../job/actor.ts';
+import type { MessageContext } from '../../actor/define/actor.ts';
 import { SoleRefs, type ObjectRef } from '@muster/store';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
 import type { HostedActor, HostedTask } from '../host.ts';
-import { packCancellation, packOutgoing, packReminder } from '../actor/reminders.ts';
+import { packCancellation, packOutgoing, packReminder } from '../../actor/executor/reminders.ts';
 import { madeDataDir, makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';

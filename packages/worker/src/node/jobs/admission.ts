@@ -9,7 +9,7 @@ import {
   shardPartOf,
   traceOf,
 } from '@muster/rexi';
-import { joinsActor } from '../../actor/address.ts';
+import { joinsActor } from '../../actor/agent/address.ts';
 import type { Executor, JobEntry } from '../../contract/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';

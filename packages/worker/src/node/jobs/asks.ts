@@ -1,6 +1,6 @@
 import type { AskAnswer, ChildAsk, Message } from '@muster/rexi';
 import { ClusterError, guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
-import { requestsMs } from '../../contract/actor-rules.ts';
+import { requestsMs } from '../../actor/define/actor-rules.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/pieces.ts';
 import { joinAsk, splitAsk } from '../../nested/pieces.ts';

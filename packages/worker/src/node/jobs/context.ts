@@ -1,5 +1,5 @@
 import type { Clock, Constants } from '@muster/rexi';
-import type { Actors } from '../../actor/actors.ts';
+import type { Actors } from '../../actor/agent/actors.ts';
 import type { Executors } from '../../contract/executor.ts';
 import type { History } from '../history/history.ts';
 import type { Lanes } from '../lanes/lanes.ts';

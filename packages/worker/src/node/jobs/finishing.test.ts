@@ -1,9 +1,9 @@
 import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { JobsBench, newSession } from '../../../test/jobs-bench.ts';
-import { ActorLogs } from '../../actor/journal/actor-logs.ts';
-import type { ActorManner } from '../../contract/actor-rules.ts';
-import { rulesOf } from '../../contract/actor-rules.ts';
+import { ActorLogs } from '../../actor/agent/journal/actor-logs.ts';
+import type { ActorManner } from '../../actor/define/actor-rules.ts';
+import { rulesOf } from '../../actor/define/actor-rules.ts';
 import { FragileLogs } from '../../testing/fragile-logs.ts';
 import type { Script } from '../../testing/script.ts';
 

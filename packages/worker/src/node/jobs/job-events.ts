@@ -1,6 +1,6 @@
 import { guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
 import { soleMark } from '@muster/store';
-import type { Turn } from '../../actor/life/message.ts';
+import type { Turn } from '../../actor/agent/life/message.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
 import type { Notice } from '../../wire/notice.ts';

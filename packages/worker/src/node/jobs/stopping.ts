@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { ProcessTime } from '../../actor/life/process-time.ts';
+import { ProcessTime } from '../../actor/agent/life/process-time.ts';
 import type { Executor, Usage } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
 import type { JobsContext } from './context.ts';

@@ -1,7 +1,7 @@
 import type { Constants, Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
 import { ClusterError, formatRef, largeMemory } from '@muster/rexi';
 import { soleMark } from '@muster/store';
-import { hasSnapshots, requestsMs } from '../../contract/actor-rules.ts';
+import { hasSnapshots, requestsMs } from '../../actor/define/actor-rules.ts';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Admission, AdmissionContext } from './admission.ts';

@@ -1,6 +1,6 @@
 import type { Registry } from '@muster/metrics';
 import { ownBuild, shownName } from '@muster/rexi';
-import type { ActorPhase } from '../../actor/life/actor-core.ts';
+import type { ActorPhase } from '../../actor/agent/life/actor-core.ts';
 import type { JobState } from '../jobs/job.ts';
 import type { RequestedNode } from '../requests/requested-node.ts';
 import { parkedSeconds } from './job-metrics.ts';

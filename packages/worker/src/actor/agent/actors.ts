@@ -1,0 +1,424 @@
+import type { ActorInfo, ActorsOptions } from './actors-options.ts';
+import { messageOf, onAbort } from '@muster/base';
+import type { ActorFacts } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
+import type { ActorRole, JobEntry } from '../../contract/executor.ts';
+import type { Draining, HandOver } from '../../contract/hand-over.ts';
+import type { JobView } from '../../contract/views.ts';
+import { LiveActor } from './life/live-actor.ts';
+import type { MessageListener } from './life/message.ts';
+import { Lives, notDurable } from './journal/lives.ts';
+import type { DueActors } from './journal/lives.ts';
+import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
+import type { Pin } from './snapshots/snapshots.ts';
+import { Room } from './room.ts';
+import { isPinned, readAddress } from './address.ts';
+import { givenUp, LogOrders } from './placement/log-orders.ts';
+import type { LogOrder } from '../define/actor-order.ts';
+import { logOrders } from '../define/actor-order.ts';
+import type { ActorDown } from '../define/orders.ts';
+import { orderEntry, readExit } from '../define/orders.ts';
+import type { ActorRules } from '../define/actor-rules.ts';
+import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
+
+// The agent's side of actors. Their code runs in executor/actor/, and job/actor.ts defines them.
+//
+//   life/        has the mailbox, the runs and the links of one actor
+//   snapshots/   stores the state of actors that are not durable
+//   journal/     stores the events of durable actors, in the log store that node/tree.ts chooses
+//   reminders/   knows when a durable actor must wake or expire
+//   placement/   answers coordinators that look for a log, or move it
+//   archive/     reads and copies logs for operators
+
+/** The actors of a node by kind and key. They belong to no session, but their messages do. */
+export class Actors implements HandOver {
+  readonly name = 'actors';
+  readonly #options: ActorsOptions;
+  readonly #abandoned: WeakSet<LiveActor> = new WeakSet();
+  readonly #pins: WeakMap<LiveActor, Pin> = new WeakMap();
+  readonly #live: Map<string, LiveActor> = new Map();
+  readonly #of: Map<JobView, LiveActor> = new Map();
+  /** Messages to durable actors that wait until the node knows whether it has the log. */
+  readonly #entering: Set<JobView> = new Set();
+  readonly #logOrders: LogOrders;
+  readonly #snapshotOrders: SnapshotOrders | undefined;
+  readonly #lives: Lives;
+  readonly #room: Room = new Room();
+  #closing = false;
+  /** Called when a coordinator has begun to take the logs of the draining node. */
+  #wanted: (() => void) | undefined;
+
+  constructor(options: ActorsOptions) {
+    this.#options = options;
+    const end = async (actor: string): Promise<void> => {
+      this.#wanted?.();
+      return this.#live.get(actor)?.end('moved');
+    };
+    const kinds = (): ReadonlySet<string> => {
+      const roles = Array.from(options.executors.jobs.values(), ({ actor }) => actor);
+      return new Set(roles.flatMap((role) => (role?.rules.durable ? [role.kind] : [])));
+    };
+    const endAll = (): void => {
+      const durable = kinds();
+      for (const actor of this.#live.values()) if (durable.has(actor.info.kind)) void actor.end('moved');
+    };
+    const isBusy = (actor: string): boolean => {
+      const { waiting = 0, running = 0 } = this.#live.get(actor)?.info ?? {};
+      return waiting + running > 0;
+    };
+    options.logs.bringAlong();
+    const notice = (order: string, actor: string): void => this.#lives.notice(order, actor);
+    this.#logOrders = new LogOrders({ ...options, end, endAll, kinds, isBusy, notice });
+    this.#snapshotOrders = options.snapshots.copies && new SnapshotOrders(options.snapshots.copies, options);
+    this.#lives = new Lives({ ...options, now: options.wallClock, isLive: (actor) => this.#live.has(actor) });
+  }
+
+  /** All actors that were started and not forgotten. */
+  get all(): ActorInfo[] {
+    return [...this.#live.values()].map(({ info }) => info);
+  }
+
+  /** The kinds whose snapshots can move to other nodes. */
+  get movingKinds(): string[] {
+    const entries = this.#snapshotOrders === undefined ? [] : [...this.#options.executors.jobs.values()];
+    return [...new Set(entries.flatMap(({ actor }) => (actor && hasSnapshots(actor.rules) ? actor.kind : [])))];
+  }
+
+  /** What observers are told of them, those with the most waiting messages first. */
+  facts(kind?: string): ActorFacts[] {
+    const chosen = [...this.#live.values()].filter(({ info }) => kind === undefined || info.kind === kind);
+    return chosen.map(({ facts }) => facts).sort((a, b) => b.waiting - a.waiting || b.running - a.running);
+  }
+
+  /**
+   * Adds a message. Reports when it can run, or why it cannot. `leave` must be called afterwards in any case.
+   * @throws ClusterError `bad_options` for a cast without an actor; `overloaded`, `maintenance`
+   */
+  enter(job: JobView, told: MessageListener): void {
+    const { key, isKeyed, joins } = readAddress(job.task.shard, job.entry.name);
+    if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key, told);
+    const role = roleOf(job);
+    const listener = isKeyed ? withKey(job, told) : told;
+    if (joins === true) {
+      const actor = this.#live.get(`${role.kind}/${key}`);
+      if (actor === undefined)
+        throw new ClusterError('maintenance', `The actor ${role.kind}/${key} has just left this node.`, {
+          detail: 'moved',
+        });
+      this.#of.set(job, actor);
+      return actor.enter(job, listener, true);
+    }
+    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
+    this.#withLog(job, role, key, { run: () => this.#enter(job, listener, role, key), refuse: told.refuse });
+  }
+
+  #enter(job: JobView, told: MessageListener, role: ActorRole, key: string): void {
+    const actor = this.#actor(role, key, job);
+    this.#of.set(job, actor);
+    actor.enter(job, told);
+  }
+
+  /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
+  #withLog(job: JobView, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
+    if (hasSnapshots(rules) && this.#hasLeft(`${kind}/${key}`) && pinOf(job) === undefined) {
+      const text = `The snapshot of actor ${kind}/${key} has left this node.`;
+      return entrance.refuse(new ClusterError('maintenance', text, { detail: 'elsewhere' }));
+    }
+    if (!rules.durable) return void entrance.run();
+    const name = `${kind}/${key}`;
+    const { turns } = this.#options.logs;
+    const { introductions } = this.#logOrders;
+    if (this.#live.has(name) && !turns.has(name) && introductions.isOver(job.session)) return void entrance.run();
+    this.#entering.add(job);
+    const enter = async (): Promise<void> => {
+      try {
+        if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name, entrance);
+        if (this.#entering.has(job)) await entrance.run();
+      } catch (error) {
+        if (this.#entering.has(job)) entrance.refuse(error instanceof ClusterError ? error : unusable(name, error));
+      }
+      this.#entering.delete(job);
+    };
+    introductions.after(job.session, () => void turns.take(name, enter));
+  }
+
+  #hasLeft(name: string): boolean {
+    return !this.#live.has(name) && this.#snapshotOrders?.isFenced(name) === true;
+  }
+
+  async #expectLog({ session }: JobView, name: string, { isLink = false }: Entrance): Promise<void> {
+    const { logs } = this.#options;
+    const isEarlier = !session.supports('actor-homes');
+    // An imported log only counts once a search has found no newer one.
+    const isHere = (await logs.has(name)) && (isEarlier || !(await (await logs.given()).isImported(name)));
+    // An earlier coordinator takes a shared store for one that has all logs.
+    if (isHere || (isEarlier && logs.isShared)) return;
+    // It would come back here for ever.
+    if (isEarlier && logs.isGivenUp) throw givenUp(logs.node);
+    // It does not look for the log of a linked actor.
+    if (isEarlier && isLink) return logs.begin(name);
+    throw new ClusterError('maintenance', `The log of actor ${name} is not on this node.`, { detail: 'elsewhere' });
+  }
+
+  /** The message has ended or was cancelled. */
+  leave(job: JobView): void {
+    this.#entering.delete(job);
+    this.#of.get(job)?.leave(job);
+    this.#of.delete(job);
+  }
+
+  /** The actors that a coordinator should wake. `delivers`: it knows durable messages. @throws ClusterError `unavailable` */
+  async due(
+    max: number,
+    { delivers = true, standsBy = false }: { delivers?: boolean; standsBy?: boolean } = {},
+  ): Promise<DueActors> {
+    const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
+    const isAsked = (rules: ActorRules): boolean => wakes(rules) && (delivers || rules.sends !== true);
+    const kinds = new Set(roles.flatMap((role) => (role && isAsked(role.rules) && !this.#closing ? [role.kind] : [])));
+    return this.#lives.due([...kinds], max, standsBy).catch((cause: unknown) => {
+      throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
+    });
+  }
+
+  /** The same as `close` when the node ends, so that no log will move any more. */
+  async shutDown(): Promise<void> {
+    await this.close();
+    await this.#lives.blank.close();
+  }
+
+  /** The job entry for a request about an actor. Undefined: it is another job. */
+  orderEntry(job: string): JobEntry | undefined {
+    return orderEntry(job, this.#options.executors.jobs.values());
+  }
+
+  /**
+   * The node has a new jobs module. Actors with snapshots or logs restart with it when no message is running. Others
+   * would lose their state, so they keep the old one until they end. Actors whose kind was removed end.
+   */
+  renew(): void {
+    for (const actor of this.#live.values())
+      if (actor.keeps || this.#roleOf(actor.info.kind) === undefined) void this.#renew(actor);
+  }
+
+  /** The node ends in `ms`. */
+  drain(ms: number): void {
+    for (const actor of this.#live.values()) actor.hurry(ms);
+  }
+
+  /** Whether a last snapshot is still to be stored, so that another node would start an actor with an outdated state. */
+  get owesSnapshots(): boolean {
+    return [...this.#live.values()].some((actor) => actor.owesSnapshot);
+  }
+
+  /** The node waits no longer, and its actors may start elsewhere. Reports those whose last snapshot is missing, once. */
+  abandon(): void {
+    const cause = 'the node could wait no longer for its last snapshot';
+    for (const actor of this.#live.values()) {
+      if (!actor.owesSnapshot || this.#abandoned.has(actor)) continue;
+      this.#abandoned.add(actor);
+      this.#options.note('snapshot-lost', { actor: actor.name, cause });
+    }
+  }
+
+  /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
+  async handOver({ deadline, late, quiet }: Draining): Promise<void> {
+    // Logs move a few at a time, so all actors must get ready at once. If nobody takes the logs, messages have the whole time.
+    this.#wanted = (): void => {
+      this.#wanted = undefined;
+      for (const actor of this.#live.values()) void actor.end('moved');
+      const evict = (): void => this.#live.forEach((actor) => actor.evict());
+      if (late.aborted) evict();
+      else onAbort(late, evict);
+    };
+    for (const signal of [late, deadline])
+      onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline ? 'over' : 'late')));
+    const ended = this.close();
+    const snapshots = this.movingKinds.length > 0 ? this.#snapshotOrders?.givenAway(deadline, ended) : undefined;
+    const logs = ended.then(() => this.#logOrders.givenAway(deadline, quiet));
+    for (const outcome of await Promise.allSettled([logs, snapshots]))
+      if (outcome.status === 'rejected') throw outcome.reason;
+  }
+
+  /** Ends all actors with their `terminate`. Resolves when none is left. */
+  async close(): Promise<void> {
+    this.#closing = true;
+    await Promise.all([...this.#live.values()].map((actor) => actor.end('closing')));
+  }
+
+  /** Ends one actor, if it runs. */
+  protected async end(actor: string, why: 'moved' | 'closing'): Promise<void> {
+    await this.#live.get(actor)?.end(why);
+  }
+
+  /** Handles a request about an actor. If there is no such actor, the answer comes at once. */
+  #order(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
+    const { kind, order } = role;
+    const { answer } = this.#options;
+    const told = (down: ActorDown): void => answer(job, down);
+    if (order === 'delete' || order === 'wake') return this.#tend(job, role, key, listener);
+    if (order === 'list')
+      return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
+    if (order === 'snapshot') return void this.#moveSnapshot(job, `${kind}/${key}`);
+    if (order === 'read') return this.#read(job, role, key, listener);
+    if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
+    if (order === 'link') return this.#link(job, role, key, told);
+    const actor = this.#live.get(`${kind}/${key}`);
+    if (order === 'exit') {
+      actor?.exit(job, readExit(job.task.args));
+      return told({ reason: 'told' });
+    }
+    // A durable actor lives where its log is, which need not be its home.
+    const stays = order === 'vacate' || (order === 'move' && !this.#options.logs.isShared);
+    if (stays && role.rules.durable) return told({ reason: 'none' });
+    const ends = order === 'move' || order === 'vacate';
+    if (ends) this.#snapshotOrders?.leaves(`${kind}/${key}`);
+    // It may still be trying to store its last snapshot.
+    if (ends && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
+    if (actor === undefined || actor.isDown) return told({ reason: 'none' });
+    this.#of.set(job, actor);
+    actor.watch(job, told);
+    if (ends) void actor.end('moved');
+  }
+
+  async #moveSnapshot(job: JobView, name: string): Promise<void> {
+    try {
+      this.#options.answer(job, { reason: 'snapshot', ...(await this.#snapshotOrders?.perform(name, job)) });
+    } catch (cause) {
+      this.#options.fail(
+        job,
+        cause instanceof ClusterError ? cause : new ClusterError('unavailable', messageOf(cause), { cause }),
+      );
+    }
+  }
+
+  #link(job: JobView, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
+    const run = (): void => {
+      const actor = this.#actor(role, key, job);
+      if (!actor.isLinkable) return told({ reason: 'none' });
+      this.#of.set(job, actor);
+      actor.link(job, readExit(job.task.args), told);
+    };
+    this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error), isLink: true });
+  }
+
+  /** The orders `delete` and `wake`. They start no actor. */
+  #tend(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
+    if (!role.rules.durable) throw notDurable(role.kind, 'deleted');
+    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
+    const name = `${role.kind}/${key}`;
+    const visit = (): Promise<void> => this.#settle(job, name, this.#lives.tend(role, key, job.task.args));
+    const run = (): Promise<void> | void => {
+      const actor = this.#live.get(name);
+      if (actor === undefined) return visit();
+      if (role.order === 'wake') return void this.#settle(job, name, actor.wake(job.task.args));
+      // A deletion waits for earlier messages. It is also the way out for an actor that cannot start.
+      const refuse = (error: ClusterError): void =>
+        error.detail === 'gave up' ? void this.#options.logs.turns.take(name, visit) : listener.refuse(error);
+      return this.#enter(job, { ...listener, refuse }, role, key);
+    };
+    this.#withLog(job, role, key, { run, refuse: listener.refuse });
+  }
+
+  #read(job: JobView, role: ActorRole, key: string, { refuse }: MessageListener): void {
+    if (!role.rules.durable) throw notDurable(role.kind, 'read');
+    const name = `${role.kind}/${key}`;
+    this.#withLog(job, role, key, {
+      run: () => this.#settle(job, name, this.#lives.read(name, job.task.args)),
+      refuse,
+    });
+  }
+
+  #settle(job: JobView, name: string, work: Promise<ActorDown>): Promise<void> {
+    const { answer, fail } = this.#options;
+    return work.then(
+      (result) => answer(job, result),
+      (error: unknown) => fail(job, error instanceof ClusterError ? error : unusable(name, error)),
+    );
+  }
+
+  async #renew(actor: LiveActor): Promise<void> {
+    const { kind, key } = actor.info;
+    await actor.end('reloaded');
+    const { logs } = this.#options;
+    await logs.turns.take(`${kind}/${key}`, async () => {
+      const role = this.#roleOf(kind);
+      // Its log may have left meanwhile, or its kind is durable only now.
+      if (role?.rules.durable && !(await logs.has(`${kind}/${key}`).catch(() => false))) return;
+      if (role !== undefined && hasSnapshots(role.rules) && this.#hasLeft(`${kind}/${key}`)) return;
+      if (role !== undefined && !this.#closing && this.#room.has(keepsState(role.rules))) this.#actor(role, key, actor);
+    });
+  }
+
+  #roleOf(kind: string): ActorRole | undefined {
+    for (const { actor } of this.#options.executors.jobs.values()) if (actor?.kind === kind) return actor;
+    return undefined;
+  }
+
+  /** `cause`: the request that needs it, or its life before a reload. */
+  #actor({ kind, rules }: ActorRole, key: string, cause: JobView | LiveActor): LiveActor {
+    const name = `${kind}/${key}`;
+    const known = this.#live.get(name);
+    if (known !== undefined) return known;
+    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
+    const [lives, room] = [this.#lives, this.#room];
+    room.enter(keepsState(rules));
+    const ended = hasSnapshots(rules)
+      ? this.#snapshotOrders?.lives(name, (): Promise<void> => made.end('moved'))
+      : undefined;
+    const forget = (): void => {
+      ended?.();
+      if (this.#live.delete(name)) room.leave(keepsState(rules));
+      // While the node drains, its log may be on its way.
+      if (!this.#closing) lives.blank.ended(name);
+    };
+    const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
+    const pin = cause instanceof LiveActor ? this.#pins.get(cause) : ended && pinOf(cause);
+    const made: LiveActor = new LiveActor({ ...this.#options, kind, key, pin, rules, lives, room, newRules, forget });
+    if (pin !== undefined) this.#pins.set(made, pin);
+    this.#live.set(name, made);
+    return made;
+  }
+}
+
+/** What happens to a request that needs its actor. */
+interface Entrance {
+  /** Later requests wait for its promise. */
+  readonly run: () => Promise<void> | void;
+  readonly refuse: (error: ClusterError) => void;
+  readonly isLink?: boolean;
+}
+
+function pinOf({ session, task }: JobView): Pin | undefined {
+  if (!session.supports('moving-snapshots')) return 'possible';
+  return isPinned(task.shard) ? 'named' : undefined;
+}
+
+function roleOf({ entry }: JobView): ActorRole {
+  if (entry.actor !== undefined) return entry.actor;
+  throw new ClusterError('unknown_job', `The job "${entry.name}" does not belong to an actor.`);
+}
+
+function unusable(name: string, cause: unknown): ClusterError {
+  const text = messageOf(cause);
+  return new ClusterError('unavailable', `The log of actor ${name} cannot be used: ${text}`, { cause });
+}
+
+/**
+ * The listener for a message with an idempotency key. The executor finds the key in the address, and knows the replies.
+ * @throws ClusterError `bad_options` if the message cannot have a key
+ */
+function withKey({ entry, task }: JobView, told: MessageListener): MessageListener {
+  if (entry.actor?.rules.durable !== true || entry.stream) {
+    const text = `idempotencyKey needs a durable actor, and a handler that returns one value; got "${entry.name}".`;
+    throw new ClusterError('bad_options', text, { detail: 'idempotencyKey' });
+  }
+  const tooOld =
+    'The executors of the node run an older version without idempotencyKey; install the version of the node.';
+  return {
+    refuse: told.refuse,
+    turn: (turn) =>
+      turn.executor.understands?.('idempotency-keys') === false
+        ? told.refuse(new ClusterError('version_mismatch', tooOld))
+        : told.turn({ ...turn, address: task.shard }),
+  };
+}

@@ -1,0 +1,239 @@
+import type { Clock, Timer } from '@muster/rexi';
+import { ClusterError, ValueCodec } from '@muster/rexi';
+import type { ActorRole } from '../../../contract/executor.ts';
+import type { ActorLogs } from './actor-logs.ts';
+import { restored } from './actor-logs.ts';
+import { BlankLogs } from './blank-logs.ts';
+import { DueIndex, dueLog } from '../reminders/due-index.ts';
+import type { JournalLoss } from './journal.ts';
+import { Journal } from './journal.ts';
+import { KeyLists } from './key-lists.ts';
+import type { ActorDown } from '../../define/orders.ts';
+import type { ActorRules } from '../../define/actor-rules.ts';
+import { wakes } from '../../define/actor-rules.ts';
+import { Schedule } from '../reminders/schedule.ts';
+import { withLog } from './whole-log.ts';
+
+export interface LivesOptions {
+  readonly logs: ActorLogs;
+  readonly clock: Clock;
+  /** Milliseconds since the epoch. */
+  readonly now: () => number;
+  readonly isLive: (actor: string) => boolean;
+  readonly note: (event: string, facts: Record<string, unknown>) => void;
+}
+
+/** The hold of one life on its log. */
+export interface Life {
+  readonly journal: Journal;
+  /** Undefined: its kind has neither reminders nor expiry. */
+  readonly schedule: Schedule | undefined;
+}
+
+/** The answer to the request `actors-due`. */
+export interface DueActors {
+  readonly due: { readonly kind: string; readonly key: string; readonly isLive: boolean }[];
+  /** Milliseconds until the next one, as far as that is known. */
+  readonly nextIn: number;
+}
+
+/** A life without an executor. */
+interface Visit extends Life {
+  readonly expireMs: number | undefined;
+  loss?: JournalLoss;
+  timer?: Timer;
+}
+
+type Role = Pick<ActorRole, 'kind' | 'rules'>;
+
+const codec = new ValueCodec();
+/** Milliseconds for which a node says that logs have left it: longer than a list takes from one node to the next, as a rule. */
+const recentMs = 600_000;
+/** Milliseconds without a question after which no service counts as connected. */
+const servicesMs = 2_000;
+/** Milliseconds for which a visit waits for the next receipt. Otherwise a sender's log would be read once for each of its receivers. */
+const receiptMs = 10_000;
+
+/** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
+export class Lives {
+  readonly blank: BlankLogs;
+  readonly #options: LivesOptions;
+  readonly #indexes: Map<string, DueIndex> = new Map();
+  readonly #lists: KeyLists;
+  /** By kind: when a service last asked for due actors. */
+  readonly #askedAt: Map<string, number> = new Map();
+  readonly #visits: Map<string, Visit> = new Map();
+  #gaveAt = -Infinity;
+
+  constructor(options: LivesOptions) {
+    this.#options = options;
+    this.blank = new BlankLogs(options);
+    this.#lists = new KeyLists(options.clock);
+  }
+
+  /** The caller begins the journal. @throws ClusterError, LogError */
+  async open({ kind, rules }: Role, key: string, lost: (loss: JournalLoss) => void): Promise<Life> {
+    const { logs, now } = this.#options;
+    const index = wakes(rules) ? await this.#index(kind) : undefined;
+    const isOwn = !logs.isShared;
+    if (isOwn) this.blank.used();
+    const actor = `${kind}/${key}`;
+    this.#endVisit(actor);
+    const vanished = logs.vanished.watch(actor);
+    const noted = (loss: JournalLoss): void => {
+      if (loss.isVanished === true) vanished();
+      lost(loss);
+    };
+    const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
+    const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
+    const undelivered = (facts: object): void => this.#options.note('message-waits', { actor, ...facts });
+    return {
+      journal,
+      schedule: index && new Schedule({ journal, index, key, expireMs: rules.expireMs, now, undelivered }),
+    };
+  }
+
+  /** Deletes the actor. Output waits for that. */
+  erase(actor: string, { journal, schedule }: Life): void {
+    if (journal.isErased) return;
+    const warning = journal.hasLog ? this.#options.logs.willDelete(actor) : undefined;
+    if (warning !== undefined) journal.waitFor(warning);
+    journal.erase();
+    schedule?.forget();
+    this.blank.suspect(actor);
+  }
+
+  /** The orders `delete` and `wake` for an actor that is not running. Its code does not run, so it need not be able to start. */
+  tend(role: ActorRole, key: string, args: Uint8Array): Promise<ActorDown> {
+    const actor = `${role.kind}/${key}`;
+    return this.#visit(role, key, async (life) => {
+      const { journal, schedule } = life;
+      // A deletion needs the outbox, which Muster's own kinds do not use.
+      if (role.order !== 'delete' || role.rules.isOwn !== true) while ((await journal.page()).length > 0);
+      if (role.order === 'delete') {
+        this.erase(actor, life);
+        return journal.saved().then(() => ({ reason: 'deleted' }));
+      }
+      return schedule?.wake(args, () => this.erase(actor, life)) ?? { reason: 'none' };
+    });
+  }
+
+  /** The node's runner leaves a kind to services while they ask for it, since requests of `onReminder` may need their shards and options. */
+  #isFor(kind: string, standsBy: boolean): boolean {
+    const now = this.#options.clock.now();
+    if (!standsBy || !this.#askedAt.has(kind)) this.#askedAt.set(kind, now);
+    return !standsBy || now - (this.#askedAt.get(kind) ?? now) >= servicesMs;
+  }
+
+  /** At most `max` actors of these kinds that a coordinator should wake. */
+  async due(all: readonly string[], max: number, standsBy: boolean = false): Promise<DueActors> {
+    const kinds = all.filter((kind) => this.#isFor(kind, standsBy));
+    const { now, isLive } = this.#options;
+    const due: DueActors['due'] = [];
+    let nextAt = Infinity;
+    for (const [n, kind] of kinds.entries()) {
+      const index = await this.#index(kind);
+      await index.refresh();
+      // Each kind gets its share.
+      for (const key of index.take(now(), Math.ceil((max - due.length) / (kinds.length - n))))
+        if (await this.#isHere(kind, key, index)) due.push({ kind, key, isLive: isLive(`${kind}/${key}`) });
+      nextAt = Math.min(nextAt, index.nextAt);
+      // The next request tries again.
+      index.shorten().catch(() => undefined);
+    }
+    return { due, nextIn: Math.max(0, nextAt - now()) };
+  }
+
+  /** The node gets an order about a log. */
+  notice(order: string, actor: string): void {
+    if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(actor);
+    if (order !== 'where') this.#endVisit(actor);
+    if (order === 'give') this.#gaveAt = this.#options.clock.now();
+  }
+
+  /** Answers the order `read`. */
+  async read(actor: string, args: Uint8Array): Promise<ActorDown> {
+    const { after = 0 } = Object(args.length === 0 ? undefined : codec.unpack(args)) as { readonly after?: number };
+    return { reason: 'here', ...(await (await this.#options.logs.given()).part(actor, after)) };
+  }
+
+  /** Answers the order `list`. A node may have logs of a kind that its jobs lack: then there are no `rules`. */
+  async list(kind: string, rules: ActorRules | undefined, args: Uint8Array): Promise<ActorDown> {
+    const { logs, clock } = this.#options;
+    const { isShared } = logs;
+    if (rules?.durable === false) throw notDurable(kind, 'listed');
+    if (rules === undefined && (logs.isUnused || isShared)) return { reason: 'none' };
+    const store = await logs.store();
+    if (logs.roster.isRestored) throw restored(logs.node);
+    if (logs.isGivenUp) return { reason: 'none' };
+    const cursor = args.length === 0 ? undefined : codec.unpack(args);
+    const page = await this.#lists.page(store, kind, cursor as never);
+    return { reason: 'keys', ...page, ...{ isShared, hasGiven: clock.now() - this.#gaveAt < recentMs } };
+  }
+
+  async #visit<T>(role: Role, key: string, work: (life: Life) => Promise<T>): Promise<T> {
+    const [actor, { expireMs }] = [`${role.kind}/${key}`, role.rules];
+    // This finds out whether another node has taken the log.
+    await this.#visits
+      .get(actor)
+      ?.journal.saved()
+      .catch(() => this.#endVisit(actor));
+    if (this.#visits.get(actor)?.expireMs !== expireMs) this.#endVisit(actor);
+    const earlier = this.#takeVisit(actor);
+    const visit: Visit = earlier ?? { expireMs, ...(await this.open(role, key, (loss) => void (visit.loss = loss))) };
+    const { journal } = visit;
+    try {
+      if (earlier === undefined) await journal.begin();
+      const result = await work(visit);
+      if (journal.agenda.outbox.size > 0 && !journal.isErased) this.#visits.set(actor, visit);
+      return result;
+    } catch (cause) {
+      if (visit.loss === undefined) throw cause;
+      const text = `The log of actor ${actor} was lost meanwhile: ${visit.loss.cause}. Try again.`;
+      throw new ClusterError('unavailable', text, { detail: 'log', cause });
+    } finally {
+      if (this.#visits.has(actor)) visit.timer = this.#options.clock.after(receiptMs, () => this.#endVisit(actor));
+      else await journal.close();
+      this.blank.ended(actor);
+    }
+  }
+
+  #takeVisit(actor: string): Visit | undefined {
+    const visit = this.#visits.get(actor);
+    visit?.timer?.cancel();
+    this.#visits.delete(actor);
+    return visit;
+  }
+
+  #endVisit(actor: string): void {
+    void this.#takeVisit(actor)
+      ?.journal.close()
+      .catch(() => undefined);
+  }
+
+  /** In a store of this node alone, the marks of a log that has left are dropped, because no life here would do it. */
+  async #isHere(kind: string, key: string, index: DueIndex): Promise<boolean> {
+    const { logs, isLive } = this.#options;
+    const [actor, own] = [`${kind}/${key}`, await logs.own()];
+    if (own === undefined || isLive(actor)) return true;
+    if (logs.turns.has(actor) || logs.isGivenUp || logs.roster.isRestored) return false;
+    return logs.turns.take(actor, async () => {
+      if ((await own.holding(actor)) !== 'none') return true;
+      if (!(await own.hasPartOf(actor))) await index.mark(key, Infinity, index.idsOf(key));
+      return false;
+    });
+  }
+
+  async #index(kind: string): Promise<DueIndex> {
+    const { logs } = this.#options;
+    if (!this.#indexes.has(kind)) {
+      const store = await logs.store();
+      if (!this.#indexes.has(kind)) this.#indexes.set(kind, new DueIndex(store.open(dueLog(kind)), logs.node));
+    }
+    return this.#indexes.get(kind) as DueIndex;
+  }
+}
+
+export function notDurable(kind: string, what: string): ClusterError {
+  return new ClusterError('bad_options', `Only durable actors can be ${what}, and the kind "${kind}" is not durable.`);
+}

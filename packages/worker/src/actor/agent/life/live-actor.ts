@@ -1,0 +1,533 @@
+import type { ActorFacts } from '@muster/rexi';
+import { Alarm } from './alarm.ts';
+import { ClusterError } from '@muster/rexi';
+import type { Failure } from '../../../contract/executor.ts';
+import type { JobView } from '../../../contract/views.ts';
+import type { ChildSpec, SupervisorEnd, SupervisorRules } from '../../../supervisor/spec.ts';
+import { errorOf, Supervisor } from '../../../supervisor/supervisor.ts';
+import type { ActorEnd } from '../../define/actor.ts';
+import type { ActorEffect, Refusal } from './actor-core.ts';
+import { ActorCore, errorFor } from './actor-core.ts';
+import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
+import type { KeepingOptions } from '../snapshots/keeping.ts';
+import type { InstanceOptions } from './instance.ts';
+import { crashBehind, type Crash } from './crash.ts';
+import { Instance, maxOwedMs } from './instance.ts';
+import type { Lives } from '../journal/lives.ts';
+import type { Message, MessageListener } from './message.ts';
+import type { ActorDown, ActorExit } from '../../define/orders.ts';
+import { nameOf, unreachable } from '../../define/orders.ts';
+import { Overstay } from './overstay.ts';
+import { Persistence } from './persistence.ts';
+import { maxPackingMs } from './process-time.ts';
+import type { ActorRules } from '../../define/actor-rules.ts';
+import { hasSnapshots, keepsState } from '../../define/actor-rules.ts';
+import type { Room } from '../room.ts';
+import type { Watcher } from './watchers.ts';
+import { Watchers } from './watchers.ts';
+import { remindOf } from '../../define/orders.ts';
+
+// An actor from its first message to its end:
+//
+//   enter       gives a message to `ActorCore`, which has the mailbox and decides what happens next
+//   #perform    carries out what the core has decided
+//   #start      lets a supervisor start an `Instance`: one run of the actor, in one executor
+//   #run        gives a message its turn, through `Persistence`, which has the snapshot or the log
+//   #crashed    tells the `Watchers`, while the supervisor starts the next run
+//   #ended      follows the last run, once its state is stored
+
+const ofLink = 'the linked actor';
+
+export interface LiveActorOptions extends ActorsOptions, Pick<KeepingOptions, 'pin'> {
+  readonly kind: string;
+  readonly key: string;
+  readonly rules: ActorRules;
+  readonly lives: Lives;
+  readonly room: Room;
+  /** The rules of the current jobs module. Undefined: it does not contain the kind. */
+  readonly newRules: () => ActorRules | undefined;
+  /** The actor has ended, and nobody waits for it. */
+  readonly forget: () => void;
+}
+
+/** One actor of this node. It carries out the decisions of `ActorCore`, and a supervisor restarts it. */
+export class LiveActor {
+  readonly name: string;
+  readonly #options: LiveActorOptions;
+  readonly #isRegular: boolean;
+  readonly #core: ActorCore<Message>;
+  readonly #messages: Map<JobView, Message> = new Map();
+  readonly #exitListeners: (() => void)[] = [];
+  /** Requests that wait for the end of the current run. */
+  readonly #watchers: Watchers = new Watchers();
+  readonly #persistence: Persistence;
+  readonly #overstay: Overstay;
+  /** Ends of linked actors that it has not been informed about yet. */
+  readonly #pendingExits: ActorExit[] = [];
+  /** The rules of the jobs module with which the current run started. */
+  #rules: ActorRules;
+  #supervisor: Supervisor | undefined;
+  #why: ActorEnd = 'closing';
+  /** Its next run is on another node, whose snapshots a late write from here would undo. */
+  #isLeaving = false;
+  /** It has ended, and tries again to store its last snapshot. */
+  #isStoring = false;
+  #instance: Instance | undefined;
+  /** Withdraws the offer of its executor. */
+  #withdraw: (() => void) | undefined;
+  readonly #since: number;
+  /** Why it crashed last. */
+  #lastCrash: string | undefined;
+  /** No caller, watcher or link has learned of that crash. */
+  #isUnheard = false;
+  /** The error after which its supervisor has given up. */
+  #fatal: Crash | undefined;
+  readonly #alarm: Alarm;
+
+  constructor(options: LiveActorOptions) {
+    this.#options = options;
+    this.name = nameOf(options);
+    this.#isRegular = options.room.hasEnded(this.name);
+    this.#alarm = new Alarm(options.clock, () => this.#perform(this.#core.tick(this.#now)));
+    this.#since = options.clock.now();
+    this.#rules = options.rules;
+    this.#core = new ActorCore(options.rules);
+    this.#persistence = new Persistence({
+      ...options,
+      name: this.name,
+      messages: this.#messages,
+      end: (why) => this.#perform(this.#core.end(why, this.#now)),
+      crash: (cause) => this.#instance && this.#crash(this.#instance, cause),
+    });
+    const dismiss = (job: JobView): void => this.#dismiss(job);
+    const admit = (): void => this.#admit();
+    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
+    this.#perform(this.#core.begin());
+  }
+
+  get info(): ActorInfo {
+    const { kind, key } = this.#options;
+    const { phase, waiting, running } = this.#core;
+    return { kind, key, phase, waiting, running };
+  }
+
+  /** What observers are told of it. */
+  get facts(): ActorFacts {
+    return {
+      ...this.info,
+      restarts: this.#supervisor?.which()[0]?.restarts ?? 0,
+      age: Math.round(this.#now - this.#since),
+      ...(this.#lastCrash !== undefined && { cause: this.#lastCrash.slice(0, 256) }),
+      linked: this.#watchers.areLinks,
+    };
+  }
+
+  /** Whether its next run continues with the same state. */
+  get keeps(): boolean {
+    return keepsState(this.#rules);
+  }
+
+  /** Whether its state is newer than the snapshot from which another node would start it. */
+  get owesSnapshot(): boolean {
+    return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#persistence.snapshots.isBehind);
+  }
+
+  enter(job: JobView, listener: MessageListener, joins: boolean = false): void {
+    const { concurrent = false, order } = job.entry.actor ?? {};
+    const message = { job, ...listener, concurrent: concurrent && order === undefined };
+    this.#messages.set(job, message);
+    this.#checkExecutor();
+    this.#perform(this.#core.arrive(message, joins && this.#instance?.hasAlike(job.entry) !== false));
+  }
+
+  /** The index has named it. If it is starting or ending, the index names it again. */
+  wake(args: Uint8Array): Promise<ActorDown> {
+    const { phase } = this.#core;
+    if (phase !== 'ready' && phase !== 'busy') return Promise.resolve({ reason: 'later' });
+    return this.#persistence.wake(
+      args,
+      () => this.#core.phase !== 'ready' || this.#core.running + this.#core.waiting > 0,
+    );
+  }
+
+  /** Whether it is not running at all. */
+  get isDown(): boolean {
+    return this.#supervisor === undefined;
+  }
+
+  /** Whether it runs, or will if it is linked. */
+  get isLinkable(): boolean {
+    return !this.isDown || this.#isStoring;
+  }
+
+  /** Reports the end of the current run once, unless the job leaves before. */
+  watch(job: JobView, listener: (down: ActorDown) => void): void {
+    this.#watchers.add(job, { told: listener });
+  }
+
+  /** Does the same, and ends this actor if the other one has ended or may have. */
+  link(job: JobView, other: ActorExit, listener: (down: ActorDown) => void): void {
+    this.#watchers.add(job, { told: listener, linkedTo: nameOf(other), isEarly: this.#core.isPast });
+    this.#hold();
+  }
+
+  /** The other actor of a link that this session created has ended. */
+  exit({ session }: JobView, other: ActorExit): void {
+    const link = this.#watchers.unlink(session, nameOf(other));
+    if (link !== undefined) this.#exit(other, link);
+  }
+
+  leave(job: JobView): void {
+    const link = this.#watchers.leave(job);
+    if (link?.linkedTo !== undefined && job.lost !== undefined) this.#exit(unreachable(link.linkedTo, job.lost), link);
+    this.#hold();
+    const message = this.#messages.get(job);
+    if (message === undefined) return;
+    this.#messages.delete(job);
+    if (!message.hasStarted) message.refuse(new ClusterError('cancelled', 'The message was cancelled.'));
+    this.#checkExecutor();
+    this.#perform(this.#core.left(message, this.#now));
+  }
+
+  /** Ends the actor when no message is running. Resolves when it has ended completely. */
+  end(why: Exclude<ActorEnd, 'crashed'>): Promise<void> {
+    return new Promise((resolve) => {
+      this.#exitListeners.push(resolve);
+      this.#isLeaving ||= why === 'closing' || why === 'moved';
+      // Its state is safe, and its log may have to leave before a drain is over.
+      if (this.#isLeaving && this.#rules.durable) this.#instance?.hurry();
+      if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
+      if (why === 'moved') this.#overstay.awaited(this.keeps);
+      this.#perform(this.#core.end(why, this.#now));
+    });
+  }
+
+  /** Its messages have no more time, if it is durable. */
+  evict(): void {
+    if (this.#rules.durable) this.#overstay.endAll((why) => void this.#instance?.executor.kill(why));
+  }
+
+  /** Its node drains, and it may need time for a last snapshot. `when`: the time that is left, in ms, or the stage of the drain. */
+  hurry(when: number | 'late' | 'over'): void {
+    if (!hasSnapshots(this.#rules)) return;
+    if (typeof when === 'number') return this.#overstay.drain(when, this.#rules.stopMs);
+    return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited(true);
+  }
+
+  #dismiss(job: JobView): void {
+    const message = this.#messages.get(job);
+    if (message !== undefined) this.#perform(this.#core.left(message, this.#now));
+  }
+
+  #admit(): void {
+    for (const message of [...this.#messages.values()])
+      if (!message.job.entry.stream && this.#instance?.hasAlike(message.job.entry) === true)
+        this.#perform(this.#core.join(message));
+  }
+
+  /** The messages that have started. */
+  #running(): JobView[] {
+    return [...this.#messages.values()].flatMap(({ job, hasStarted }) => (hasStarted ? [job] : []));
+  }
+
+  get #now(): number {
+    return this.#options.clock.now();
+  }
+
+  /** No message may start in a process that is about to end. */
+  #checkExecutor(): void {
+    if (this.#instance?.executor.ending === true) this.#crashed('its executor is ending');
+  }
+
+  /** An actor that is linked, or is to be told of an exit, does not become idle, and starts again if it has ended. */
+  #hold(): void {
+    this.#perform(this.#core.hold(this.#watchers.areLinks || this.#pendingExits.length > 0, this.#now));
+  }
+
+  /**
+   * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state saved. An early link does not
+   * concern the run that ends. With `trapExit`, it is told instead, as soon as it is ready.
+   */
+  #exit(other: ActorExit, { isEarly = false }: Pick<Watcher, 'isEarly'> = {}): void {
+    const instance = this.#instance;
+    if (this.#rules.traps && (instance === undefined || isEarly)) this.#pendingExits.push(other);
+    else if (this.#rules.traps)
+      instance?.tell(this.#options.nextTask(), other, (cause) => this.#crash(instance, cause));
+    else if (isEarly) return;
+    else if (other.reason === 'crashed' && instance !== undefined)
+      this.#crash(instance, `${ofLink} ${nameOf(other)} crashed: ${other.cause}`);
+    else this.#perform(this.#core.end('linked', this.#now));
+  }
+
+  #perform(effects: readonly ActorEffect<Message>[]): void {
+    for (const effect of effects) this.#do(effect);
+    if (this.#core.isAwaited) this.#overstay.awaited(this.keeps);
+    this.#offer();
+    this.#alarm.ringBy(this.#core.nextAt);
+  }
+
+  /** While it is idle and its state is stored, it offers its executor and its memory to others. */
+  #offer(): void {
+    const isOffered = this.keeps && this.#core.isIdle && !this.#core.isUnsaved;
+    if (isOffered === (this.#withdraw !== undefined)) return;
+    this.#withdraw?.();
+    this.#withdraw = undefined;
+    const executor = isOffered ? this.#instance?.executor : undefined;
+    if (executor === undefined) return;
+    const { executors, room } = this.#options;
+    const give = (): void => this.#perform(this.#core.end('idle', this.#now));
+    const withdraw = executors.offer?.(executor, give);
+    this.#withdraw = () => (withdraw?.(), room.withdraw(this.name));
+    // The end of any other would cost a snapshot, or its timers.
+    const isPassing = this.#rules.durable && !this.#isRegular && this.#instance?.usesTimers === false;
+    if (this.#rules.isOwn !== true && this.#rules.idleMs > 0)
+      room.offer(this.name, isPassing ? 'passing' : 'regular', give);
+  }
+
+  /** Links and streams may last for ever. */
+  #yields(): boolean {
+    if (!this.keeps || this.#rules.isOwn === true || this.#watchers.areLinks || this.#core.isUnsaved) return false;
+    return !this.#running().some(({ entry }) => entry.stream);
+  }
+
+  #do(effect: ActorEffect<Message>): void {
+    switch (effect.do) {
+      case 'start':
+        return this.#start();
+      case 'run':
+        return this.#run(effect.message);
+      case 'refuse':
+        return this.#refuse(effect.message, effect.refusal);
+      case 'stop':
+        this.#why = effect.why;
+        this.#instance?.setStopReason(effect.why);
+        return void this.#supervisor?.close();
+      case 'prepare':
+        return this.#instance?.prepareMove();
+      case 'check':
+        return this.#instance?.check();
+      case 'forget':
+        return this.#persistence.snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#forget();
+    }
+  }
+
+  /** Its timer would keep it in memory, and with it a node that has closed. */
+  #forget(): void {
+    this.#alarm.cancel();
+    this.#options.forget();
+  }
+
+  /** It has ended, and its state is only here. A message or a link that comes meanwhile starts it from that. */
+  async #storeAgain(): Promise<void> {
+    this.#isStoring = true;
+    await this.#persistence.snapshots.retry(snapshotRetryMs);
+    this.#isStoring = false;
+    this.#tellEnd('none');
+    this.#notifyExit();
+    this.#perform(this.#core.over(undefined, this.#now));
+  }
+
+  #start(): void {
+    const { clock, room } = this.#options;
+    const { turns } = room;
+    const start = (signal: AbortSignal): Promise<Instance> => Instance.start(this.#instanceOptions(), signal);
+    const rules = (): ActorRules => this.#rules;
+    const supervisor = new Supervisor({
+      children: [specOf({ id: this.name, start, rules, nextRules: () => this.#nextRules })],
+      autoShutdown: 'any-significant',
+      intensity: intensityOf(rules),
+      // The time that a shared executor may need to pack the state, to abandon the actor and to end.
+      get killMs() {
+        return 5_000 + 3 * rules().stopMs + maxPackingMs + (rules().isolation === 'shared' ? maxOwedMs : 0);
+      },
+      seams: { clock },
+    });
+    this.#supervisor = supervisor;
+    this.#isLeaving = false;
+    // The next run may start at another node, so the last snapshot must be stored first.
+    void supervisor.ended.then(async (end) => {
+      await this.#persistence.close();
+      this.#ended(end, room.turns > turns);
+    });
+  }
+
+  /** The rules for a run that starts now. */
+  get #nextRules(): ActorRules {
+    return this.#options.newRules() ?? this.#rules;
+  }
+
+  #instanceOptions(): InstanceOptions {
+    const { kind, executors, nextTask, clock, note } = this.#options;
+    const rules = (this.#rules = this.#nextRules);
+    this.#core.useRules(rules);
+    const task = nextTask();
+    return {
+      executors,
+      rules,
+      kind,
+      task,
+      clock,
+      name: this.name,
+      yields: () => this.#yields(),
+      args: () => this.#persistence.open(rules),
+      up: (instance) => this.#up(instance),
+      down: (cause) => this.#down(task, cause),
+      hung: (instance, cause) => this.#crash(instance, cause),
+      movable: (instance) => this.#move(instance),
+      prepared: (instance, isSafe) => this.#prepared(instance, isSafe),
+      checked: (instance, cause) => this.#checked(instance, cause),
+      storeSnapshot: (snapshot) => (this.#core.saved(), this.#persistence.snapshots.store(snapshot)),
+      operate: (operation, payload) => this.#persistence.operate(operation, payload),
+      said: (event, facts) => note(event, { actor: this.name, ...facts }),
+    };
+  }
+
+  #up(instance: Instance): void {
+    this.#instance = instance;
+    if (instance.isAlone) this.#options.room.turns += 1;
+    this.#watchers.begin();
+    this.#persistence.up();
+    this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
+    for (const ended of this.#pendingExits.splice(0)) this.#exit(ended);
+    this.#hold();
+    this.#perform(this.#core.up(this.#now, instance.checks));
+  }
+
+  /** It continues in another process, from its snapshot or its log, if there is room for one. */
+  #move(instance: Instance): void {
+    if (!this.keeps) return;
+    const withdraw = this.#options.executors.whenReplaced?.(instance.executor, () => {
+      if (instance === this.#instance) this.#perform(this.#core.move(this.#now));
+    });
+    void instance.ended.then(withdraw, withdraw);
+  }
+
+  #prepared(instance: Instance, isSafe: boolean): boolean {
+    if (instance !== this.#instance) return false;
+    this.#perform(this.#core.prepared(isSafe, this.#now));
+    return this.#core.isMoving;
+  }
+
+  #checked(instance: Instance, cause: string | undefined): void {
+    if (instance !== this.#instance) return;
+    if (cause !== undefined && !this.#core.isUnsaved) this.#options.note('actor-stays', { actor: this.name, cause });
+    this.#perform(this.#core.checked(cause, this.#now));
+    if (this.#core.phase !== 'passivating') this.#options.executors.keep?.(instance.executor);
+  }
+
+  #run(message: Message): void {
+    const instance = this.#instance;
+    // A message that started at the same moment may have crashed it.
+    if (instance === undefined || instance.executor.ending)
+      return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
+    const failed = (failure: Failure): void => this.#failed(instance, failure);
+    const handlerEnded = (): void => this.#perform(this.#core.left(message, this.#now));
+    this.#persistence.deliver(message, { executor: instance.executor, actor: instance.task, failed }, handlerEnded);
+  }
+
+  /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
+  #failed(instance: Instance, { code, message }: Failure): void {
+    if (this.#rules.throws === 'crash' && code === 'job_failed') this.#crash(instance, message);
+  }
+
+  /** Its state may be damaged. */
+  #crash(instance: Instance, cause: string): void {
+    if (instance !== this.#instance) return;
+    this.#crashed(cause);
+    instance.crash(cause);
+  }
+
+  #down(task: number, cause: string | undefined): void {
+    if (this.#instance?.task !== task) return;
+    if (cause !== undefined) this.#crashed(cause);
+    this.#instance = undefined;
+  }
+
+  #crashed(cause: string): void {
+    const isNews = this.#core.phase !== 'restarting';
+    const hasCaller = this.#running().some(({ entry }) => entry.name !== remindOf(this.#options.kind));
+    if (isNews) this.#isUnheard = !hasCaller && this.#watchers.isEmpty && !cause.startsWith(ofLink);
+    this.#perform(this.#core.crashed(cause));
+    if (!isNews) return;
+    this.#lastCrash = cause;
+    this.#options.note('actor-crashed', { actor: this.name, cause, ...(this.#isUnheard && { unheard: true }) });
+    // A linked actor acts on this, so it waits for the log like any other output.
+    const tell = this.#watchers.take(true);
+    this.#persistence.whenSaved(() => tell({ reason: 'crashed', cause }));
+  }
+
+  /** `othersHaveStarted`: executors have gone to other actors since it asked for one. */
+  #ended(end: SupervisorEnd, othersHaveStarted: boolean): void {
+    this.#supervisor = undefined;
+    this.#instance = undefined;
+    this.#overstay.over();
+    const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
+    this.#fatal = error && crashBehind(error, end.why === 'start-failed');
+    const shortage =
+      error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
+    if (shortage !== undefined && othersHaveStarted && this.#core.isWanted) return this.#start();
+    const cause = (shortage ?? error)?.text;
+    if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
+    else this.#tellEnd(this.#why);
+    if (end.why === 'gave-up' && this.#isUnheard) this.#options.note('actor-gave-up', { actor: this.name, cause });
+    this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
+    this.#notifyExit();
+    this.#perform(this.#core.over(cause, this.#now, shortage !== undefined));
+  }
+
+  /** Links that remain start it again. */
+  #tellEnd(reason: ActorDown['reason']): void {
+    const stays = !this.#isLeaving && this.#why !== 'moved';
+    if (!stays) this.#pendingExits.length = 0;
+    this.#watchers.tell({ reason }, stays);
+    this.#hold();
+  }
+
+  #notifyExit(): void {
+    for (const listener of this.#exitListeners.splice(0)) listener();
+  }
+
+  #refuse(message: Message, refusal: Refusal): void {
+    const moved = refusal.detail === 'moved' ? this.#persistence.redirection() : undefined;
+    message.refuse(moved ?? errorFor(this.name, this.#rules, refusal, this.#fatal));
+  }
+}
+
+/** The pause between attempts to store the last snapshot of an actor that has ended, in ms. */
+const snapshotRetryMs = 2_000;
+
+interface Spec extends Pick<ChildSpec, 'id' | 'start'> {
+  readonly rules: () => ActorRules;
+  readonly nextRules: () => ActorRules;
+}
+
+/** The actor as a child of its supervisor. Its rules are read when needed, because they can change with each run. */
+function specOf({ id, start, rules, nextRules }: Spec): ChildSpec {
+  return {
+    id,
+    start,
+    get restart() {
+      return rules().policy;
+    },
+    get significant() {
+      return rules().policy !== 'permanent';
+    },
+    get startMs() {
+      return nextRules().startMs;
+    },
+    get shutdown() {
+      return rules().stopMs;
+    },
+  };
+}
+
+function intensityOf(rules: () => ActorRules): NonNullable<SupervisorRules['intensity']> {
+  return {
+    get maxRestarts() {
+      return rules().maxRestarts;
+    },
+    get withinMs() {
+      return rules().withinMs;
+    },
+  };
+}

@@ -1,0 +1,35 @@
+import type { ClusterError } from '@muster/rexi';
+import type { Executor, ExecutorEvents, Failure } from '../../../contract/executor.ts';
+import type { JobView } from '../../../contract/views.ts';
+import type { HeldEvents } from '../journal/held-events.ts';
+import type { Letter } from './mailbox.ts';
+
+/** Where a message runs. */
+export interface Turn {
+  readonly executor: Executor;
+  /** The actor's task number. */
+  readonly actor: number;
+  /** The packed arguments of the handler. Absent: those of the message. */
+  readonly args?: Uint8Array | undefined;
+  /** The packed address, if the executor needs the idempotency key in it. */
+  readonly address?: Uint8Array;
+  /** Called when the handler has failed. */
+  readonly failed: (failure: Failure) => void;
+  /** Delays the output of the message until the actor's log is durable. Absent: no delay. */
+  readonly hold?: (events: ExecutorEvents) => ExecutorEvents;
+}
+
+/** Receives the start of a message or its refusal, exactly one of them, and synchronously. */
+export interface MessageListener {
+  readonly turn: (turn: Turn) => void;
+  /** `overloaded`, `unavailable`, `maintenance` or `executor_lost`. */
+  readonly refuse: (error: ClusterError) => void;
+}
+
+/** A message in the mailbox. */
+export interface Message extends Letter, MessageListener {
+  readonly job: JobView;
+  hasStarted?: boolean;
+  /** Its delayed events after its start, for a durable actor. */
+  held?: HeldEvents;
+}

@@ -1,0 +1,241 @@
+import { messageOf } from '@muster/base';
+import type { Timer } from '@muster/rexi';
+import { ClusterError, ValueCodec } from '@muster/rexi';
+import type { ExecutorEvents } from '../../../contract/executor.ts';
+import type { JobView } from '../../../contract/views.ts';
+import type { ActorsOptions } from '../actors-options.ts';
+import { FormerState } from './former-state.ts';
+import type { MessageLife } from '../journal/held-events.ts';
+import { HeldEvents } from '../journal/held-events.ts';
+import type { Journal, JournalLoss } from '../journal/journal.ts';
+import type { Reminder } from '../reminders/agenda.ts';
+import { SnapshotWriter } from '../snapshots/keeping.ts';
+import type { Life, Lives } from '../journal/lives.ts';
+import type { Message, Turn } from './message.ts';
+import type { ActorDown } from '../../define/orders.ts';
+import { homeOf, remindOf } from '../../define/orders.ts';
+import { mayBeEndless } from './overstay.ts';
+import type { ActorRules } from '../../define/actor-rules.ts';
+
+interface PersistenceOptions extends ActorsOptions {
+  readonly kind: string;
+  readonly key: string;
+  readonly name: string;
+  readonly rules: ActorRules;
+  readonly lives: Lives;
+  /** The messages that wait or run. */
+  readonly messages: ReadonlyMap<JobView, Message>;
+  readonly end: (why: 'deleted' | 'moved') => void;
+  readonly crash: (cause: string) => void;
+}
+
+const codec = new ValueCodec();
+
+/** Keeps the state of one actor from run to run: in a log if its kind is durable, otherwise in snapshots, if it has any. */
+export class Persistence {
+  readonly snapshots: SnapshotWriter;
+  readonly #options: PersistenceOptions;
+  readonly #former: FormerState;
+  #rules: ActorRules;
+  /** The log of the current run, for a durable actor. */
+  #journal: Journal | undefined;
+  #life: Life | undefined;
+  readonly #remindJob: string;
+  /** Why the current run has lost its log. */
+  #loss: JournalLoss | undefined;
+
+  constructor(options: PersistenceOptions) {
+    this.#options = options;
+    this.#rules = options.rules;
+    this.#remindJob = remindOf(options.kind);
+    this.snapshots = new SnapshotWriter(options);
+    this.#former = new FormerState({ ...options, snapshots: this.snapshots });
+  }
+
+  /** Resolves with the start arguments of a run with these rules. @throws ClusterError `unavailable` */
+  open(rules: ActorRules): Promise<Uint8Array> {
+    this.#rules = rules;
+    if (rules.durable) return this.#beginJournal();
+    // The kind may have been durable in the run before.
+    void this.#journal?.close().catch(() => undefined);
+    this.#journal = undefined;
+    return this.snapshots.args(rules.snapshotMs > 0, () => this.#former.expectNoLog());
+  }
+
+  /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
+  async #beginJournal(): Promise<Uint8Array> {
+    const { lives, kind, key } = this.#options;
+    await this.#journal?.close();
+    this.#loss = undefined;
+    try {
+      if (this.#rules.claimMs !== undefined) await this.#options.claim?.(kind, this.#rules.claimMs);
+      const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
+        this.#lostLog(life.journal, loss),
+      );
+      [this.#life, this.#journal] = [life, life.journal];
+      await life.journal.begin();
+    } catch (cause) {
+      const text = messageOf(cause);
+      throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
+    }
+    return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true });
+  }
+
+  /** Handles a request of the actor's own task to its log. */
+  async operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
+    const journal = this.#journal as Journal;
+    if (operation === 'replay' && this.#rules.isOwn === true) return journal.page();
+    if (operation === 'replay') return this.#former.replayed(await journal.page());
+    if (operation === 'saved') return journal.saved().then(() => payload);
+    if (operation === 'append') return journal.append(payload);
+    journal.record(payload, () => undefined);
+    if (journal.agenda.usedUntil === undefined) this.#life?.schedule?.use();
+    return payload;
+  }
+
+  /** The run has its state. */
+  up(): void {
+    // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
+    if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
+      this.#journal.change({ usedUntil: null });
+    this.#life?.schedule?.begin();
+    const waiting = this.#journal?.agenda.outbox.size ?? 0;
+    if (waiting > 0 && this.#life?.schedule === undefined)
+      this.#options.note('message-waits', {
+        actor: this.#options.name,
+        waiting,
+        cause: 'Its kind needs "sends: true".',
+      });
+  }
+
+  /** Gives the message its turn, unless the log alone answers it. The output of a durable actor waits for the log. */
+  deliver(message: Message, turn: Turn, handlerEnded: () => void): void {
+    const life = this.#life;
+    const journal = this.#journal;
+    if (life !== undefined && message.job.entry.actor?.order === 'delete') return this.#delete(message, life);
+    const isReminder = message.job.entry.name === this.#remindJob;
+    const due = isReminder ? life?.schedule?.deliver() : undefined;
+    // Another service has delivered it. The answer waits, because the next message would start within this call.
+    if (isReminder && due === undefined)
+      return this.#options.clock.soon(() => this.#options.answer(message.job, { reason: 'none' }));
+    life?.journal.confirmBlank();
+    life?.schedule?.use();
+    message.hasStarted = true;
+    if (life === undefined || journal === undefined) return message.turn(turn);
+    const { executor, actor, failed } = turn;
+    const effects = this.#effectsOf(message.job, life, due?.reminder);
+    // Muster's own actors ask their log themselves.
+    const isContested = this.#options.isContested === true && this.#rules.isOwn !== true;
+    const hold = (events: ExecutorEvents): ExecutorEvents =>
+      (message.held = new HeldEvents({ events, journal, life: effects, executor, failed, handlerEnded, isContested }));
+    message.turn({ executor, actor, failed, hold, args: due?.args });
+  }
+
+  /** What one message may do to its durable actor. A reminder is used up with the first events of its handler, or when that returns. */
+  #effectsOf(job: JobView, life: Life, reminder: Reminder | undefined): MessageLife {
+    const { journal, schedule } = life;
+    return {
+      record: (events, saved, sent) => {
+        if (schedule === undefined) return journal.record(events, saved);
+        const changes = sent?.length ? schedule.send(sent) : undefined;
+        schedule.useUp(reminder, (end) => journal.record(events, saved, end, changes));
+        schedule.use();
+      },
+      change: (operation, payload) => {
+        if (operation === 'delete') return this.#erase(life, job);
+        const refusal = schedule?.remind(payload, reminder);
+        if (refusal !== undefined) this.#options.fail(job, refusal);
+        return refusal;
+      },
+      returned: () => (schedule?.useUp(reminder, (end) => end && journal.change(end)), schedule?.use()),
+    };
+  }
+
+  /** The answer is `due` if a reminder is. An actor that has expired is deleted. */
+  async wake(args: Uint8Array, isInUse: () => boolean): Promise<ActorDown> {
+    const life = this.#life;
+    if (life?.schedule === undefined) return { reason: 'none' };
+    if (life.journal.isErased) return { reason: 'later' };
+    if (isInUse()) life.schedule.use();
+    return life.schedule.wake(args, () => isInUse() || life !== this.#life || this.#erase(life));
+  }
+
+  whenSaved(then: () => void): void {
+    if (this.#journal === undefined) then();
+    else this.#journal.whenSaved(then);
+  }
+
+  /** The error that sends a waiting message to the node that has taken the log. Undefined: the log was not lost. */
+  redirection(): ClusterError | undefined {
+    return this.#loss && lossError(this.#options, this.#loss, true);
+  }
+
+  /** Resolves when another node could start the actor. */
+  close(): Promise<unknown> {
+    return Promise.all([this.snapshots.flush(), this.#journal?.close()]);
+  }
+
+  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
+  #erase(life: Life, by?: JobView): void {
+    const { lives, clock, fail, name } = this.#options;
+    if (life.journal.isErased) return;
+    lives.erase(name, life);
+    const error = new ClusterError('executor_lost', `The actor ${name} was deleted while this message was running.`);
+    life.journal.whenSaved(() => {
+      const endAfter = (ms: number, is: (job: JobView) => boolean): Timer =>
+        clock.after(ms, () => this.#running(life.journal).forEach(({ job }) => is(job) && fail(job, error)));
+      endAfter(0, (job) => job !== by && !job.hasReturned && mayBeEndless(job));
+      endAfter(this.#rules.stopMs, () => true);
+    });
+    this.#options.end('deleted');
+  }
+
+  /** The turn of the order `delete`. */
+  #delete(message: Message, life: Life): void {
+    const { answer, fail, name } = this.#options;
+    this.#erase(life);
+    life.journal.saved().then(
+      () => answer(message.job, { reason: 'deleted' }),
+      (cause: unknown) => {
+        const text = `The actor ${name} has lost its log, and may not be deleted. Try again.`;
+        fail(message.job, new ClusterError('unavailable', text, { detail: 'log', cause }));
+      },
+    );
+  }
+
+  /**
+   * The actor can record nothing more. If another run has taken over the log, this one ends, and its messages go there.
+   * Messages that have recorded events fail, because a repetition would record them twice.
+   */
+  #lostLog(journal: Journal, loss: JournalLoss): void {
+    const { name, note, fail, messages } = this.#options;
+    const { cause, isTaken } = loss;
+    // Replies of a run that has crashed may still wait for its log.
+    const isCurrent = journal === this.#journal;
+    if (isCurrent) this.#loss = loss;
+    if (isCurrent) note('actor-log-lost', { actor: name, cause });
+    for (const { job, held } of [...messages.values()]) {
+      if (held?.journal === journal) fail(job, lossError(this.#options, loss, isTaken && !held.hasEffects));
+    }
+    if (!isCurrent) return;
+    if (isTaken) this.#options.end('moved');
+    else this.#options.crash(cause);
+  }
+
+  /** The messages that have started with this log. */
+  #running(journal: Journal): Message[] {
+    return [...this.#options.messages.values()].filter(({ held }) => held?.journal === journal);
+  }
+}
+
+/** The error for a message to an actor that has lost its log. `isUndone`: it has had no effect, so it may be sent to the actor's new node. */
+function lossError(
+  { name, logs, isContested }: PersistenceOptions,
+  { cause, owner }: JournalLoss,
+  isUndone: boolean,
+): ClusterError {
+  const text = `The actor ${name} was stopped: ${cause}.${isUndone ? '' : ' Events of this message may have been stored.'}`;
+  // A node of the same name belongs to another copy of the service. The caller cannot go there, so it starts the actor anew.
+  const detail = isContested === true && owner === logs.node ? 'elsewhere' : homeOf(owner);
+  return new ClusterError(isUndone ? 'maintenance' : 'executor_lost', text, { detail });
+}

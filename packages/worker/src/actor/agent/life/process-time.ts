@@ -1,0 +1,52 @@
+import type { Executor } from '../../../contract/executor.ts';
+
+/** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
+export const maxPackingMs = 60_000;
+
+/** How much longer a process with several actors may be silent while one is to end, in ms. Anyone may block it, and its kill would cost all their state. */
+const maxBlockedMs = 60_000;
+
+const times: WeakMap<Executor, ProcessTime> = new WeakMap();
+
+/** What the agent knows of a process with actors, to tell one that hangs from one that takes their snapshots. All times are of the agent's clock. */
+export class ProcessTime {
+  /** Its actors. */
+  readonly residents: Set<object> = new Set();
+  /** Those that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
+  readonly savers: Set<object> = new Set();
+  /** A shared process keeps the time of its actors' ends and trials itself. It has announced that it may be silent until then. */
+  watchedUntil = 0;
+  #packsUntil = 0;
+  /** The same without a packing that is under way. */
+  #graceUntil = 0;
+
+  static of(executor: Executor): ProcessTime {
+    const time = times.get(executor) ?? new ProcessTime();
+    times.set(executor, time);
+    return time;
+  }
+
+  /** Packing blocks all actors of a process, so none of them is late before this. */
+  get packsUntil(): number {
+    return this.#packsUntil;
+  }
+
+  packs(now: number): void {
+    this.#packsUntil = now + maxPackingMs;
+  }
+
+  /** `terminate` and the other actors need their own time now. */
+  packed(graceUntil: number): void {
+    this.#packsUntil = this.#graceUntil = Math.max(this.#graceUntil, graceUntil);
+  }
+
+  /** Until when it may be silent while an actor waits for it that was asked at `askedAt`. */
+  silentUntil(askedAt: number): number {
+    return Math.max(askedAt, this.watchedUntil) + (this.residents.size > 1 ? maxBlockedMs : 0);
+  }
+
+  /** Whether it is at work on last snapshots, which a kill would lose. */
+  isSaving(now: number): boolean {
+    return this.savers.size > 0 && now < Math.max(this.watchedUntil, this.#packsUntil);
+  }
+}

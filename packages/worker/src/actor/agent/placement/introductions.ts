@@ -1,0 +1,47 @@
+import type { Clock, Timer } from '@muster/rexi';
+import type { SessionView } from '../../../contract/views.ts';
+
+/** Milliseconds after which messages go on although their coordinator has not brought the roster. */
+const maxWaitMs = 5_000;
+
+/**
+ * A node cannot know that it was given up while it was away, or that other nodes hold logs. So messages to durable actors wait, once in
+ * each session, until their coordinator has asked other nodes and brought the roster.
+ */
+export class Introductions {
+  readonly #clock: Clock;
+  readonly #isNeeded: () => boolean;
+  readonly #over: WeakSet<SessionView> = new WeakSet();
+  readonly #waiting: Map<SessionView, { readonly timer: Timer; readonly runs: (() => void)[] }> = new Map();
+
+  constructor(clock: Clock, isNeeded: () => boolean) {
+    this.#clock = clock;
+    this.#isNeeded = isNeeded;
+  }
+
+  isOver(session: SessionView): boolean {
+    if (this.#over.has(session)) return true;
+    if (session.supports('actor-homes') && this.#isNeeded()) return false;
+    this.end(session);
+    return true;
+  }
+
+  /** Runs it at once, or in order when the introduction is over. */
+  after(session: SessionView, run: () => void): void {
+    if (this.isOver(session)) return run();
+    const waiting = this.#waiting.get(session) ?? {
+      timer: this.#clock.after(maxWaitMs, () => this.end(session)),
+      runs: [],
+    };
+    this.#waiting.set(session, waiting);
+    waiting.runs.push(run);
+  }
+
+  end(session: SessionView): void {
+    const { timer, runs = [] } = this.#waiting.get(session) ?? {};
+    this.#over.add(session);
+    this.#waiting.delete(session);
+    timer?.cancel();
+    for (const run of runs) run();
+  }
+}

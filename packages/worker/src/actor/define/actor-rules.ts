@@ -1,0 +1,280 @@
+import { anInteger, anything, aSwitch, badOptions, checkOptions, oneOf, type Rule, type Rules } from '@muster/base';
+import type { Isolation } from '../../contract/isolation.ts';
+import type { JobLimits } from '../../contract/limits.ts';
+import type { RestartPolicy } from '../../supervisor/spec.ts';
+
+/** What happens to a message if the mailbox is full. */
+export type Overflow = 'reject' | 'drop-oldest' | 'wait';
+
+/** The options of an actor kind that concern its operation. */
+export interface ActorManner {
+  /**
+   * Stores recorded events in a log before replies are sent, so that the state survives crashes. Only `apply` can
+   * change it. Default: false.
+   */
+  readonly durable?: boolean;
+  /** Whether each actor has its own executor, or shares one with others of its kind. Default: `exclusive`. */
+  readonly isolation?: Exclude<Isolation, 'inline'>;
+  /**
+   * Limits for one message, and for the actor's process while it handles one. If a message exceeds one, it fails with
+   * `limit`; if the process does, the actor crashes. `heap` is not supported. `wall` also applies to the actor's own
+   * work in `ctx.after`, `trapExit` and `snapshot`, which crashes if it takes longer. Default: none.
+   */
+  readonly limits?: Omit<JobLimits, 'heap'>;
+  readonly mailbox?: {
+    /** Maximum number of waiting messages, and of running concurrent ones. Default: 1000. */
+    readonly size?: number;
+    /**
+     * `reject` (default): a new message is refused with `overloaded`. `drop-oldest`: the oldest waiting one is refused
+     * instead. `wait`: none is refused, and only the maximum number of jobs per session limits the mailbox.
+     */
+    readonly overflow?: Overflow;
+  };
+  readonly restart?: {
+    /** `permanent` (default) and `transient`: restarted after a crash. `temporary`: restarted by the next message. */
+    readonly policy?: RestartPolicy;
+    /**
+     * If there are more crashes than this within `withinMs`, the actor ends, its waiting messages fail, and new ones
+     * are refused for `withinMs`. Default: 3.
+     */
+    readonly maxRestarts?: number;
+    /** Default: 5000. */
+    readonly withinMs?: number;
+    /** Whether waiting messages survive a crash. Default: `keep`. */
+    readonly waiting?: 'keep' | 'fail';
+  };
+  /** Whether an error in a handler crashes the actor (default), or only fails the message. */
+  readonly throws?: 'crash' | 'reply';
+  /**
+   * Time without messages in ms after which the actor ends. The next message restarts it. `never`: it stays. Default:
+   * 600,000.
+   */
+  readonly idleMs?: number | 'never';
+  /** Timeout for `init` in ms. Default: 30,000. */
+  readonly startMs?: number;
+  /** Timeout for `terminate` in ms. Default: 5000. */
+  readonly stopMs?: number;
+  /**
+   * Time in ms for a handler to finish after its caller has left, even if the caller's service has ended. Its signal is aborted at
+   * once, and the actor crashes only after this time. While that service lives, the requests of a handler that returns one
+   * value go on for nine tenths of it; give `ctx.signal` to those that should not. Default: the time that any job has.
+   */
+  readonly finishMs?: number;
+  /** Interval between snapshots in ms, for kinds with `snapshot` and `restore`. Default: 60,000. */
+  readonly snapshotMs?: number;
+  /**
+   * Time without messages in ms after which a durable actor is deleted, or up to an eighth later. Reminders and unsent messages keep it.
+   * A new value counts from an actor's next message. Default: it stays.
+   */
+  readonly expireMs?: number;
+  /** Allows `ctx.send`, and has the cluster look for waiting messages of this kind. Requires `durable`. Default: false. */
+  readonly sends?: boolean;
+  /**
+   * The version of the kind's events and snapshots. Raise it when older code would misread them or leave a part out. Such code then
+   * refuses the actors that have stored anything with this version, with `unavailable`, and their state stays. Default: 1.
+   */
+  readonly version?: number;
+}
+
+/** The same options as plain data with all defaults, as an executor sends them to its agent. */
+export interface ActorRules {
+  readonly isolation: Isolation;
+  readonly size: number;
+  readonly overflow: Overflow;
+  readonly policy: RestartPolicy;
+  readonly maxRestarts: number;
+  readonly withinMs: number;
+  readonly waiting: 'keep' | 'fail';
+  readonly throws: 'crash' | 'reply';
+  /** 0: never. */
+  readonly idleMs: number;
+  readonly startMs: number;
+  readonly stopMs: number;
+  /** 0: no snapshots. */
+  readonly snapshotMs: number;
+  /** Time limit for its own work in ms. 0: none. */
+  readonly wallMs: number;
+  /** Whether it has `trapExit` and survives the end of linked actors. */
+  readonly traps: boolean;
+  /** Whether its state is in a log. */
+  readonly durable: boolean;
+  /** Absent: a handler whose caller has left ends like any job. */
+  readonly finishMs?: number;
+  /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
+  readonly isOwn?: boolean;
+  /** For a queue: another copy of the service takes over when its owner has been silent for so many ms. */
+  readonly claimMs?: number;
+  /** Default: its actors do not expire. */
+  readonly expireMs?: number;
+  /** Whether it has `onReminder`. Default: no. */
+  readonly reminds?: boolean;
+  /** Default: no. */
+  readonly sends?: boolean;
+  /** Default: 1. */
+  readonly version?: number;
+}
+
+/** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
+const ownMark = Symbol.for('muster.actor.own');
+const claimMark = Symbol.for('muster.actor.claim');
+
+const whole = (min: number, is: string): Rule => ({ ...anInteger(min, 2 ** 31 - 1), is });
+const optional = ({ holds, is }: Rule): Rule => ({ holds: (value) => value === undefined || holds(value), is });
+const someTime = whole(1, 'milliseconds, 1 or more');
+const aMark = optional({ holds: (value) => value === true, is: 'true' });
+
+const checks: Rules<ActorRules> = {
+  isolation: oneOf('shared', 'exclusive'),
+  size: whole(1, 'a whole number of messages, 1 or more'),
+  overflow: oneOf('reject', 'drop-oldest', 'wait'),
+  policy: oneOf('permanent', 'transient', 'temporary'),
+  maxRestarts: whole(0, 'a whole number, 0 or more'),
+  withinMs: someTime,
+  waiting: oneOf('keep', 'fail'),
+  throws: oneOf('crash', 'reply'),
+  idleMs: whole(0, 'milliseconds, 1 or more, or "never"'),
+  startMs: someTime,
+  stopMs: someTime,
+  snapshotMs: whole(0, someTime.is),
+  wallMs: whole(0, 'a number of milliseconds'),
+  traps: aSwitch,
+  durable: aSwitch,
+  finishMs: optional(someTime),
+  expireMs: optional({ ...anInteger(1, Number.MAX_SAFE_INTEGER), is: someTime.is }),
+  reminds: aMark,
+  sends: optional(aSwitch),
+  version: optional(whole(1, 'a whole number, 1 or more')),
+  isOwn: aMark,
+  claimMs: optional(someTime),
+};
+
+/** The paths of options that differ from the rule's name. */
+const optionPaths: Readonly<Partial<Record<keyof ActorRules, string>>> = {
+  size: 'mailbox.size',
+  overflow: 'mailbox.overflow',
+  policy: 'restart.policy',
+  maxRestarts: 'restart.maxRestarts',
+  withinMs: 'restart.withinMs',
+  waiting: 'restart.waiting',
+  wallMs: 'limits.wall',
+};
+
+/** `checks` has the rules for their values, which also hold for what an executor sends. */
+const known = {
+  '': [
+    ...['durable', 'isolation', 'limits', 'mailbox', 'restart', 'throws'],
+    ...['idleMs', 'startMs', 'stopMs', 'finishMs', 'snapshotMs', 'expireMs'],
+    ...['sends', 'version', 'migrate', 'migrateEvent'],
+    ...[
+      'init',
+      'handlers',
+      'args',
+      'concurrent',
+      'terminate',
+      'trapExit',
+      'onReminder',
+      'apply',
+      'snapshot',
+      'restore',
+    ],
+  ],
+  'mailbox.': ['size', 'overflow'],
+  'restart.': ['policy', 'maxRestarts', 'withinMs', 'waiting'],
+};
+
+/** Finds unknown options, e.g. typos. @throws ClusterError `bad_options` */
+function checkNames(kind: string, options: object, within: keyof typeof known): void {
+  if (Object.keys(options).length === 0) return; // Each order to a log has such options.
+  const rules = Object.fromEntries(known[within].map((name) => [name, anything]));
+  checkOptions({ ...options }, rules, { of: `the actor "${kind}"`, within, context: (detail) => ({ detail }) });
+}
+
+/** Optional abilities of a kind. */
+export interface ActorFaculties {
+  /** It has `snapshot` and `restore`. */
+  readonly keeps?: boolean;
+  /** It has `trapExit`. */
+  readonly traps?: boolean;
+  /** It has `onReminder`. */
+  readonly reminds?: boolean;
+}
+
+/** Creates the rules of a kind. @throws ClusterError `bad_options` with the name of the invalid option. */
+export function rulesOf(
+  kind: string,
+  manner: ActorManner,
+  { keeps = false, traps = false, reminds = false }: ActorFaculties = {},
+): ActorRules {
+  const { mailbox = {}, restart = {}, idleMs = 600_000, snapshotMs = 60_000 } = manner;
+  checkNames(kind, manner, '');
+  checkNames(kind, mailbox, 'mailbox.');
+  checkNames(kind, restart, 'restart.');
+  const rules: ActorRules = {
+    isolation: manner.isolation ?? 'exclusive',
+    size: mailbox.size ?? 1_000,
+    overflow: mailbox.overflow ?? 'reject',
+    policy: restart.policy ?? 'permanent',
+    maxRestarts: restart.maxRestarts ?? 3,
+    withinMs: restart.withinMs ?? 5_000,
+    waiting: restart.waiting ?? 'keep',
+    throws: manner.throws ?? 'crash',
+    idleMs: idleMs === 'never' ? 0 : nonZero(idleMs),
+    startMs: manner.startMs ?? 30_000,
+    stopMs: manner.stopMs ?? 5_000,
+    snapshotMs: keeps ? nonZero(snapshotMs) : 0,
+    wallMs: manner.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(manner.limits.wall)),
+    traps,
+    durable: manner.durable ?? false,
+    ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
+    ...(manner.expireMs !== undefined && { expireMs: manner.expireMs }),
+    ...(reminds && { reminds }),
+    ...(manner.sends !== undefined && { sends: manner.sends }),
+    ...(manner.version !== undefined && { version: manner.version }),
+    ...(ownMark in manner && { isOwn: true }),
+    ...(claimMark in manner && { claimMs: manner[claimMark] as number }),
+  };
+  const wrong = wrongRule(rules);
+  if (wrong === undefined) return rules;
+  const value = { ...rules, idleMs, snapshotMs }[wrong];
+  throw badOptions(
+    `The actor "${kind}": ${optionPaths[wrong] ?? wrong} must be ${checks[wrong].is}; got ${JSON.stringify(value)}.`,
+    { detail: wrong },
+  );
+}
+
+/** In rules, 0 means never, but it is not a valid option. */
+function nonZero(ms: number): number {
+  return ms === 0 ? -1 : ms;
+}
+
+/** The first invalid rule. Undefined: all are valid. */
+export function wrongRule(rules: object): keyof ActorRules | undefined {
+  const names = Object.keys(checks) as (keyof ActorRules)[];
+  return names.find((name) => !checks[name].holds((rules as Partial<ActorRules>)[name]));
+}
+
+/** How long the requests of a job may outlive its caller, in ms. Undefined: not at all. The reader of a stream leaves on purpose. */
+export function requestsMs({
+  stream,
+  actor,
+}: {
+  readonly stream: boolean;
+  readonly actor?: { readonly rules: ActorRules } | undefined;
+}): number | undefined {
+  return stream || actor?.rules.isOwn === true ? undefined : actor?.rules.finishMs;
+}
+
+/** Whether the actors of a kind are woken without a caller. */
+export function wakes({ reminds, sends, expireMs }: ActorRules): boolean {
+  return reminds === true || sends === true || expireMs !== undefined;
+}
+
+/** Whether the state of such an actor is kept in snapshots alone. */
+export function hasSnapshots({ snapshotMs, durable }: ActorRules): boolean {
+  return snapshotMs > 0 && !durable;
+}
+
+/** Whether the next run of such an actor continues with the same state. */
+export function keepsState({ snapshotMs, durable }: ActorRules): boolean {
+  return snapshotMs > 0 || durable;
+}

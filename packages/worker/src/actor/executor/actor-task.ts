@@ -1,0 +1,499 @@
+import { within } from '@muster/base';
+import type { Timer } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
+import type { ActorContext, ActorEnd, ActorOptions } from '../define/actor.ts';
+import { overdue, remindOf, trapOf } from '../define/orders.ts';
+import type { LoadedJob } from '../../job/load.ts';
+import { DurableState, unpackState } from './durable-state.ts';
+import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
+import { madeDataDir } from '../../executor/working-directory.ts';
+import { Gate } from './gate.ts';
+import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
+import { packLine } from '../../wire/notice.ts';
+import type { RunOptions } from '../../executor/tasks/running-task.ts';
+import { RunningTask } from '../../executor/tasks/running-task.ts';
+import { SharedTime } from './shared-time.ts';
+import type { FromExecutor } from '../../wire/messages.ts';
+
+// An actor inside its executor. It is one long task, and each of its messages is another one.
+//
+//   begin    makes the state, with `init`, from a snapshot, or through `Replay`
+//   admit    lets a message in
+//   record   passes events to `DurableState`, which applies them and sends them to the agent
+//   unwind   ends the actor, with a last snapshot if its kind has snapshots
+
+/** The start arguments of an actor. */
+interface ActorArgs {
+  readonly key: string;
+  /** Packed. Undefined: there is none. */
+  readonly snapshot?: Uint8Array | undefined;
+  /** Whether the agent knows the request `saved`. */
+  readonly confirms?: boolean;
+  /** Whether the agent knows the requests `remind` and `delete`. */
+  readonly plans?: boolean;
+  /** Whether it wants the request `timers`. */
+  readonly timers?: boolean;
+  /** Whether it knows the request `check`. */
+  readonly checks?: boolean;
+  /** Whether it knows the request `send`, and entries of the kind `step`. */
+  readonly steps?: boolean;
+}
+
+const empty = new Uint8Array(0);
+/** How long an idle durable actor may write its last snapshot, in ms. The agent waits twice as long. */
+const maxLastSnapshotMs = 30_000;
+const one = Uint8Array.of(1);
+
+/**
+ * An actor from `init` to `terminate`. It is `taken` when `init` has returned its state. It ends when it is asked to or
+ * fails; before that, its messages fail.
+ */
+export class ActorTask extends RunningTask {
+  key = '';
+  readonly concurrent: readonly string[];
+  readonly #options: ActorOptions<unknown, unknown>;
+  readonly #gate: Gate = new Gate();
+  readonly #messages: Set<RunningTask> = new Set();
+  readonly #timers: Set<Timer> = new Set();
+  /** The handlers with the actor's state as first argument, created when needed. */
+  readonly #bound: Map<string, LoadedJob> = new Map();
+  #trials: Trials | undefined;
+  #state: unknown;
+  #made = false;
+  /** Its timers are code, which no snapshot holds. Such an actor does not move. */
+  #usesTimers = false;
+  /** Whether it has offered to move to another process, and was not told to stay. */
+  #isOffered = false;
+  #why: ActorEnd = 'closing';
+  /** Timeout for an `init` whose actor was already ended. */
+  #initTimeout: Timer | undefined;
+  /**
+   * The numbers of the last snapshot that was started, and of the newest one that was sent. An older one that finishes
+   * later is outdated.
+   */
+  #begunSnapshots = 0;
+  #sentSnapshot = 0;
+  #openSnapshots = 0;
+  /** Whether it ends, and has not taken its last snapshot yet. */
+  #owesSnapshot = false;
+  /** Resolves when no snapshot is being written to the log. */
+  #writing: Promise<void> = Promise.resolve();
+  /** Only for actors whose state is in a log. */
+  readonly #durable: DurableState | undefined;
+
+  constructor(order: RunOptions, options: ActorOptions<unknown, unknown>) {
+    super(order);
+    this.#options = options;
+    this.concurrent = [...(options.concurrent ?? [])];
+    if (options.durable === true) this.#durable = new DurableState(this, options, (text) => this.#log(text, {}));
+  }
+
+  get durable(): DurableState | undefined {
+    return this.#durable;
+  }
+
+  begin(): void {
+    // Timers that `init` sets wait until the log was replayed.
+    if (this.#durable !== undefined) this.#gate.enter(this, () => undefined);
+    this.host.inside(this, () => {
+      try {
+        Promise.resolve(this.#make()).then(this.#initiated, this.#failed);
+      } catch (error) {
+        this.#failed(error);
+      }
+    });
+  }
+
+  #make(): unknown {
+    const { init, restore } = this.#options;
+    const { key, snapshot } = this.args as ActorArgs;
+    this.key = key;
+    if ((this.#options.onReminder ?? this.#options.expireMs) !== undefined)
+      this.#expectPlans('onReminder and expireMs');
+    if (this.#durable?.keyed.writesSteps === true && (this.args as ActorArgs).steps !== true)
+      throw new ClusterError(
+        'version_mismatch',
+        'The node runs an older version without sends and version; restart it.',
+      );
+    const ctx = this.#actorContext(key);
+    if (this.#durable !== undefined) return this.#durable.make(key, ctx);
+    if (restore === undefined || snapshot === undefined) return init(key, ctx);
+    return restore(key, unpackState(this.host.snapshotCodec, snapshot, 'snapshot', this.#options) as never, ctx);
+  }
+
+  /** Outside its messages, an actor has no owner for objects. */
+  override keepObjects(): void {}
+
+  /** Whether it accepts messages. */
+  get isUp(): boolean {
+    return this.#made && this.state === 'open';
+  }
+
+  /** The handler as a job with the state already bound. */
+  bound(job: LoadedJob): LoadedJob {
+    const known = this.#bound.get(job.name);
+    if (known !== undefined) return known;
+    const { handlers } = this.#options;
+    const handler = job.message?.handler as unknown as (...all: unknown[]) => unknown;
+    const run: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#state, args, ctx]);
+    const remind: LoadedJob['run'] = (args, ctx) => {
+      const reminder = args as { readonly message: Uint8Array };
+      return run({ ...reminder, message: this.host.plainCodec.unpack(reminder.message) }, ctx);
+    };
+    const made = { ...job, run: job.name === remindOf(job.actor?.kind ?? '') ? remind : run };
+    this.#bound.set(job.name, made);
+    return made;
+  }
+
+  /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
+  record(by: RunningTask, events: readonly unknown[]): void {
+    this.#durableTo('record').record(by, events);
+  }
+
+  send(by: RunningTask, pack: () => Uint8Array): void {
+    this.#durableTo('use ctx.send').send(by, pack);
+  }
+
+  async saved(by: RunningTask): Promise<void> {
+    this.#durableTo('wait for its log');
+    if ((this.args as ActorArgs).confirms !== true)
+      throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.saved(); restart it.');
+    // The agent forgets a message at its end, and would not answer.
+    const asker = by.state === 'ended' ? this : by;
+    if (asker.state === 'ended') throw new ClusterError('closed', 'The actor has ended.');
+    await this.host.ask(asker, 'saved', empty);
+  }
+
+  change(by: RunningTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
+    const durable = this.#durableTo(operation === 'delete' ? 'be deleted' : 'have reminders');
+    this.#expectPlans(`ctx.${operation}()`);
+    if (operation === 'remind' && this.#options.onReminder === undefined)
+      throw new ClusterError(
+        'bad_options',
+        `The actor "${this.job.actor?.kind}" needs "onReminder" to have reminders.`,
+      );
+    durable.change(by, operation, payload);
+    if (operation === 'delete') for (const timer of this.#timers) timer.cancel();
+  }
+
+  #expectPlans(what: string): void {
+    if ((this.args as ActorArgs).plans !== true)
+      throw new ClusterError('version_mismatch', `The node runs an older version without ${what}; restart it.`);
+  }
+
+  #durableTo(what: string): DurableState {
+    if (this.#durable !== undefined && this.#made) return this.#durable;
+    const why = this.#durable ? 'its state is not ready yet' : 'it is not durable';
+    throw new ClusterError('bad_options', `The actor "${this.job.name}" cannot ${what}: ${why}.`);
+  }
+
+  /** Starts a message when no other message runs that excludes it. */
+  admit(message: RunningTask, concurrent: boolean, begin: () => void): void {
+    this.#messages.add(message);
+    if (concurrent) return begin();
+    this.#gate.enter(message, () => {
+      if (message.state !== 'open') return message.skip();
+      if (this.#isTrap(message)) this.#reportOwnWork(true);
+      begin();
+    });
+  }
+
+  keepsWaiting(message: RunningTask): boolean {
+    return this.#gate.isWaiting(message);
+  }
+
+  /** A message has ended. */
+  left(message: RunningTask): void {
+    if (!this.#messages.delete(message)) return;
+    if (this.#isTrap(message)) this.#reportOwnWork(false);
+    this.#gate.leave(message);
+  }
+
+  #noteTimers(): void {
+    if (!this.#usesTimers && (this.args as ActorArgs).timers === true)
+      this.host.send({ type: 'request', task: this.id, request: 0, operation: 'timers', payload: empty });
+    this.#usesTimers = true;
+  }
+
+  #isTrap({ job }: RunningTask): boolean {
+    return job.name === trapOf(this.job.actor?.kind ?? '');
+  }
+
+  /**
+   * Reports the start and end of work that no message caused. Its agent enforces the time limit, because code that
+   * blocks the event loop would delay a timer here.
+   */
+  #reportOwnWork(begins: boolean): void {
+    if ((this.job.actor?.rules.wallMs ?? 0) === 0) return;
+    const payload = begins ? one : empty;
+    this.host.send({ type: 'request', task: this.id, request: 0, operation: 'own', payload });
+    if (begins) this.host.flush();
+  }
+
+  override abort(reason: string): void {
+    if (reason === overdue) return this.#abandon();
+    this.#why = reason as ActorEnd;
+    super.abort(reason);
+  }
+
+  /** Whether it ends in order. Work that this has aborted may throw, which must not cost the last snapshot. */
+  get isEnding(): boolean {
+    return this.state === 'aborting' && this.#made && this.#why !== 'crashed';
+  }
+
+  override blame(error: unknown): void {
+    if (this.isEnding) this.#log('work failed at the end', { error: described(error).message });
+    else super.blame(error);
+  }
+
+  protected unwind(): void {
+    if (this.state !== 'aborting') return;
+    if (this.#made) return void this.#terminate();
+    // It has no state to lose. Other actors may share this process, so the agent does not wait for this one.
+    this.#initTimeout = this.host.clock.after(this.#stopMs, () => this.#spoil('its init goes on'));
+    this.skip();
+  }
+
+  /** Its time to end is over. */
+  #abandon(): void {
+    if (this.state === 'ended') return;
+    const error = `it takes longer than stopMs (${this.#stopMs} ms)`;
+    this.#log(this.#owesSnapshot ? 'the snapshot failed' : 'its end failed', { error });
+    this.#spoil('it does not end');
+    this.skip();
+  }
+
+  /** Its remaining work ends with this process, which accepts no new jobs and ends after its last actor. */
+  #spoil(what: string): void {
+    const why = `an actor of the kind "${this.job.actor?.kind ?? this.job.name}" was abandoned: ${what}`;
+    this.host.spoil(why);
+  }
+
+  protected override finish(word: FromExecutor): void {
+    if (this.state === 'ended') return;
+    this.#durable?.keyed.drop();
+    for (const timer of this.#timers) timer.cancel();
+    const lost = failure(
+      'executor_lost',
+      `The actor ended while this message was running: ${'message' in word ? word.message : this.#why}`,
+    );
+    for (const message of [...this.#messages]) message.lose(lost);
+    super.finish(word);
+  }
+
+  readonly #initiated = (state: unknown): void => {
+    this.#state = state;
+    this.#made = true;
+    if (this.state === 'open') {
+      const { snapshot } = this.#options;
+      if ((this.args as ActorArgs).checks === true)
+        this.#trials = new Trials(this, this.#gate, () => snapshot?.(state));
+      void this.#trials?.answer();
+      this.host.send({ type: 'taken', task: this.id });
+      this.#planSnapshot(this.#durable?.isOverdue);
+      if (this.host.isSpoiled) this.offerMove();
+      this.#gate.leave(this);
+    } else if (this.#initTimeout !== undefined) void this.#terminateLate();
+  };
+
+  readonly #failed = (error: unknown): void => {
+    this.#initTimeout?.cancel();
+    this.fail(thrown(error, this.host.codec));
+  };
+
+  /** Its `init` finished too late. Its resources are closed anyway. */
+  async #terminateLate(): Promise<void> {
+    try {
+      await this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
+    } catch {
+      // The agent no longer knows this actor, so nobody would get the error.
+    }
+    this.#initTimeout?.cancel();
+  }
+
+  /**
+   * Its process is to be replaced. The agent answers when no message runs, and starts no more. If the state is safe then, in the log or in
+   * a snapshot, the actor ends and continues in another process. Otherwise it stays.
+   */
+  offerMove(): void {
+    const { host } = this;
+    if (!this.isUp || this.#usesTimers) return;
+    if (this.#isOffered || (this.#durable ?? this.#options.snapshot) === undefined) return;
+    this.#isOffered = true;
+    // An earlier agent refuses.
+    host.ask(this, 'move', empty).then(
+      () => this.#prepareMove(),
+      () => undefined,
+    );
+  }
+
+  /** Messages wait meanwhile, so it does not wait for a running snapshot, but offers again afterwards. */
+  #prepareMove(): void {
+    const tell = async (isSafe: boolean): Promise<void> => {
+      if (this.state !== 'open') return;
+      const answer = await this.host.ask(this, 'prepared', isSafe && !this.#usesTimers ? one : empty);
+      this.#isOffered = answer.length > 0;
+    };
+    if (this.#gate.isOccupied) void tell(false).then(() => this.#after(0, () => this.offerMove()));
+    else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshotInTime())));
+  }
+
+  /** A snapshot that comes later is discarded, since messages have run meanwhile. */
+  async #snapshotInTime(): Promise<boolean> {
+    const isSent = await atMost(this, { ms: this.#stopMs, divides: true }, () => this.#snapshot());
+    if (isSent === undefined) this.#sentSnapshot = this.#begunSnapshots += 1;
+    return isSent === true;
+  }
+
+  get #stopMs(): number {
+    return this.job.actor?.rules.stopMs ?? 0;
+  }
+
+  /** Runs between two messages, like the actor's own timers. */
+  #planSnapshot(isOverdue = false): void {
+    const { snapshotMs = 0 } = this.job.actor?.rules ?? {};
+    if (snapshotMs === 0) return;
+    this.#after(isOverdue ? 0 : snapshotMs, async () => {
+      if (this.#durable !== undefined) return this.#keep(this.#durable);
+      // It has no limit here, but may hold up neighbours that are to end.
+      const limit = { ms: this.#stopMs, divides: true, late: () => undefined };
+      const isSent = await SharedTime.of(this.host).watch(this, limit, () => this.#snapshot());
+      if (isSent && this.host.isSpoiled) this.offerMove();
+      this.#planSnapshot();
+    });
+  }
+
+  /** The snapshot is taken between two messages, and written while others run. */
+  async #keep(durable: DurableState): Promise<void> {
+    const say = (error: unknown): void => this.#log('the snapshot failed', { error: described(error).message });
+    const write = await durable.snapshot().catch(say);
+    this.#writing = Promise.resolve(write?.()).catch(say);
+    void this.#writing.then(() => this.state === 'open' && this.#planSnapshot());
+  }
+
+  /** Without this, an actor that is always idle before `snapshotMs` would never shorten its log. */
+  async #keepAtEnd(durable: DurableState): Promise<void> {
+    reportPacking(this, true);
+    const kept = this.#writing.then(() => this.#keep(durable)).then(() => this.#writing);
+    await within(kept, { ms: maxLastSnapshotMs, clock: this.host.clock });
+    reportPacking(this, false);
+  }
+
+  /** Returns whether it was sent. If it fails, the previous snapshot remains. */
+  async #snapshot(): Promise<boolean> {
+    const { snapshot } = this.#options;
+    const number = (this.#begunSnapshots += 1);
+    this.#openSnapshots += 1;
+    let isAnnounced = false;
+    try {
+      const value = await this.host.inside(this, () => snapshot?.(this.#state));
+      if (number < this.#sentSnapshot || this.state === 'ended') return false;
+      this.#sentSnapshot = number;
+      isAnnounced = this.state === 'aborting' || this.#isOffered;
+      if (isAnnounced) reportPacking(this, true);
+      sendSnapshot(this, value);
+      return true;
+    } catch (error) {
+      if (isAnnounced) reportPacking(this, false);
+      this.#log('the snapshot failed', { error: described(error).message });
+      return false;
+    } finally {
+      this.#openSnapshots -= 1;
+    }
+  }
+
+  async #terminate(): Promise<void> {
+    const { snapshot, terminate } = this.#options;
+    this.#owesSnapshot = snapshot !== undefined && this.#durable === undefined && this.#why !== 'crashed';
+    const isStored = this.#trials !== undefined && (await this.#trials.end(this.#why === 'crashed'));
+    // A snapshot that is under way changes nothing.
+    if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
+    const takesOne = this.#owesSnapshot && !isStored;
+    const time = SharedTime.of(this.host);
+    const limit = { ms: this.#stopMs, late: () => this.#abandon() };
+    if (takesOne) {
+      await time.turn(this);
+      await time.watch(this, { ...limit, divides: true }, () => this.#snapshot());
+    }
+    this.#owesSnapshot = false;
+    if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
+    this.#durable?.stopWriting();
+    // The snapshots of neighbours that end too come first.
+    if (takesOne && terminate !== undefined) await time.turn(this);
+    // It was given up, and its next life may have begun.
+    if (this.state === 'ended') return;
+    // An actor that has no other way may save its state there.
+    const divides = (snapshot ?? this.#durable) === undefined;
+    const run = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
+    try {
+      if (terminate !== undefined) await time.watch(this, { ...limit, divides }, run);
+    } catch (error) {
+      this.#log('terminate failed', { error: described(error).message });
+    }
+    this.finish({ type: 'stopped', task: this.id });
+  }
+
+  /** A timer may be half way through a change. One that ignores the signal leaves half of the time for the snapshot. */
+  #ownWorkEnded(): Promise<void> {
+    const entered = (): Promise<void> => new Promise((resolve) => this.#gate.enter({}, resolve));
+    return atMost(this, { ms: this.#stopMs / 2, divides: false }, entered);
+  }
+
+  /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
+  #log(message: string, fields: Readonly<Record<string, unknown>>): void {
+    if (this.state === 'ended') return;
+    const line = packLine(this.host.plainCodec, message, fields);
+    this.host.send({ type: 'notice', task: this.id, ping: false, lines: [line], value: empty });
+  }
+
+  #actorContext(key: string): ActorContext {
+    const { host, context } = this;
+    // Queues and runs write no files there.
+    const isOwn = this.job.actor?.rules.isOwn === true;
+    return {
+      key,
+      node: host.node,
+      get dataDir() {
+        return isOwn ? host.dataDir : madeDataDir(host.dataDir);
+      },
+      signal: context.signal,
+      after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
+      record: (...events) => this.record(this, events),
+      saved: () => this.saved(this),
+      warn: (message, fields) => this.#log(message, fields),
+    };
+  }
+
+  #after(ms: number, run: () => unknown): Timer {
+    let hasBegun = false;
+    const timer = this.host.clock.after(ms, () => {
+      this.#timers.delete(cancelling);
+      this.#runBetweenMessages(cancelling, () => ((hasBegun = true), run()));
+    });
+    const cancelling: Timer = {
+      cancel: () => {
+        this.#timers.delete(cancelling);
+        // A callback that cancels its own timer is still running.
+        if (!hasBegun) this.#gate.leave(cancelling);
+        timer.cancel();
+      },
+    };
+    this.#timers.add(cancelling);
+    return cancelling;
+  }
+
+  #runBetweenMessages(who: object, run: () => unknown): void {
+    this.#gate.enter(who, () => void this.#call(run).finally(() => this.#gate.leave(who)));
+  }
+
+  async #call(run: () => unknown): Promise<void> {
+    if (this.state !== 'open') return;
+    this.#reportOwnWork(true);
+    try {
+      await this.host.inside(this, run);
+    } catch (error) {
+      this.blame(asError(error));
+    }
+    if (this.state === 'open') this.#reportOwnWork(false);
+  }
+}

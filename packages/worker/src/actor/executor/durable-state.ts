@@ -1,0 +1,313 @@
+import { isDeepStrictEqual } from 'node:util';
+import { shown } from '@muster/base';
+import { ClusterError, type ValueCodec } from '@muster/rexi';
+import type { ActorContext, ActorOptions } from '../define/actor.ts';
+import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../agent/journal/journal-entry.ts';
+import { readVersion, withVersion } from '../agent/journal/state-version.ts';
+import { ActorOutput } from './actor-output.ts';
+import { ApplyCheck, NextStateError } from './apply-check.ts';
+import type { HostedActor, HostedTask } from '../../executor/host.ts';
+import { KeyedMessages } from './keyed-messages.ts';
+import { Replay } from './replay.ts';
+
+const newKey = 'Use another key for the actor, or remove its log so that it begins with `init`.';
+
+type Part = 'snapshot' | 'snapshot in the log' | 'list of events in the log';
+
+const remedies: Readonly<Record<Part, string>> = {
+  snapshot: 'Remove the snapshot, so that the actor begins with `init`.',
+  'snapshot in the log': `The events before it were removed. ${newKey}`,
+  'list of events in the log': newKey,
+};
+
+/** Unpacks a stored part of an actor's state, in the version of its kind. @throws ClusterError `version_mismatch` if it is newer */
+export function unpackState(
+  codec: ValueCodec,
+  stored: Uint8Array,
+  what: Part,
+  kind: ActorOptions<unknown, unknown>,
+): unknown {
+  const { version = 1, migrate, migrateEvent } = kind;
+  const { version: from, packed } = readVersion(stored);
+  if (from > version) {
+    const text = `The state of the actor has version ${from}, and this code has version ${version}. The state is kept: deploy code with version ${from} or later.`;
+    throw new ClusterError('version_mismatch', text);
+  }
+  const value = unpack(codec, packed, what);
+  const isList = what === 'list of events in the log';
+  const step = isList ? migrateEvent : migrate;
+  if (from === version || step === undefined || value === undefined) return value;
+  const migrated = (old: unknown): unknown => {
+    const next = step(old as never, from);
+    if (next !== undefined && !(next instanceof Promise)) return next;
+    throw new ClusterError('bad_options', `A migration must return the new value at once; got ${shown(next)}.`);
+  };
+  return isList ? (value as unknown[]).map(migrated) : migrated(value);
+}
+
+/** It never falls back to `init`, which would lose the state without a word. */
+function unpack(codec: ValueCodec, bytes: Uint8Array, what: Part): unknown {
+  try {
+    return codec.unpack(bytes);
+  } catch (cause) {
+    if (!(cause instanceof ClusterError) || cause.detail !== 'field names') throw cause;
+    const why = 'an earlier build of Muster wrote it without the names of some fields';
+    throw new ClusterError('unavailable', `A ${what} of the actor cannot be read: ${why}. ${remedies[what]}`, {
+      cause,
+    });
+  }
+}
+
+const empty = new Uint8Array(0);
+
+function refuse(): never {
+  throw new ClusterError('closed', 'This state is only made for a comparison.');
+}
+
+/** A run that finds so many entries behind the newest snapshot takes one at once, because runs may all end before `snapshotMs`. */
+const overdueEntries = 32;
+
+/**
+ * The state of a durable actor in its executor. Events change it here. The agent writes them to the log before any
+ * later message of the actor leaves the node.
+ *
+ *     executor                            agent                          log
+ *        │ ── replay ──────────────────────>│ ── new owner ──────────────>│  from now on, no other node can append
+ *        │ <─────────── entries, page by page                             │
+ *        │ ── record, reply ───────────────>│ ── append ─────────────────>│
+ *        │                                  │ <──────────────── durable ──│
+ *        │                     reply leaves │
+ */
+export class DurableState {
+  readonly output: ActorOutput;
+  readonly keyed: KeyedMessages;
+  readonly #check: ApplyCheck;
+  readonly #actor: HostedActor;
+  readonly #options: ActorOptions<unknown, unknown>;
+  #state: unknown;
+  /** Number of event lists since the last snapshot. */
+  #recorded = 0;
+  /** The same for replies and sent messages. They make the log longer, but do not change the state. */
+  #replies = 0;
+  /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
+  isOverdue = false;
+  #writing: 'no' | 'yes' | 'never again' = 'no';
+  #isDeleted = false;
+  /** Makes a state from a snapshot, without any effect on this actor. */
+  #rehearse: ((snapshot: unknown) => unknown) | undefined;
+
+  constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
+    const { apply = () => undefined } = options;
+    this.output = new ActorOutput(actor);
+    this.keyed = new KeyedMessages(actor, this.output);
+    this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
+    this.#actor = actor;
+    this.#options = options;
+  }
+
+  /** Restores the state from the log. */
+  async make(key: string, ctx: ActorContext): Promise<unknown> {
+    const { host } = this.#actor;
+    const { init, restore, apply } = this.#options;
+    this.#rehearse = (snapshot) => restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse });
+    const replay = new Replay({
+      init: () => init(key, ctx),
+      restore: (snapshot) => {
+        if (restore === undefined)
+          throw new ClusterError(
+            'bad_options',
+            'The log of the actor starts with a snapshot, so its kind needs the option "restore".',
+          );
+        return restore(
+          key,
+          unpackState(host.snapshotCodec, snapshot, 'snapshot in the log', this.#options) as never,
+          ctx,
+        );
+      },
+      apply: (state, events) => {
+        this.#recorded += 1;
+        for (const event of this.#unpack(events)) apply?.(state, event as never);
+      },
+      deleted: () => this.keyed.clear(),
+      keyed: (entry, isMade) => {
+        const lists = this.keyed.replay(entry, isMade);
+        if (lists?.length === 0) this.replied();
+        return lists ?? [];
+      },
+    });
+    for (;;) {
+      const page = await host.ask(this.#actor, 'replay', empty);
+      if (page.length === 0) break;
+      const { first, values } = readPage(page);
+      await replay.take(first, values);
+    }
+    this.keyed.replayed();
+    this.isOverdue = replay.sinceSnapshot >= overdueEntries;
+    return (this.#state = replay.state);
+  }
+
+  /** Whether a snapshot would shorten the log, or one is half written. */
+  get needsSnapshot(): boolean {
+    return (
+      this.#options.snapshot !== undefined &&
+      (this.#recorded + this.#replies > 0 || this.isOverdue || this.#writing === 'yes')
+    );
+  }
+
+  /** The log has got the reply to a message with an idempotency key. */
+  replied(): void {
+    this.#replies += 1;
+  }
+
+  /** The actor's `terminate` may change the state, so no snapshot begins or continues after this. */
+  stopWriting(): void {
+    this.#writing = 'never again';
+  }
+
+  get #mayWrite(): boolean {
+    return this.#writing !== 'never again' && this.#actor.state !== 'ended';
+  }
+
+  /**
+   * Changes the state now. All events are in the log before the reply of `by` is sent, or none of them.
+   * @throws ClusterError `not_serializable`, `bad_options`; errors of `apply`, which crash the actor
+   */
+  record(by: HostedTask, events: readonly unknown[]): void {
+    this.#expectOpen(by, 'record more events');
+    const { host } = this.#actor;
+    const packed = withVersion(this.#pack(events), this.#options.version);
+    this.#apply(packed);
+    this.#recorded += 1;
+    if (this.keyed.record(by, packed)) return;
+    host.send({ type: 'request', task: by.id, request: 0, operation: 'record', payload: packed });
+  }
+
+  /** @throws ClusterError `closed`, `bad_options`, `not_serializable` */
+  send(by: HostedTask, pack: () => Uint8Array): void {
+    this.#expectOpen(by, 'send messages');
+    try {
+      if (this.#options.sends !== true)
+        throw new ClusterError('bad_options', `The actor "${by.job.actor?.kind}" needs "sends: true" for ctx.send.`);
+      this.keyed.send(by, pack());
+      this.#replies += 1;
+    } catch (error) {
+      // A debit must not be saved without its credit.
+      if (this.keyed.holdsFor(by)) this.#actor.blame(error);
+      throw error;
+    }
+  }
+
+  /** Sets or cancels a reminder, or deletes the actor. The agent keeps track of both. @throws ClusterError `closed` */
+  change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
+    if (operation === 'delete' && this.#isDeleted) return;
+    this.#expectOpen(by, operation === 'delete' ? 'delete its actor' : 'change reminders');
+    this.#recorded += 1;
+    this.#isDeleted = operation === 'delete';
+    if (this.#isDeleted) this.stopWriting();
+    if (operation === 'remind') return this.keyed.remind(by, payload);
+    this.#actor.host.send({ type: 'request', task: by.id, request: 0, operation, payload });
+    this.keyed.drop();
+  }
+
+  #expectOpen(by: HostedTask, what: string): void {
+    if (by.state === 'ended' || this.#actor.state === 'ended')
+      throw new ClusterError('closed', `The message has ended and cannot ${what}.`);
+    if (this.#isDeleted) throw new ClusterError('closed', `The actor was deleted and cannot ${what}.`);
+  }
+
+  /** The limits of a value apply to each event. */
+  #pack(events: readonly unknown[]): Uint8Array {
+    const { plainCodec, snapshotCodec } = this.#actor.host;
+    if (events.length <= 1) return plainCodec.pack(events, 'event');
+    for (const [at, event] of events.entries()) plainCodec.snapshot(event, `event[${at}]`);
+    const packed = snapshotCodec.pack(events, 'event');
+    if (packed.length <= maxListBytes) return packed;
+    const text = `Events that are recorded together may have at most ${maxListBytes} bytes; got ${packed.length}. Record them in several messages.`;
+    throw new ClusterError('not_serializable', text, { detail: 'event' });
+  }
+
+  /**
+   * Takes a snapshot between two messages. The returned function writes it while the actor continues. Undefined: there
+   * is nothing new, or the state changed meanwhile.
+   */
+  async snapshot(): Promise<(() => Promise<void>) | undefined> {
+    const { snapshot } = this.#options;
+    if ((this.#recorded + this.#replies === 0 && !this.isOverdue) || snapshot === undefined || !this.#mayWrite)
+      return undefined;
+    const { host } = this.#actor;
+    this.#recorded = this.#replies = 0;
+    this.isOverdue = false;
+    this.#tell(packEntry(entryKinds.snapshotBegin));
+    const value = await host.inside(this.#actor, () => snapshot(this.#state));
+    const isWhole = value !== undefined || (await this.#needsNothing());
+    if (this.#recorded > 0 || !isWhole) return undefined;
+    const bytes = withVersion(host.snapshotCodec.pack(value, 'snapshot'), this.#options.version);
+    return () => this.#write(bytes);
+  }
+
+  /** `snapshot` may return undefined to skip its turn, or by mistake. That replaces the log only if it is sure to give the same state. */
+  async #needsNothing(): Promise<boolean> {
+    const { host } = this.#actor;
+    const { snapshotCodec } = host;
+    try {
+      // Only plain data can be compared, and its `restore` has no reason to open anything.
+      if (!isDeepStrictEqual(snapshotCodec.unpack(snapshotCodec.pack(this.#state)), this.#state)) return false;
+      return isDeepStrictEqual(await host.inside(this.#actor, () => this.#rehearse?.(undefined)), this.#state);
+    } catch {
+      return false;
+    }
+  }
+
+  /** Each piece waits for the previous one, so that the log does not fall behind. */
+  async #write(bytes: Uint8Array): Promise<void> {
+    if (this.#mayWrite) this.#writing = 'yes';
+    for (let at = 0; at < bytes.length && this.#mayWrite; at += pieceBytes)
+      await this.#ask(packEntry(entryKinds.snapshotPiece, bytes.subarray(at, at + pieceBytes)));
+    for (const record of this.keyed.records()) if (this.#mayWrite) await this.#save(record);
+    if (this.#mayWrite) await this.#ask(packEntry(entryKinds.snapshotEnd));
+    if (this.#mayWrite) this.#writing = 'no';
+  }
+
+  async #save(record: Uint8Array): Promise<void> {
+    const { host, id } = this.#actor;
+    host.send({ type: 'request', task: id, request: 0, operation: 'record', payload: record });
+    await host.ask(this.#actor, 'saved', empty);
+  }
+
+  #tell(entry: Uint8Array): void {
+    const { host, id } = this.#actor;
+    host.send({ type: 'request', task: id, request: 0, operation: 'append', payload: entry });
+  }
+
+  #ask(entry: Uint8Array): Promise<unknown> {
+    return this.#actor.host.ask(this.#actor, 'append', entry);
+  }
+
+  /** Applies the decoded events, like a later replay, and not the handler's objects, so that differences show at once. */
+  #apply(packed: Uint8Array): void {
+    const verdicts: Promise<void>[] = [];
+    let isUntouched = true;
+    this.#check.pay();
+    try {
+      for (const event of this.#unpack(packed)) {
+        const verdict = this.#check.apply(this.#state, event);
+        if (verdict !== undefined) verdicts.push(verdict);
+        isUntouched = false;
+      }
+    } catch (error) {
+      if (!isUntouched || !(error instanceof NextStateError)) this.#actor.blame(error);
+      throw error;
+    } finally {
+      if (verdicts.length > 0) this.output.waitFor(Promise.all(verdicts));
+    }
+  }
+
+  #unpack(packed: Uint8Array): readonly unknown[] {
+    return unpackState(
+      this.#actor.host.snapshotCodec,
+      packed,
+      'list of events in the log',
+      this.#options,
+    ) as readonly unknown[];
+  }
+}

@@ -1,0 +1,256 @@
+import { ClusterError } from '@muster/rexi';
+import { keyedRecord, pieceBytes } from '../agent/journal/journal-entry.ts';
+import type { ActorOutput } from './actor-output.ts';
+import type { HostedActor, HostedTask } from '../../executor/host.ts';
+import type { Reply } from './replies.ts';
+import { Replies } from './replies.ts';
+
+/** The sender of a durable message, and the message's number. */
+export type Serial = readonly [from: string, number: number];
+
+/** The content of an entry of the kind `keyed` or `step`: what one message has done, or older replies and serials for a snapshot. */
+type KeyedEntry = { readonly serials?: readonly Serial[] } & (
+  { readonly lists: readonly Uint8Array[]; readonly reply?: Reply } | { readonly kept: readonly Reply[] }
+);
+
+/** What one message has done, and the agent does not know yet. */
+interface Unsent {
+  readonly by: HostedTask;
+  readonly lists: Uint8Array[];
+  readonly outgoing: Uint8Array[];
+  /** Changes of reminders, which must neither overtake the events nor part them from the messages. */
+  readonly reminders: Uint8Array[];
+  bytes: number;
+}
+
+/** A message with a key whose handler runs. */
+interface Running {
+  readonly id: string;
+  readonly serial: Serial | undefined;
+  /** Repetitions that wait for its end. */
+  readonly repetitions: (() => void)[];
+  hasRecorded: boolean;
+  refusal?: Promise<ClusterError | undefined>;
+}
+
+/** What a handler has done since its last `await`, and before. */
+interface Deeds {
+  readonly first: Unsent;
+  readonly now: Set<'record' | 'send'>;
+  before?: 'record' | 'send';
+}
+
+/** Events are kept back up to this size in bytes, so that they fit into one entry with a reply. */
+const maxUnsentBytes = 8 * 1024 * 1024;
+const serialsPerEntry = 5_000;
+
+/**
+ * The messages with idempotency keys of one durable actor. The events of such a message stay here until its handler ends, and go to the log in one
+ * entry with its key and its reply. If the actor says anything before, they go first, with the key alone: no event is ever saved without its key.
+ *
+ * A kind with `sends` keeps the events of all its messages back like that, so that they are saved with what the handler sends.
+ */
+export class KeyedMessages {
+  /** Whether all its entries are of the kind `step`. */
+  readonly writesSteps: boolean;
+  readonly #sends: boolean;
+  /** By sender: the number of its last message that has taken effect. Unlike a key, it stays, however long the sender is away. */
+  #serials: Map<string, number> | undefined;
+  readonly #actor: HostedActor;
+  readonly #output: ActorOutput;
+  readonly #replies: Replies = new Replies();
+  readonly #running: Map<HostedTask, Running> = new Map();
+  readonly #byId: Map<string, Running> = new Map();
+  #deeds: WeakMap<HostedTask, Deeds> | undefined;
+  /** Of one message at a time, since events must keep their order. */
+  #unsent: Unsent | undefined;
+  /** Replies of the snapshot from which a replay begins, as far as it was read. */
+  #kept: Reply[] = [];
+  /** Milliseconds since 1970 at the zero of the clock. */
+  readonly #epoch: number;
+
+  constructor(actor: HostedActor, output: ActorOutput) {
+    const { sends = false, version = 1 } = actor.job.actor?.rules ?? {};
+    this.#sends = sends;
+    this.writesSteps = sends || version > 1;
+    this.#actor = actor;
+    this.#output = output;
+    // oxlint-disable-next-line no-restricted-globals -- the age of a key must count in later processes
+    this.#epoch = Date.now() - actor.host.clock.now();
+  }
+
+  get #now(): number {
+    return Math.round(this.#epoch + this.#actor.host.clock.now());
+  }
+
+  /**
+   * Takes an entry of the log, and returns its lists of events. Undefined: it is part of a snapshot.
+   * `isCopy`: the replay has seen the entries before that snapshot.
+   */
+  replay(bytes: Uint8Array, isCopy: boolean): readonly Uint8Array[] | undefined {
+    const entry = this.#actor.host.snapshotCodec.unpack(bytes) as KeyedEntry;
+    for (const serial of entry.serials ?? []) this.#count(serial);
+    if ('reply' in entry) this.#replies.add(entry.reply);
+    if ('lists' in entry) return entry.lists;
+    if (!isCopy) for (const reply of entry.kept) this.#kept.push(reply);
+    return undefined;
+  }
+
+  /** The replay has come to a deletion of the actor. */
+  clear(): void {
+    this.#replies.clear();
+    this.#kept = [];
+    this.#serials = undefined;
+  }
+
+  /** The log was read to its end. */
+  replayed(): void {
+    if (this.#kept.length > 0) this.#replies.addOlder(this.#kept.splice(0));
+  }
+
+  replyTo(id: string): Reply | undefined {
+    return this.#replies.get(id, this.#now);
+  }
+
+  hasReceived([from, number]: Serial): boolean {
+    return number <= (this.#serials?.get(from) ?? 0);
+  }
+
+  #count(serial: Serial): void {
+    if (!this.hasReceived(serial)) (this.#serials ??= new Map()).set(...serial);
+  }
+
+  /** If a message with this key is running, calls `then` after its end, and returns true. */
+  follow(id: string, then: () => void): boolean {
+    return this.#byId.get(id)?.repetitions.push(then) !== undefined;
+  }
+
+  begin(by: HostedTask, id: string, serial?: Serial): void {
+    const running: Running = { id, serial, repetitions: [], hasRecorded: false };
+    this.#running.set(by, running);
+    this.#byId.set(id, running);
+  }
+
+  hasRecorded(by: HostedTask): boolean {
+    return this.#running.get(by)?.hasRecorded === true;
+  }
+
+  /** Takes a list of events. False: it needs only an entry of the kind `events`. */
+  record(by: HostedTask, list: Uint8Array): boolean {
+    const isKeyed = this.#running.has(by);
+    if (!isKeyed && !this.writesSteps) return false;
+    if ((this.#unsent?.bytes ?? 0) + list.length > maxUnsentBytes && this.#unsent?.bytes !== 0) this.#output.catchUp();
+    const unsent = this.#hold(by, 'record');
+    unsent.lists.push(list);
+    unsent.bytes += list.length;
+    const waits = this.#sends ? by !== this.#actor : isKeyed && unsent.bytes <= maxUnsentBytes;
+    if (!waits) this.#output.catchUp();
+    return true;
+  }
+
+  send(by: HostedTask, outgoing: Uint8Array): void {
+    this.#hold(by, 'send').outgoing.push(outgoing);
+  }
+
+  holdsFor(by: HostedTask): boolean {
+    return this.#unsent?.by === by;
+  }
+
+  #hold(by: HostedTask, deed: 'record' | 'send'): Unsent {
+    const running = this.#running.get(by);
+    if (running !== undefined) running.hasRecorded = true;
+    if (!this.holdsFor(by)) this.#output.catchUp();
+    this.#output.beforeNext(() => this.#save(by, running, { is: 'begun' }), by.id);
+    const unsent = (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
+    if (!this.#sends) return unsent;
+    const deeds: Deeds = this.#deeds?.get(by) ?? { first: unsent, now: new Set() };
+    (this.#deeds ??= new WeakMap()).set(by, deeds);
+    if (deeds.now.size === 0) queueMicrotask(() => this.#expectTogether(by, deeds));
+    deeds.now.add(deed);
+    return unsent;
+  }
+
+  /** During an `await`, an error or any output of the actor would save a debit without its credit. So such a handler fails at its first run. */
+  #expectTogether(by: HostedTask, deeds: Deeds): void {
+    const deed = deeds.now.has('record') ? 'record' : 'send';
+    deeds.now.clear();
+    if ((deeds.before ??= deed) === deed) return;
+    const isSaved = deeds.first !== this.#unsent;
+    if (isSaved) this.#output.catchUp();
+    const text = `"${by.job.name}" awaits between ctx.record and ctx.send, where a failure would part them. ${isSaved ? 'Both are' : 'Neither is'} saved. Await first, then record and send. If they are separate steps, record an event beside each ctx.send.`;
+    this.#actor.blame(new ClusterError('bad_options', text));
+  }
+
+  /** Sets or cancels a reminder. */
+  remind(by: HostedTask, payload: Uint8Array): void {
+    if (this.#sends && this.#unsent?.by === by) return void this.#unsent.reminders.push(payload);
+    const running = this.#running.get(by);
+    if (running === undefined) return this.#tell(by, 'remind', payload);
+    const refusal = this.#actor.host.ask(by, 'remind', payload).then(
+      () => undefined,
+      (error: unknown) => (error instanceof ClusterError && error.code === 'overloaded' ? error : undefined),
+    );
+    running.refusal = running.refusal?.then((earlier) => earlier ?? refusal) ?? refusal;
+  }
+
+  /** Resolves with the error if the agent had no room for a reminder of the message. Undefined: it has changed none. */
+  refusalOf(by: HostedTask): Promise<ClusterError | undefined> | undefined {
+    if (this.#unsent?.by === by && this.#unsent.reminders.length > 0) this.#output.catchUp();
+    return this.#running.get(by)?.refusal;
+  }
+
+  /** The handler has ended. Without an outcome, its key counts only if it has recorded events. */
+  end(by: HostedTask, outcome: Pick<Reply, 'is' | 'bytes'> | undefined): void {
+    const running = this.#running.get(by);
+    if (running === undefined) return;
+    this.#running.delete(by);
+    this.#byId.delete(running.id);
+    if (outcome === undefined || this.#unsent?.by !== by) this.#output.catchUp();
+    if (outcome !== undefined) this.#save(by, running, outcome);
+    for (const repeat of running.repetitions) this.#actor.host.clock.soon(repeat);
+  }
+
+  /** The actor ends, and nobody has seen what was kept back. So those messages can be repeated. */
+  drop(): void {
+    this.#unsent = undefined;
+    this.#output.beforeNext(undefined);
+    this.#running.clear();
+    this.#byId.clear();
+  }
+
+  /** All replies as records for a snapshot, which replaces the entries that have them now. */
+  *records(): Generator<Uint8Array> {
+    const serials = [...(this.#serials ?? [])];
+    const replies = this.#replies.list(this.#now);
+    while (serials.length > 0) yield this.#pack({ kept: [], serials: serials.splice(-serialsPerEntry) });
+    for (let from = 0, to = 0; from < replies.length; from = to) {
+      for (let bytes = 0; to < replies.length && bytes < pieceBytes; to += 1) bytes += sizeOf(replies[to] as Reply);
+      yield this.#pack({ kept: replies.slice(from, to) });
+    }
+  }
+
+  #save(by: HostedTask, running: Running | undefined, outcome: Pick<Reply, 'is' | 'bytes'>): void {
+    const { lists = [], outgoing = [], reminders = [] } = this.#unsent ?? {};
+    const serial = running?.serial;
+    const reply = running && !serial ? { id: running.id, at: this.#now, ...outcome } : undefined;
+    this.#unsent = undefined;
+    this.#output.beforeNext(undefined);
+    if (reply !== undefined) this.#replies.add(reply);
+    if (serial !== undefined) this.#count(serial);
+    for (const payload of outgoing) this.#tell(by, 'send', payload);
+    this.#tell(by, 'record', this.#pack({ lists, ...(reply && { reply }), ...(serial && { serials: [serial] }) }));
+    for (const payload of reminders) this.remind(by, payload);
+  }
+
+  #tell(by: HostedTask, operation: string, payload: Uint8Array): void {
+    this.#output.send({ type: 'request', task: by.id, request: 0, operation, payload });
+  }
+
+  #pack(entry: KeyedEntry): Uint8Array {
+    return keyedRecord(this.#actor.host.snapshotCodec.pack(entry, 'reply'), this.writesSteps || 'serials' in entry);
+  }
+}
+
+function sizeOf({ id, bytes }: Reply): number {
+  return id.length + (bytes?.length ?? 0);
+}

@@ -1,0 +1,58 @@
+import { isDate } from 'node:util/types';
+import { shown } from '@muster/base';
+import { ClusterError, type ValueCodec } from '@muster/rexi';
+import { packChange } from '../agent/reminders/agenda.ts';
+
+const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
+/** The distance from the epoch that a Date can have. */
+const maxMs = 8.64e15;
+
+/** What the agent gets for `ctx.remind`. @throws ClusterError `bad_options`, `not_serializable` */
+export function packReminder(codec: ValueCodec, name: string, when: number | Date, value: unknown): Uint8Array {
+  checkName(name);
+  const time = isDate(when) ? when.getTime() : when;
+  if (typeof time !== 'number' || !(Math.abs(time) <= maxMs)) {
+    const text = `The time of a reminder must be a delay in milliseconds or a valid Date; got ${shown(when)}.`;
+    throw new ClusterError('bad_options', text);
+  }
+  // It would wait for half a century.
+  if (!isDate(when) && time > 1e12) {
+    const text = `The delay of a reminder looks like a point in time; got ${time}. Pass a Date for that.`;
+    throw new ClusterError('bad_options', text);
+  }
+  const message = packMessage(codec, value, 'a reminder');
+  return packChange({ name, message, ...(isDate(when) ? { at: time } : { ms: time }) });
+}
+
+/** What the agent gets for `ctx.cancelReminder`. @throws ClusterError `bad_options` */
+export function packCancellation(name: string): Uint8Array {
+  checkName(name);
+  return packChange({ name });
+}
+
+/** What the agent gets for `ctx.send`. @throws ClusterError `bad_options`, `not_serializable` */
+export function packOutgoing(codec: ValueCodec, to: unknown, handler: string, args: unknown): Uint8Array {
+  const { kind, key } = Object(to) as { readonly kind: string; readonly key: string };
+  for (const [what, name] of Object.entries({ kind, key, handler }))
+    checkName(name, `The ${what} in ctx.send({ kind, key }, handler, args)`);
+  if (/[./]/.test(kind) || handler.startsWith('$')) {
+    const text = `ctx.send needs the names of an exported actor and of its handler; got ${shown(kind)} and ${shown(handler)}.`;
+    throw new ClusterError('bad_options', text);
+  }
+  return packChange({ to: `${kind}/${key}`, handler, message: packMessage(codec, args, 'ctx.send') });
+}
+
+function packMessage(codec: ValueCodec, value: unknown, of: string): Uint8Array {
+  const message = codec.pack(value, 'message');
+  if (message.length > maxMessageBytes) {
+    const text = `The message of ${of} may have at most ${maxMessageBytes} bytes; got ${message.length}. Keep large data in the state.`;
+    throw new ClusterError('not_serializable', text, { detail: 'message' });
+  }
+  return message;
+}
+
+function checkName(name: string, what: string = 'The name of a reminder'): void {
+  if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= maxNameBytes) return;
+  const text = `${what} must be a string of 1 to ${maxNameBytes} bytes; got ${shown(name)}.`;
+  throw new ClusterError('bad_options', text);
+}

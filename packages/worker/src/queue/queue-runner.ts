@@ -1,0 +1,416 @@
+/* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
+import { messageOf, within } from '@muster/base';
+import { ownFile } from '@muster/base/files';
+import { expectPassed, withPipeTexts } from '@muster/base/os';
+import type {
+  Clock,
+  Constants,
+  FromRunner,
+  NodeFacts,
+  QueueQuestion,
+  QueueTrouble,
+  RunnerSetup,
+  Timer,
+  ToRunner,
+} from '@muster/rexi';
+import { checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
+import { fork } from 'node:child_process';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { hasSnapshots, wakes } from '../actor/define/actor-rules.ts';
+import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
+import type { JobEntry } from '../contract/executor.ts';
+import type { Log } from '../log/log.ts';
+import type { Spawned } from '../supervisor/respawner.ts';
+import { Respawner } from '../supervisor/respawner.ts';
+import { secretBytes } from '../node/check-options.ts';
+import { FormerQueues } from './former-queues.ts';
+import { QueueGate } from './queue-gate.ts';
+import type { NodeOptions, RunnerChild } from '../node/options.ts';
+
+type Table = ReadonlyMap<string, JobEntry>;
+type Seen = Extract<FromRunner, { is: 'seen' }>;
+
+interface Around {
+  readonly clock: Clock;
+  readonly constants: Constants;
+  readonly log: Log;
+}
+
+/** One process of the runner. */
+interface RunnerProcess extends Spawned {
+  readonly child: RunnerChild;
+  /** It has finished, or exited. */
+  readonly finished: Promise<unknown>;
+}
+
+/** A runner that has lived so long begins the backoff anew. */
+const soundMs = 60_000;
+/** The share of a drain in which queued jobs may finish. The rest is for moving logs. */
+export const drainShare: number = 2 / 3;
+/** How long a runner has for killing its jobs and reporting that, beyond their grace. */
+const reportMs = 1_500;
+/** Shorter trouble is usual while nodes start. */
+const quietMs = 5_000;
+/** Other things are more urgent than former queues when a node starts. */
+const searchMs = 2_000;
+/** Longer than a queue of another service is without an owner in a failover. */
+const reviewMs = 15_000;
+const lookMs = 4_000;
+const maxErrorOutput = 2_000;
+/** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
+const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
+
+const awayWords = {
+  level: 'warn',
+  begun: 'a queue cannot be reached',
+  over: 'a queue is reached again',
+  warning: 'A queue cannot be reached; see the log.',
+} as const;
+const doubleWords = {
+  level: 'error',
+  begun: 'a queue exists twice',
+  over: 'only one of two queues of a name is in sight',
+  warning: 'A queue exists twice. Delete no data directory: the log says how to keep the jobs of both.',
+} as const;
+const inboxWords = {
+  level: 'error',
+  begun: 'a queue cannot read its inbox',
+  over: 'a queue reads its inbox again',
+  warning: 'A queue cannot read its inbox; see the log.',
+} as const;
+const temporaryWarning =
+  "The queue is temporary, so its jobs are lost when this program ends. Set dataDir or logs to keep them (muster dev: --data). In tests, say logs: { kind: 'memory' }.";
+
+/** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
+export class QueueRunner {
+  readonly gate: QueueGate;
+  readonly #options: NodeOptions;
+  readonly #around: Around;
+  readonly #respawner: Respawner<RunnerProcess>;
+  #address = '';
+  #tls: RunnerSetup['tls'];
+  #queues: readonly string[] = [];
+  #jobs: readonly string[] = [];
+  #messages: readonly string[] = [];
+  #table: Table = new Map();
+  #former: FormerQueues | undefined;
+  #review: Timer | undefined;
+  /** The questions of observers that the runner has, by serial. */
+  readonly #looks: Map<number, (answer: Seen) => void> = new Map();
+  #serial = 0;
+  /** Why no runner works, and since when. */
+  #down: { readonly why: string; readonly since: number } | undefined;
+  #troubles: readonly QueueTrouble[] = [];
+  /** By queue: the trouble that is in the log. */
+  readonly #told: Map<string, QueueTrouble> = new Map();
+  #isLeaving = false;
+  /** Whether actors need the runner, and it has what it needs. */
+  #wakes = false;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: NodeOptions, around: Around) {
+    this.#options = options;
+    this.#around = around;
+    this.gate = new QueueGate(around.clock, (message) => {
+      if (this.#respawner.current !== undefined) send(this.#respawner.current.child, message);
+    });
+    this.#respawner = new Respawner({
+      clock: around.clock,
+      backoff: { first: 100, max: 10_000 },
+      checkMs: around.constants.heartbeat,
+      spawn: () => (this.#queues.length === 0 && !this.#wakes ? undefined : this.#spawn()),
+      isHung: (silentMs) => this.#isHung(silentMs),
+      died: (why) => this.#died(why),
+    });
+  }
+
+  /** Seconds, for each queue. */
+  get unreachable(): [queue: string, seconds: number][] {
+    const troubles = this.#currentTroubles();
+    return this.#queues.map((name) => [name, (troubles.find(({ queue }) => queue === name)?.ms ?? 0) / 1_000]);
+  }
+
+  /** For everybody who can reach the node's health, so it names nothing. */
+  get warnings(): string[] {
+    const lasting = this.#currentTroubles().filter(({ ms }) => ms >= quietMs);
+    return [...new Set(lasting.map((trouble) => wordsFor(trouble).warning))];
+  }
+
+  get facts(): Pick<NodeFacts, 'queues' | 'formerQueues'> {
+    const [queues, formerQueues] = [this.#queues, this.#former?.names ?? []];
+    return { ...(queues.length > 0 && { queues }), ...(formerQueues.length > 0 && { formerQueues }) };
+  }
+
+  /** Observers cannot send messages to a queue, so the runner asks for them. @throws ClusterError `unavailable` */
+  async look(question: QueueQuestion): Promise<unknown> {
+    const [child, serial] = [this.#respawner.current?.child, (this.#serial += 1)];
+    if (child === undefined || !this.#queues.includes(question.queue))
+      throw new ClusterError('unavailable', `This node does not work off a queue "${question.queue}".`);
+    const answer = new Promise<Seen>((seen) => this.#looks.set(serial, seen));
+    send(child, { do: 'look', serial, question });
+    const { value, error } = (await within(answer, { ms: lookMs, clock: this.#around.clock })) ?? {};
+    this.#looks.delete(serial);
+    if (value === undefined) throw new ClusterError('unavailable', error ?? 'The queue does not answer.');
+    return value;
+  }
+
+  /** Only a node with peers can have had queues. */
+  useLogs(logs: ActorLogs): void {
+    const { peers, embedding, isTemporary } = this.#options;
+    if (embedding !== undefined && isTemporary === true) return;
+    if (peers !== undefined) this.#former = new FormerQueues(logs, this.#around.log);
+  }
+
+  /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
+  async check(table: Table): Promise<void> {
+    const [queue] = queuesIn(table);
+    if (this.#options.seams?.executors !== undefined) return;
+    await this.#checkWaking(table);
+    if (queue === undefined) return;
+    if (this.#options.peers === undefined) {
+      const text = `The jobs module has the queue "${queue}", so this node must know the others: give their addresses, dns:NAME:PORT or file:PATH. For a single node, give "none".`;
+      throw new ClusterError('bad_options', text, { detail: 'peers' });
+    }
+    this.#tls = await certificateOf(this.#options, queue);
+    const { dataDir, logs, isTemporary = false } = this.#options;
+    const mark = join(dataDir, temporaryMark);
+    // Whoever has chosen memory needs no warning.
+    if (logs === undefined ? isTemporary : logs.kind === 'memory')
+      await writeFile(mark, logs ? '' : temporaryWarning, { mode: 0o600 });
+    else await rm(mark, { force: true });
+  }
+
+  /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
+  async #checkWaking(table: Table): Promise<void> {
+    const { peers, hasService, snapshots, snapshotsInLogs } = this.#options;
+    const kinds = [...table.values()].flatMap(({ actor }) => actor?.rules ?? []);
+    // In a drain, the runner carries snapshots to the other nodes.
+    const carries = peers !== 'none' && typeof snapshots !== 'object' && !snapshotsInLogs && kinds.some(hasSnapshots);
+    if (peers === undefined || hasService || !(carries || kinds.some(wakes))) return;
+    try {
+      this.#tls = await certificateOf(this.#options, '');
+      this.#wakes = true;
+    } catch (error) {
+      if (!kinds.some(wakes)) return;
+      const why = `The node needs --runner-cert and --runner-key: ${messageOf((error as Error).cause)}`;
+      this.#around.log.write('info', 'reminders and messages of actors wait while no service is connected', { why });
+    }
+  }
+
+  /** The node listens, and `check` has passed. */
+  start(address: string, table: Table): void {
+    this.#address = address;
+    this.#serve(table);
+  }
+
+  async reloaded(table: Table): Promise<void> {
+    try {
+      if (this.#respawner.current === undefined) await this.check(table);
+      this.#serve(table);
+    } catch (error) {
+      const why = messageOf(error);
+      this.#queues = queuesIn(table);
+      this.#down ??= { why, since: this.#around.clock.now() };
+      this.#around.log.write('error', 'no queue is worked off until the node restarts with other options', { why });
+    }
+  }
+
+  /** Lets the jobs finish within their share of a drain. The runner stays, to carry logs away. Undefined: there is none. */
+  finish(drainMs: number, share: number = drainShare): Promise<unknown> | undefined {
+    const { clock, constants } = this.#around;
+    const runner = this.#respawner.current;
+    this.#isLeaving = true;
+    this.#respawner.stopRestarting();
+    if (runner === undefined) return undefined;
+    const ms = share * drainMs;
+    send(runner.child, { do: 'finish', ms });
+    return within(runner.finished, { ms: ms + constants.killGrace + reportMs, clock, holdsProcess: true });
+  }
+
+  /** Kills the jobs, gives the runner a moment to report that, and ends it. Undefined: there is none. */
+  close(): Promise<void> | undefined {
+    const [runner, finished] = [this.#respawner.current, this.#closing ?? this.finish(0)];
+    if (runner === undefined) return this.#closing;
+    return (this.#closing ??= this.#end(runner, finished));
+  }
+
+  async #end({ child }: RunnerProcess, finished: Promise<unknown> | undefined): Promise<void> {
+    await finished;
+    send(child, { do: 'exit' });
+    await this.#respawner.close(2 * this.#around.constants.kill);
+  }
+
+  #serve(table: Table): void {
+    if (this.#options.seams?.executors !== undefined) return;
+    this.#queues = queuesIn(table);
+    this.#table = table;
+    this.#messages = [...table.keys()].filter((name) => isOfQueue(name, table));
+    if (this.#former !== undefined) this.#searchAfter(searchMs, this.#former);
+    if (this.#queues.length === 0 && !this.#wakes && this.#respawner.current === undefined) return;
+    this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
+    if (this.#respawner.current === undefined) this.#respawner.start();
+    else
+      send(this.#respawner.current.child, {
+        do: 'serve',
+        queues: this.#queues,
+        jobs: this.#jobs,
+        messages: this.#messages,
+      });
+  }
+
+  #searchAfter(ms: number, former: FormerQueues): void {
+    this.#around.clock.after(ms, () => {
+      if (this.#isLeaving) return;
+      former.search(new Set(Array.from(this.#table.values(), ({ actor }) => actor?.kind)), this.#queues).then(
+        () => this.#searched(former),
+        () => this.#searchAfter(soundMs, former),
+      );
+    });
+  }
+
+  #searched(former: FormerQueues): void {
+    // A runner knows whether other nodes have them.
+    if (this.#respawner.current === undefined) former.tell([]);
+    this.#review?.cancel();
+    if (!former.mayChange) return;
+    const next = (): void => this.#searched(former);
+    this.#review = this.#around.clock.after(reviewMs, () => void (this.#isLeaving || former.review().then(next, next)));
+  }
+
+  #spawn(): RunnerProcess {
+    const child = this.#options.embedding?.startRunner() ?? forkRunner();
+    const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
+    const own = { node, address: this.#address, advertise, dataDir: resolve(dataDir), tls: this.#tls };
+    const key = Buffer.from(secretBytes(secret)).toString('base64');
+    send(child, {
+      do: 'begin',
+      setup: {
+        ...own,
+        secret: key,
+        hasGate: true,
+        wakes: this.#options.hasService !== true,
+        constants: this.#around.constants,
+      },
+    });
+    send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs, messages: this.#messages });
+    Promise.resolve(peers).then(
+      (known) => send(child, { do: 'peers', peers: known === 'none' ? [] : known }),
+      (error: unknown) => this.#around.log.write('error', 'the peers are not known', { why: String(error) }),
+    );
+    return this.#follow(child);
+  }
+
+  #follow(child: RunnerChild): RunnerProcess {
+    const { clock } = this.#around;
+    const since = clock.now();
+    let output = '';
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-maxErrorOutput)));
+    const exited = new Promise<string>((ended) => {
+      child.on('error', (error: Error) => child.pid === undefined && ended(error.message));
+      child.once('close', (code: number | null, signal: string | null) =>
+        ended(`it ended with ${signal ?? `code ${code}`}. ${output}`.trim()),
+      );
+    }).finally(() => {
+      if (clock.now() - since > soundMs) this.#respawner.resetBackoff();
+    });
+    const finished = new Promise<void>((done) => {
+      child.on('message', (message: FromRunner) => {
+        this.#respawner.heard();
+        if (message.is === 'finished') done();
+        else if (message.is === 'seen') this.#looks.get(message.serial)?.(message);
+        else if (message.is === 'permitted') this.gate.permit(message);
+        // Under `node --watch`, Node sends messages of its own.
+        else if (message.is === 'alive') this.#heard(message);
+      });
+    });
+    return { child, ended: exited, finished: Promise.race([finished, exited]) };
+  }
+
+  #isHung(silentMs: number): boolean {
+    const { clock, constants } = this.#around;
+    if (silentMs > quietMs) this.#down ??= { why: 'Its runner is silent.', since: clock.now() - silentMs };
+    return silentMs > Math.max(constants.vouch, quietMs);
+  }
+
+  #died(why: string): void {
+    const { clock, log } = this.#around;
+    this.#down ??= { why, since: clock.now() };
+    log.write('warn', 'the runner of the queues has ended, and starts again', { why });
+  }
+
+  #heard({ troubles, known, renamed }: Extract<FromRunner, { is: 'alive' }>): void {
+    if (known !== undefined) this.#former?.tell(known);
+    if (!this.#isLeaving) this.#former?.note(new Map(renamed));
+    const { log } = this.#around;
+    this.#down = undefined;
+    this.#troubles = troubles;
+    for (const [queue, told] of this.#told) {
+      if (troubles.some((trouble) => trouble.queue === queue)) continue;
+      this.#told.delete(queue);
+      if (!this.#isLeaving) log.write('info', wordsFor(told).over, { queue });
+    }
+    for (const trouble of troubles) {
+      const { queue, ms, why } = trouble;
+      const [words, told] = [wordsFor(trouble), this.#told.get(queue)];
+      if (ms < quietMs || (told !== undefined && wordsFor(told) === words)) continue;
+      this.#told.set(queue, trouble);
+      log.write(words.level, words.begun, { queue, why });
+    }
+  }
+
+  #currentTroubles(): readonly QueueTrouble[] {
+    const down = this.#down;
+    if (down === undefined) return this.#troubles;
+    return this.#queues.map((queue) => ({ queue, why: down.why, ms: this.#around.clock.now() - down.since }));
+  }
+}
+
+function wordsFor({ isDouble, isInbox }: QueueTrouble): typeof doubleWords | typeof awayWords | typeof inboxWords {
+  if (isInbox === true) return inboxWords;
+  return isDouble === true ? doubleWords : awayWords;
+}
+
+function queuesIn(table: Table): string[] {
+  return [...table.values()].flatMap(({ name, actor }) =>
+    name === `${actor?.kind}.${workHandler}` && actor ? actor.kind : [],
+  );
+}
+
+function send(child: RunnerChild, message: ToRunner): void {
+  if (child.connected) child.send(message, () => undefined);
+}
+
+/** The runner is a coordinator, which this package may not import. So its program belongs to the package that users install. */
+function forkRunner(): RunnerChild {
+  const program = join(dirname(createRequire(import.meta.url).resolve('muster')), 'runner', 'main.js');
+  return fork(ownFile(pathToFileURL(program)), [], {
+    detached: true,
+    ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
+    execArgv: [],
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !removedVariables.has(name))),
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+  });
+}
+
+/** The runner takes the name that its certificate has. That of the node will do if it has both roles. @throws ClusterError `bad_options` */
+async function certificateOf({ tls, runnerTls }: NodeOptions, queue: string): Promise<RunnerSetup['tls']> {
+  if (tls === undefined) return undefined;
+  const own = withPipeTexts({ ...tls, ...runnerTls });
+  try {
+    expectPassed(own.cert);
+    const { X509Certificate } = process.getBuiltinModule('node:crypto');
+    const { subject } = new X509Certificate(own.cert.includes('-----BEGIN ') ? own.cert : await readFile(own.cert));
+    const id = /^CN=(.+)$/m.exec(subject)?.[1] ?? '';
+    await checkTls(own, { id, role: 'coordinator' });
+    return { ...own, id };
+  } catch (cause) {
+    const text =
+      runnerTls === undefined
+        ? `The jobs module has the queue "${queue}", which the node reaches as a coordinator. Give it a certificate with OU=coordinator and its key: --runner-cert and --runner-key (muster certs DIR --coordinator ID creates them).`
+        : `The certificate for queues cannot be used: ${(cause as Error).message}`;
+    throw new ClusterError('bad_options', text, { detail: 'runnerTls', cause });
+  }
+}

@@ -1,0 +1,70 @@
+import { systemClock as clock } from '@muster/base';
+import { ownFile } from '@muster/base/files';
+import { Registry } from '@muster/metrics';
+import { isQueuedPart } from '@muster/rexi';
+import type { JobEntry } from '../contract/executor.ts';
+import { beginLife } from '../pool/life.ts';
+import type { ServiceOptions } from '../pool/launcher.ts';
+import type { PoolOptions } from '../pool/pool-options.ts';
+import { startPool } from '../pool/pool.ts';
+import { executorModule } from '../pool/spawn.ts';
+import { processes } from '../reaper/processes.ts';
+import { removeTree } from '../reaper/remove-tree.ts';
+import type { RunMessage } from '../wire/messages.ts';
+import { findJobFiles } from '../node/check-options.ts';
+import type { Embedding } from '../node/options.ts';
+import type * as Start from './start.ts';
+
+export { makeIgnoredDirectory } from '../contract/ignored-directory.ts';
+export { tidy, truncate } from '../log/tidy.ts';
+
+export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {
+  readonly service: Omit<ServiceOptions, 'isLeased' | 'lock'>;
+  readonly warn: (line: string) => void;
+  /** Whether other copies of the service may take over its queued jobs and durable actors. */
+  readonly hasCopies: boolean;
+}
+
+export interface ServicePool extends Pick<Embedding, 'executors' | 'metrics'> {
+  /**
+   * Takes a data directory as a node with its executors there would. Returns a function that gives it back.
+   * @throws ClusterError `bad_options` if a running node uses it; the system's error if it cannot be written
+   */
+  readonly lock: (dataDir: string) => Promise<() => Promise<void>>;
+}
+
+/**
+ * Starts the executors of a node inside a service, before the code of the node is loaded.
+ * @throws ClusterError `bad_options` if the jobs module is not there; `unavailable` if it cannot be loaded
+ */
+export async function startServicePool(options: ServicePoolOptions): Promise<ServicePool> {
+  ownFile(executorModule);
+  await findJobFiles(options.jobs, options.directory);
+  const metrics = new Registry();
+  let known: { readonly of: ReadonlyMap<string, JobEntry>; readonly names: ReadonlySet<string> } | undefined;
+  const isLeased = ({ job, shard, ofQueue }: RunMessage): boolean => {
+    if (known?.of !== executors.jobs) known = { of: executors.jobs, names: durableNames(executors.jobs) };
+    return ofQueue === true || isQueuedPart(shard) || known.names.has(job);
+  };
+  let locked: (dir: string) => void = () => undefined;
+  const held = new Promise<string>((resolve) => (locked = resolve));
+  const service = { ...options.service, lock: held, isLeased: options.hasCopies ? isLeased : undefined };
+  const executors = await startPool({ ...options, service, metrics });
+  const lock: ServicePool['lock'] = async (dataDir) => {
+    const { node, warn } = options;
+    const { scratch, end } = await beginLife({ node, dataDir, treeKiller: processes.killer(clock), warn });
+    locked(scratch);
+    return () => removeTree(scratch).finally(end);
+  };
+  return { executors, metrics, lock };
+}
+
+/** The tasks that start durable actors, and their messages. */
+function durableNames(jobs: ReadonlyMap<string, JobEntry>): Set<string> {
+  return new Set([...jobs.values()].flatMap(({ name, actor }) => (actor?.rules.durable ? [name, actor.kind] : [])));
+}
+
+/** Loads the rest of a node. The package's own entry would also load the code of executors. */
+export async function loadNode(): Promise<typeof Start> {
+  return (await Promise.all([import('./start.ts'), import('../node/agent.ts')]))[0];
+}
