@@ -7,7 +7,7 @@ const nothing = Buffer.alloc(0);
 
 /** Packs large plain values in one pass, without a checked copy of them, into `largeMemory`. */
 export class LargeWriter extends PlainWriter {
-  protected override readonly written: Set<object> = new Set();
+  protected override written: Set<object> = new Set();
   readonly #most: number;
   #isBusy = false;
   /** The memory that the last value needed, in bytes. */
@@ -32,7 +32,8 @@ export class LargeWriter extends PlainWriter {
       return largeMemory.fit(this.bytes, this.at);
     } finally {
       this.bytes = nothing;
-      this.written.clear();
+      // A set that is cleared would keep each of these values until the next full collection.
+      this.written = new Set();
       this.#isBusy = false;
     }
   }

@@ -39,7 +39,7 @@ export abstract class PlainWriter extends ScalarWriter {
    * The large parts that were written. A value that has one twice is left to the codec, which weighs it without a copy: written out, a
    * small value could be huge. Undefined: the limit is low enough.
    */
-  protected readonly written: Set<object> | undefined;
+  protected written: Set<object> | undefined;
   #layouts: Layout[] = [];
   #usual: Layouts = [];
   #message = 1;
