@@ -12,6 +12,9 @@ export const about = 'jobs that compute, wait or carry large values, with defaul
 /** The ways to start a cluster: exports of `muster/ordinary.mjs`. */
 const entries = ['local', 'start'];
 
+/** Loads that also run on a bare model of the same processes. */
+const withFloor = ['idle', 'bytes-1MB'];
+
 /** Milliseconds between the first result and the load, in which spare processes start. */
 const settling = 1_500;
 const duration = 5_000;
@@ -44,6 +47,9 @@ export async function run({ rounds }) {
       const sides = /** @type {const} */ ([
         [coldSide('Muster', '../muster/ordinary.mjs', entry), order],
         [coldSide('tinypool processes', '../yardsticks/ordinary-tinypool.mjs', 'pool'), order],
+        ...(withFloor.includes(load)
+          ? [/** @type {const} */ ([coldSide('bare processes', '../yardsticks/ordinary-bare.mjs', entry), order])]
+          : []),
       ]);
       const wanted = (isIdle ? whenIdle : whenBusy).map((one) => ({ ...one, name: `${label}/${one.name}` }));
       results.push(...(await compare({ label, sides, wanted, rounds, warmUp: 0 })));
