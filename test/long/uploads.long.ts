@@ -23,11 +23,11 @@ const large = Buffer.alloc(20_000_000, 'an upload');
 const accepted: string[] = [];
 let answered = 0;
 
-/** Makes the service and its nodes write their live memory to a file at SIGWINCH. Resident memory would include garbage, and what malloc keeps. */
+/** Makes the service write its live memory to a file at SIGWINCH. Resident memory would include garbage, and what malloc keeps. */
 const probe = join(lab.dir, 'probe.cjs');
 writeFileSync(
   probe,
-  `if (/(service|node-main).js$/.test(process.argv[1])) process.on('SIGWINCH', () => {
+  `if (/service.js$/.test(process.argv[1])) process.on('SIGWINCH', () => {
   require('node:v8').setFlagsFromString('--expose-gc');
   const gc = require('node:vm').runInNewContext('gc');
   gc();
@@ -89,8 +89,8 @@ async function round(kill?: () => void): Promise<void> {
   await Promise.all([small, upload(), checksum(large, kill !== undefined), leave(large)]);
 }
 
-const agents = (): number[] =>
-  processesWith(lab.mark).flatMap(({ pid, command }) => (command.includes('node-main') ? pid : []));
+const executors = (): number[] =>
+  processesWith(lab.mark).flatMap(({ pid, command }) => (command.includes('executor/main') ? pid : []));
 const areArchived = (): boolean => accepted.every((id) => existsSync(join(copies, `uploads/archive/${id}.gz`)));
 
 async function whenNoObjectIsLeft(): Promise<void> {
@@ -99,7 +99,7 @@ async function whenNoObjectIsLeft(): Promise<void> {
   await using observer = operate({ nodes, secret: readFileSync(join(dir, 'secret'), 'utf8') });
   const counts = async (): Promise<string> =>
     (await observer.objects()).answers.map(({ value }) => value.objects).join();
-  await until('both nodes have no object', async () => (await counts()) === '0,0', 60_000);
+  await until('the node has no object', async () => (await counts()) === '0', 60_000);
 }
 
 async function usageOf(pid: number) {
@@ -112,18 +112,16 @@ async function usageOf(pid: number) {
   return { heapMb: heapUsed / 1e6, buffersMb: arrayBuffers / 1e6, files: readdirSync(`/proc/${pid}/fd`).length };
 }
 
-it('The example uploads stays flat over 50,000 requests, outlives a node, and fails no request at SIGTERM', async () => {
+it('The example uploads stays flat over 50,000 requests, outlives its executors, and fails no request at SIGTERM', async () => {
   expect(compile('uploads')).toBe('');
   const service = await startService();
   await round();
-  await round(() => process.kill(agents()[0] as number, 'SIGKILL'));
-  await until('the service has heard of it', () => service.errors.includes('a node is down, and restarts'));
-  // The warm-up includes the restart, which loads and compiles code once.
+  await round(() => executors().forEach((pid) => process.kill(pid, 'SIGKILL')));
+  // The warm-up includes the crash, which loads and compiles code once.
   for (let n = 0; n < 3; n += 1) await round();
-  const pids = [service.pid, ...agents()];
-  const warm = await Promise.all(pids.map(usageOf));
+  const warm = await usageOf(service.pid);
   for (let n = 0; n < 5; n += 1) await round();
-  const late = await Promise.all(pids.map(usageOf));
+  const late = await usageOf(service.pid);
   console.log({ answered, warm, late });
 
   // Each client goes on until the port is closed. Any other failure counts.
@@ -145,14 +143,12 @@ it('The example uploads stays flat over 50,000 requests, outlives a node, and fa
   await round();
   await until('no accepted upload is lost', areArchived, 120_000);
   next.signal('SIGTERM');
-  expect([await next.ended, agents()]).toMatchObject([{ code: 0 }, []]);
+  expect([await next.ended, executors()]).toMatchObject([{ code: 0 }, []]);
 
-  for (const [at, { heapMb, buffersMb, files }] of warm.entries()) {
-    // That is 80 bytes for each request.
-    expect(late[at]?.heapMb).toBeLessThan(heapMb + 2);
-    // Pools of buffers vary, but by less than an upload.
-    expect(late[at]?.buffersMb).toBeLessThan(buffersMb + 10);
-    // A node has the pipes of executors that come and go.
-    expect(late[at]?.files).toBeLessThan(files + (at === 0 ? 8 : 24));
-  }
+  // That is 80 bytes for each request.
+  expect(late.heapMb).toBeLessThan(warm.heapMb + 2);
+  // Pools of buffers vary, but by less than an upload.
+  expect(late.buffersMb).toBeLessThan(warm.buffersMb + 10);
+  // It has the pipes of executors that come and go.
+  expect(late.files).toBeLessThan(warm.files + 24);
 }, 900_000);

@@ -9,16 +9,11 @@ import type * as jobs from './jobs.js';
 
 const app = fastify({ bodyLimit: 32 * 2 ** 20, logger: { level: 'warn', stream: process.stderr } });
 
-// NODES lists the nodes of your machines. Without it, two nodes start here and keep the queue in the folder "data".
+// NODES lists the nodes of your machines. Without it, the jobs run beside this service, and the queue is kept in .muster/state.
 const { NODES, SECRET = 'secret', PORT = '8080' } = process.env;
 const cluster = NODES
   ? await connect<typeof jobs>({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') })
-  : await Cluster.local<typeof jobs>({
-      jobs: new URL('jobs.js', import.meta.url),
-      directory: '.',
-      dataDir: 'data',
-      logger: app.log,
-    });
+  : await Cluster.start<typeof jobs>(new URL('jobs.js', import.meta.url), { logger: app.log });
 const queue = cluster.queue('uploads');
 await mkdir('incoming', { recursive: true });
 
