@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Restarts } from './restarts.ts';
 import type { Choice, Slot, SlotState, ExecutorRequest } from './slots.ts';
-import { choose as chooseBeside } from './slots.ts';
+import { choose as chooseBeside, unneeded } from './slots.ts';
 
 const limits = { executors: 4, shared: 2 };
 const exclusive: ExecutorRequest = { isolation: 'exclusive', incarnation: 'a', parks: true, make: '' };
@@ -24,6 +24,14 @@ function choose(
 ): Choice<Slot> {
   return chooseBeside(slots, () => waiting, wish, most);
 }
+
+it('A pool that shrinks keeps the executor that has run jobs, and ends a newer one that has run none', () => {
+  const [warm, unused] = [
+    { ...spare(), hasRunJobs: true, idleSince: 1 },
+    { ...spare(), idleSince: 2 },
+  ];
+  expect(unneeded([warm, unused], () => 1, limits)).toEqual([unused]);
+});
 
 describe('choosing an executor', () => {
   it('takes a spare, waits for a starting one, and refuses beyond the limit', () => {

@@ -161,7 +161,7 @@ function mostShared({ aside, leavesRoom }: ExecutorRequest, { shared, executors 
   return leavesRoom === true ? Math.max(1, Math.min(shared, executors - 1)) : shared;
 }
 
-/** Executors that can end: spares and idle shared executors beyond their limits. The longest idle ones come first. */
+/** Executors that can end: spares and idle shared executors beyond their limits. Of equal ones, the longest idle come first. */
 export function unneeded<S extends Slot>(slots: Iterable<S>, spares: (make: string) => number, limits: Limits): S[] {
   const all = [...slots].toSorted((a, b) => a.idleSince - b.idleSince);
   const makes = new Set(all.map(({ make }) => make));
@@ -174,11 +174,15 @@ export function unneeded<S extends Slot>(slots: Iterable<S>, spares: (make: stri
   });
   const idle = [...makes].flatMap((make) => {
     const spare = all.filter((slot) => slot.state.is === 'spare' && slot.make === make);
-    // Those with the normal priority stay.
-    spare.sort((a, b) => Number(b.isLowered === true) - Number(a.isLowered === true));
+    spare.sort((a, b) => worthOf(a) - worthOf(b));
     return spare.slice(0, Math.max(0, spare.length - spares(make)));
   });
   return [...idle, ...beyond];
+}
+
+/** Spares with the normal priority stay, and among them those that jobs have warmed up: their code, caches and `ctx.local`. */
+function worthOf({ isLowered, hasRunJobs }: Slot): number {
+  return (isLowered === true ? 0 : 2) + (hasRunJobs === true ? 1 : 0);
 }
 
 /** The number of executors for these requests. Requests of one incarnation can share one. */
