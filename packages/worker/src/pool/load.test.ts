@@ -26,6 +26,17 @@ describe.each(systems)('On %s, a pool with two processors', (_, system) => {
     expect(machine.processes.size).toBe(2);
   });
 
+  it('keeps the same executors while long jobs come with short pauses', async () => {
+    const machine = await MachineBench.open(system);
+    const seen = new Set();
+    for (let round = 0; round < 20; round += 1) {
+      machine.burst(2, { waits: 600 });
+      await machine.pass(1_500);
+      for (const one of machine.processes) seen.add(one);
+    }
+    expect(seen.size).toBe(4);
+  });
+
   it('shrinks when the same job begins to compute', async () => {
     const machine = await MachineBench.open(system);
     const stop = machine.load(16, { waits: 20 });

@@ -619,6 +619,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** The executor is free for any job. */
   #makeSpare(slot: PoolSlot): void {
+    this.#trim.returning(slot);
     slot.state = { is: 'spare' };
     slot.wasComputing = false;
     this.#hot.remove(slot);

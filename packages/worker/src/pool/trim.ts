@@ -32,6 +32,17 @@ export class Trim {
     this.#timer ??= clock.after(idleTime, () => this.#check());
   }
 
+  /**
+   * The executor is about to become a spare. If there were none too many beside it, those were needed until now. Otherwise a pool whose
+   * jobs come every second would end its spares between two of them, and start new ones for the next.
+   */
+  returning({ make }: PoolSlot): void {
+    const { clock, slots, spares } = this.#options;
+    const others = [...slots].filter((slot) => slot.state.is === 'spare' && slot.make === make);
+    if (others.length === 0 || others.length > spares(make)) return;
+    for (const slot of others) slot.idleSince = clock.now();
+  }
+
   stop(): void {
     this.#timer?.cancel();
   }
