@@ -8,6 +8,7 @@
 //
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
 // --flat names an entry that no user sees, and makes one file of it and all that it needs.
+// --source ENTRY=MODULE builds an entry from a module in another place, so that a released path stays.
 // --inline names an entry of another package that becomes a part of this one. No other package may depend on its state.
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -19,6 +20,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     together: { type: 'string', multiple: true, default: [] },
+    source: { type: 'string', default: '' },
     flat: { type: 'string' },
     inline: { type: 'string' },
   },
@@ -124,9 +126,11 @@ const flatEntry = {
   },
 };
 
+const [released, itsSource] = values.source.split('=');
+const sourceOf = (entry) => `src/${entry === released ? itsSource : entry}.ts`;
 const together = flat ? [flat, ...values.together] : values.together;
 const unknown = [...entries, ...together.flatMap((list) => list.split(','))].find(
-  (name) => !existsSync(`src/${name}.ts`),
+  (name) => !existsSync(sourceOf(name)),
 );
 if (unknown !== undefined)
   throw new Error(
@@ -144,7 +148,7 @@ const groups = together.map((list, at) => {
   };
 });
 const bundle = await rolldown({
-  input: Object.fromEntries([...entries].map((entry) => [entry, `src/${entry}.ts`])),
+  input: Object.fromEntries([...entries].map((entry) => [entry, sourceOf(entry)])),
   // Otherwise each file imports all packages that its own imports need, whole.
   treeshake: { moduleSideEffects: (id, isExternal) => (isExternal ? false : undefined) },
   // Other packages, and what the package's own `imports` choose between, are found when it runs; what the bundler itself

@@ -181,31 +181,37 @@ const mayImport = {
     reaper: ['supervisor'],
     native: ['reaper'],
     watchdog: ['reaper'],
-    contract: ['type actor', 'type reaper', 'type supervisor', 'wire'], // upward: actor
-    job: ['actor', 'contract', 'type imprint', 'wire'], // upward: actor
-    executor: ['actor', 'contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'], // upward: actor
+    contract: ['type reaper', 'type supervisor', 'wire'],
+    job: ['contract', 'type imprint', 'wire'],
+    executor: ['contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'],
     pool: ['contract', 'executor', 'imprint', 'job', 'log', 'native', 'reaper', 'wire'],
     inline: ['contract', 'executor', 'imprint', 'job', 'pool', 'wire'],
-    // upward: actor, queue
-    node: [
+    node: ['contract', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
+    // The core ends here.
+    actor: ['contract', 'executor', 'job', 'log', 'node', 'supervisor', 'wire'],
+    queue: ['actor', 'contract', 'log', 'nested', 'node', 'supervisor'],
+    start: [
       'actor',
       'contract',
       'executor',
-      'inline',
       'job',
       'log',
-      'nested',
+      'native',
+      'node',
       'pool',
       'queue',
       'reaper',
       'supervisor',
+      'watchdog',
       'wire',
     ],
-    actor: ['contract', 'executor', 'job', 'log', 'node', 'supervisor', 'wire'],
-    queue: ['actor', 'contract', 'log', 'node', 'pool', 'reaper', 'supervisor'],
-    start: ['actor', 'contract', 'log', 'node', 'pool', 'queue', 'reaper', 'supervisor', 'wire'],
     bin: ['contract', 'job', 'log', 'native', 'node', 'pool', 'reaper', 'start'],
   },
+};
+
+/** Packages that only these folders of a package may import. */
+const reserved = {
+  worker: { backends: ['actor'], log: ['actor', 'start'], queue: ['queue'] },
 };
 
 function restriction(files, ...patterns) {
@@ -239,7 +245,8 @@ function restrictionsOf(name, at, names) {
       allowTypeImports: allowed.includes(`type ${other}`),
       message,
     }));
-    return restriction(`${root}/src/${folder}/**`, ...ofProduct, ...patterns);
+    const open = packages[name].filter((other) => reserved[name]?.[other]?.includes(folder) ?? true);
+    return restriction(`${root}/src/${folder}/**`, ...onlyPackages(name, ['base', ...open]), ...patterns);
   });
   const tests = ['**/*.{test,test-d,long}.ts', 'src/testing/**', 'test/**'];
   return [

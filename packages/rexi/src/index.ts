@@ -194,5 +194,6 @@ export { isFoundBy } from './failure-search.ts';
 export { failureCodes, verdictOf } from './verdict.ts';
 export type { AttemptEnd } from './verdict.ts';
 export type { Delivery, Receipt, WakeArgs } from './parts/actor-mail.ts';
+export { featuresOfKinds, firstQuestions } from './own-actors.ts';
 export { movingMark } from './snapshot-orders.ts';
 export type { SnapshotAnswer, SnapshotOrder, SnapshotPiece, SnapshotState } from './snapshot-orders.ts';

@@ -1,6 +1,6 @@
 export { startNode } from './start/start.ts';
 export type { WorkerNode } from './start/start.ts';
-export type { NodeOptions } from './node/options.ts';
+export type { NodeOptions } from './start/extensions.ts';
 export type { HealthAddress } from './node/health/health-server.ts';
 export type { LaneOptions } from './node/lanes/lanes.ts';
 export { isLogLevel } from './log/log.ts';
@@ -15,7 +15,7 @@ export { importModule } from './imprint/typescript.ts';
 
 // For `muster/testing`.
 export { Locals } from './executor/locals.ts';
-export { loadJobs } from './job/load.ts';
+export { loadJobs } from './start/load-jobs.ts';
 
 // For `muster actors`.
 export { entriesOf, explain, StoredActors } from './actor/agent/archive/log-archive.ts';
@@ -32,8 +32,8 @@ export { loadServicePool } from './start/load-service-pool.ts';
 export type { RunnerChild } from './node/options.ts';
 
 // The layer below the agent, for tests and simulation.
-export { Agent } from './node/agent.ts';
-export type { AgentOptions } from './node/agent.ts';
+export { Agent } from './start/agent.ts';
+export type { AgentOptions } from './start/agent.ts';
 export { Lanes } from './node/lanes/lanes.ts';
 export { Objects } from './node/objects.ts';
 export type { ObjectsOptions } from './node/objects.ts';

@@ -13,6 +13,7 @@ import type { Session } from '../src/node/sessions.ts';
 import type { Script } from '../src/testing/script.ts';
 import type { ScriptedExecutorsOptions } from '../src/testing/scripted-executors.ts';
 import { ScriptedExecutors } from '../src/testing/scripted-executors.ts';
+import { type Agent, withExtensions } from '../src/start/agent.ts';
 
 export const incarnation = 'aaaaaaaaaaaaaaaa';
 const codec = new ValueCodec();
@@ -36,7 +37,7 @@ export class JobsBench {
   readonly constants: Constants;
   readonly executors: ScriptedExecutors;
   readonly lanes: Lanes;
-  readonly jobs: Jobs;
+  readonly jobs: Agent['jobs'];
   readonly session: Session = newSession(1);
   readonly sent: Message[] = [];
   readonly gone: { readonly session: number; readonly killed: number }[] = [];
@@ -59,15 +60,13 @@ export class JobsBench {
     this.constants = tableOf(constants);
     this.executors = new ScriptedExecutors({ clock, scripts, ...executors });
     this.lanes = new Lanes(lanes);
-    this.jobs = new Jobs({
+    const jobs = new Jobs({
       clock,
       constants: this.constants,
       executors: use ?? this.executors,
       lanes: this.lanes,
       ...(limits && { limits }),
       ...(room && { room }),
-      ...(snapshots && { snapshots }),
-      ...(logs && { logs }),
       port: {
         send: (_session, message) => this.#send(message),
         hurry: () => void this.hurried.push(this.sent.length),
@@ -82,6 +81,7 @@ export class JobsBench {
         note: (event) => void this.notes.push(event),
       },
     });
+    this.jobs = withExtensions(jobs, { ...(snapshots && { snapshots }), ...(logs && { logs }) });
   }
 
   #send(message: Message): void {

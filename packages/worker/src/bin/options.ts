@@ -26,7 +26,7 @@ import type { JobLimits, LimitName } from '../contract/limits.ts';
 import { checkLimits, limitKinds } from '../contract/limits.ts';
 import type { LaneOptions } from '../node/lanes/lanes.ts';
 import type { LocalNodes } from '../pool/neighbours.ts';
-import type { NodeOptions } from '../node/options.ts';
+import type { NodeOptions } from '../start/extensions.ts';
 
 /** A new flag needs a row here, and a line in `nodeOptions`. command.ts reads the files that flags name, such as a `.json` of `--logs`. */
 const flags = {

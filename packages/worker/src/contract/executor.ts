@@ -5,8 +5,8 @@
 
 import type { TreeUsage } from '../reaper/processes.ts';
 import type { ExecutorState, HoldFacts, Trace } from '@muster/rexi';
-import type { ActorOrder } from '../actor/define/actor-order.ts';
-import type { ActorRules } from '../actor/define/actor-rules.ts';
+import type { ActorOrder } from './actor-order.ts';
+import type { ActorRules } from './actor-table.ts';
 import type { Breach, JobLimits } from './limits.ts';
 import type { Isolation } from './isolation.ts';
 import type { Capability } from '../wire/messages.ts';

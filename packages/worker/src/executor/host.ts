@@ -1,22 +1,23 @@
-import type { Clock, ValueCodec } from '@muster/rexi';
+import type { ChildBegin, Clock, ValueCodec } from '@muster/rexi';
 import type { SoleRefs, Store } from '@muster/store';
-import type { MessageContext } from '../actor/define/actor.ts';
+import type { Failure } from '../contract/executor.ts';
+import type { JobContext } from '../job/context.ts';
 import type { LoadedJob } from '../job/load.ts';
 import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';
 import type { Notices } from './tasks/notices.ts';
 import type { Turn } from './turn.ts';
-import type { FromExecutor } from '../wire/messages.ts';
+import type { FromExecutor, RunMessage } from '../wire/messages.ts';
 import type { Report } from '../wire/report.ts';
 
 /** A running job, as its context and the executor see it. */
 export interface HostedTask extends Holder {
   readonly id: number;
   readonly host: Host;
-  readonly job: LoadedJob;
-  readonly context: Pick<MessageContext<unknown>, 'ref' | 'deadline' | 'trace' | 'signal'>;
-  /** The actor that gets this message. Undefined: it is no message. */
-  readonly actor: HostedActor | undefined;
+  readonly job: RunnableJob;
+  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal'>;
+  /** The task in which it runs. Undefined: it runs by itself. */
+  readonly resident: Resident | undefined;
   readonly state: 'open' | 'aborting' | 'ended';
   /** The number of ticks of `BusySigns` at its last step. */
   steppedAt: number;
@@ -28,25 +29,62 @@ export interface HostedTask extends Holder {
   report(report: Pick<Report, 'is'> & Partial<Report>): void;
 }
 
-/** An actor, as its messages see it. */
-export interface HostedActor extends HostedTask {
-  readonly key: string;
-  /** The names of its concurrent handlers. */
-  readonly concurrent: readonly string[];
-  /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
-  record(by: HostedTask, events: readonly unknown[]): void;
-  /** Sends the durable message that `pack` returns. @throws ClusterError */
-  send(by: HostedTask, pack: () => Uint8Array): void;
-  /** Waits for the log. @throws ClusterError */
-  saved(by: HostedTask): Promise<void>;
-  /** Sets or cancels a reminder, or deletes the actor. @throws ClusterError */
-  change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void;
-  /** The actor fails because of an uncaught error. */
+/** A long task in which jobs run, as an actor is for its messages. */
+export interface Resident extends HostedTask {
+  /** Takes what it and its jobs send, to hold that back. Undefined: nothing is held. */
+  readonly output: { send(message: FromExecutor): void } | undefined;
+  /** Whether it ends in order. Uncaught errors of its work then harm no other job. */
+  readonly isEnding: boolean;
+  /** It fails because of an uncaught error. */
   blame(error: unknown): void;
-  /** Whether the message has not begun, because a timer or a snapshot occupies the actor. */
-  keepsWaiting(message: HostedTask): boolean;
-  /** A message has ended. */
-  left(message: HostedTask): void;
+  /** Whether the job has not begun, because other work occupies the resident. */
+  keepsWaiting(job: HostedTask): boolean;
+  /** What the job occupies while it waits for a request. The coordinator finds cycles of calls with that. */
+  heldBy(job: HostedTask): ChildBegin['holds'];
+  /** A job has ended. */
+  left(job: HostedTask): void;
+  /** Its process is to be replaced. */
+  offerMove(): void;
+}
+
+/** The parameters of a run. */
+export interface RunOptions {
+  readonly host: Host;
+  readonly message: RunMessage;
+  readonly job: RunnableJob;
+  readonly args: unknown;
+  /** The message's `shard`, if it is decoded already. */
+  readonly part?: unknown;
+  /** The task in which it runs. */
+  readonly resident?: Resident | undefined;
+}
+
+export interface RunnableJob extends LoadedJob {
+  /** Absent: it is a plain job. */
+  readonly kind?: TaskKind;
+}
+
+/** Makes the tasks of jobs that run in residents. */
+export interface TaskKind {
+  /** For the log. */
+  readonly title: string;
+  /** Whether its jobs are Muster's own. */
+  readonly isOwn: boolean;
+  /** Further jobs by name, which only the agent starts. */
+  readonly jobs: ReadonlyMap<string, RunnableJob>;
+  /** Whether the job's requests go on when its caller has left. */
+  outlivesCaller(job: RunnableJob): boolean;
+  /** For the arguments. Undefined: they are an ordinary value. */
+  codecOf(message: RunMessage, host: Host): ValueCodec | undefined;
+  /** Adds a task, or returns why there is none. */
+  start(order: RunOptions, tasks: Tasks): Failure | undefined;
+}
+
+export interface Tasks {
+  readonly residents: Map<number, Resident>;
+  add(task: HostedTask): void;
+  /** Reports that the task was taken, and starts it. */
+  begin(task: HostedTask): void;
 }
 
 /** The functions of the executor that a running job needs. */
@@ -69,7 +107,7 @@ export interface Host {
   readonly locals: Locals;
   /** The batch of `rows` may be overwritten after the call. */
   send(word: FromExecutor): void;
-  /** The same, past the `ActorOutput` of a durable actor. */
+  /** The same, past the `output` of a resident. */
   transmit(word: FromExecutor): void;
   /** Sends a request to the agent for the job. @throws the agent's error */
   ask(task: HostedTask, operation: string, payload: Uint8Array): Promise<Uint8Array>;

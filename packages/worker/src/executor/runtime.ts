@@ -2,11 +2,9 @@ import { SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type SoleRefs } from '@muster/store';
-import type { LoadedJob } from '../job/load.ts';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
 import { describeIssues } from '../job/standard-schema.ts';
-import { ActorTask } from '../actor/executor/actor-task.ts';
 import { agentConnector } from './agent-connector.ts';
 import type { Holder, Owner } from './job-contexts.ts';
 import { JobContexts, noJob } from './job-contexts.ts';
@@ -18,15 +16,12 @@ import type { Failure } from '../contract/executor.ts';
 import { failure, thrown } from './tasks/failure.ts';
 import { FunctionTask } from './tasks/function-task.ts';
 import { HeldObjects, mayHold } from './held-objects.ts';
-import type { Host, HostedTask } from './host.ts';
+import type { Host, HostedTask, Resident, RunnableJob, RunOptions, Tasks } from './host.ts';
 import type { LazyValues } from './lazy-values.ts';
-import { actorJobs } from '../actor/executor/actor-jobs.ts';
-import { KeyedTask, type MessageKey } from '../actor/executor/keyed-task.ts';
 import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
 import { Counts } from './counts.ts';
 import type { LeftoverCheck, Tenants } from './leftovers/leftover-check.ts';
-import type { RunOptions } from './tasks/running-task.ts';
 import { RunningTask } from './tasks/running-task.ts';
 import { StreamTask } from './tasks/stream-task.ts';
 import type { Turn } from './turn.ts';
@@ -57,7 +52,7 @@ export interface RuntimeOptions {
   readonly dataDir: string;
   readonly clock: Clock;
   readonly turn: Turn;
-  readonly jobs: ReadonlyMap<string, LoadedJob>;
+  readonly jobs: ReadonlyMap<string, RunnableJob>;
   readonly quiet: LeftoverChecker;
   /** Only for jobs with lazy arguments that have their own executor. */
   readonly lazyValues?: LazyValues | undefined;
@@ -100,7 +95,7 @@ const maxTrackedTurns = 8;
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
 
 /** The runtime of an executor: its tasks and what they share. */
-export class Runtime implements Host, Tenants, Crowd {
+export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
@@ -119,9 +114,9 @@ export class Runtime implements Host, Tenants, Crowd {
   plainCodec!: ValueCodec;
   snapshotCodec!: ValueCodec;
   isSpoiled = false;
-  readonly #jobs: ReadonlyMap<string, LoadedJob>;
-  /** Actor kinds as jobs, with their `trapExit`. */
-  readonly #kinds: ReadonlyMap<string, LoadedJob>;
+  /** Those of the tasks in which others run. */
+  readonly residents: Map<number, Resident> = new Map();
+  readonly #jobs: ReadonlyMap<string, RunnableJob>;
   readonly #quiet: LeftoverChecker;
   readonly #lazyValues: LazyValues | undefined;
   protected readonly contexts: JobContexts = new JobContexts();
@@ -135,8 +130,6 @@ export class Runtime implements Host, Tenants, Crowd {
   /** Number of turns of the single running stream. */
   #turns = 0;
   readonly #signs: BusySigns;
-  /** Number of tasks that are actors. */
-  #actors = 0;
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
@@ -156,8 +149,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.#counts = new Counts(clock, (growth) => send({ type: 'counted', growth }));
     this.#signs = new BusySigns(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));
     this.#heldObjects = new HeldObjects(clock);
-    this.#jobs = jobs;
-    this.#kinds = actorJobs(jobs.values());
+    this.#jobs = new Map([...[...jobs.values()].flatMap(({ kind }) => [...(kind?.jobs ?? [])]), ...jobs]);
     this.#quiet = quiet;
     this.locals = new Locals(clock, (load, value) => quiet.keeping?.(load, value) ?? load());
     this.#lazyValues = lazyValues;
@@ -184,9 +176,9 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   send(message: FromExecutor): void {
-    const task = this.#actors > 0 && 'task' in message ? this.#tasks.get(message.task) : undefined;
-    const actor = task?.actor ?? task;
-    if (actor instanceof ActorTask && actor.durable !== undefined) actor.durable.output.send(message);
+    const task = this.residents.size > 0 && 'task' in message ? this.#tasks.get(message.task) : undefined;
+    const output = task && (task.resident ?? this.residents.get(task.id))?.output;
+    if (output !== undefined) output.send(message);
     else this.transmit(message);
   }
 
@@ -218,9 +210,10 @@ export class Runtime implements Host, Tenants, Crowd {
   blame(error: unknown): boolean {
     const owner = this.contexts.ownerOf(error);
     // No other job waits for what the signal of an ended one has aborted.
-    if (owner instanceof RunningTask && [owner, owner.actor].some((task) => wasAborted(task, error))) return true;
+    if (owner instanceof RunningTask && [owner, owner.resident].some((task) => wasAborted(task, error))) return true;
     const holder = typeof owner === 'object' ? owner.holder : undefined;
-    const blame = holder instanceof ActorTask && holder.isEnding ? { job: holder } : this.#blameOf(owner);
+    const blame =
+      holder instanceof RunningTask && this.residents.get(holder.id)?.isEnding ? { job: holder } : this.#blameOf(owner);
     if (typeof blame === 'object') this.blameOn(blame.job, error);
     return blame !== 'anybody';
   }
@@ -229,8 +222,8 @@ export class Runtime implements Host, Tenants, Crowd {
     if (owner instanceof Validation) return owner.fail(thrown(error, this.codec));
     if (!(owner instanceof RunningTask)) return;
     owner.blame(error);
-    // An uncaught error of a message may have damaged the actor's state.
-    owner.actor?.blame(error);
+    // It may have damaged the state of the task in which it runs.
+    owner.resident?.blame(error);
   }
 
   /** The process exits. Sends what its jobs have logged. */
@@ -257,7 +250,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.send({ type: 'fit', verdict: 'spoiled', why });
     if (this.isSpoiled) return;
     this.isSpoiled = true;
-    for (const task of this.#tasks.values()) if (task instanceof ActorTask) task.offerMove();
+    for (const resident of this.residents.values()) resident.offerMove();
   }
 
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined {
@@ -278,7 +271,7 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   get isCrowded(): boolean {
-    return this.#tasks.size > Math.max(1, this.#actors);
+    return this.#tasks.size > Math.max(1, this.residents.size);
   }
 
   get current(): RunningTask | undefined {
@@ -325,16 +318,16 @@ export class Runtime implements Host, Tenants, Crowd {
     if (task.alone || this.#quiet.hasPrograms?.(task) !== true) return false;
     // What still runs after a return most likely works for a neighbour, through a library that they share.
     if (!task.hasFailed && (this.#tasks.size > 1 || task.hasLatePromises)) return false;
-    return task.ofQueue || task.context.queued !== undefined;
+    return task.isBackground;
   }
 
   ended(task: RunningTask): void {
     this.#tasks.delete(task.id);
-    if (task instanceof ActorTask) this.#actors -= 1;
+    if (this.residents.size > 0) this.residents.delete(task.id);
     this.#counts.over();
     this.locals.ended(task);
-    // What a message starts belongs to its actor.
-    if (task.actor === undefined) this.#quiet.ended?.(task.alone, task.hasFailed);
+    // What a job starts in a resident belongs to that.
+    if (task.resident === undefined) this.#quiet.ended?.(task.alone, task.hasFailed);
     this.step(task);
     this.#turns = 0;
     this.#blame.ended(task);
@@ -358,14 +351,13 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   #run(message: RunMessage): void {
-    const job = this.#jobs.get(message.job) ?? this.#kinds.get(message.job);
+    const job = this.#jobs.get(message.job);
     if (job === undefined) return this.#refuse(message, failure('unknown_job', `Unknown job "${message.job}".`));
     let args: unknown;
     let part: unknown;
     try {
-      // The arguments of an actor's start contain its snapshot, which may be larger than a value.
-      if (job.message?.actor?.options !== undefined && message.actor === undefined)
-        args = this.snapshotCodec.unpack(message.args);
+      const special = job.kind?.codecOf(message, this);
+      if (special !== undefined) args = special.unpack(message.args);
       else if (message.args.length > 0)
         args = this.#heldObjects.of(message.task, () => this.codec.large().unpack(message.args));
       if (mayHold(message.shard)) part = this.#heldObjects.of(message.task, () => this.codec.unpack(message.shard));
@@ -373,7 +365,7 @@ export class Runtime implements Host, Tenants, Crowd {
     } catch (error) {
       return this.#refuse(message, failure('protocol_error', `The arguments cannot be decoded: ${String(error)}`));
     }
-    if (isBatchPart(message.shard) && !job.stream && job.message === undefined)
+    if (isBatchPart(message.shard) && !job.stream && job.kind === undefined)
       this.#startBatch({ host: this, message, job, args });
     else if (job.schema === undefined) this.#take({ host: this, message, job, args, part });
     else void this.#check({ host: this, message, job, args, part });
@@ -386,8 +378,8 @@ export class Runtime implements Host, Tenants, Crowd {
       const value = job.refs === 'lazy' ? this.#withPlaceholders(message, item) : item;
       return job.schema === undefined ? { value } : this.#validated(job, value);
     });
-    this.#tasks.set(task.id, task);
-    this.#begin(task);
+    this.add(task);
+    this.begin(task);
   }
 
   /** Replaces references by placeholders. If the job has its own executor, they block on first use. */
@@ -411,7 +403,7 @@ export class Runtime implements Host, Tenants, Crowd {
     else this.#take({ ...order, args: checked.value });
   }
 
-  async #validated({ name, schema }: LoadedJob, args: unknown): Promise<Failure | { readonly value: unknown }> {
+  async #validated({ name, schema }: RunnableJob, args: unknown): Promise<Failure | { readonly value: unknown }> {
     try {
       const result = (await schema?.['~standard'].validate(args)) as SchemaResult<unknown>;
       if (result.issues === undefined) return result;
@@ -423,47 +415,23 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   #take(order: RunOptions): void {
-    if (order.message.actor !== undefined) return this.#startMessage(order, order.message.actor);
-    const { options } = order.job.message?.actor ?? {};
-    if (options !== undefined) return this.#startActor(new ActorTask(order, options));
-    const task = order.job.stream ? new StreamTask(order) : new FunctionTask(order);
-    this.#tasks.set(task.id, task);
-    this.#begin(task);
+    const { message, job } = order;
+    if (job.kind !== undefined) {
+      const refusal = job.kind.start(order, this);
+      return refusal && this.#refuse(message, refusal);
+    }
+    const task = job.stream ? new StreamTask(order) : new FunctionTask(order);
+    this.add(task);
+    this.begin(task);
   }
 
-  #begin(task: RunningTask): void {
+  add(task: RunningTask): void {
+    this.#tasks.set(task.id, task);
+  }
+
+  begin(task: RunningTask): void {
     this.send({ type: 'taken', task: task.id });
     task.begin();
-  }
-
-  /** Reports `taken` itself after its `init`. */
-  #startActor(actor: ActorTask): void {
-    this.#tasks.set(actor.id, actor);
-    this.#actors += 1;
-    actor.begin();
-  }
-
-  #startMessage(order: RunOptions, of: number): void {
-    const actor = this.#tasks.get(of);
-    if (!(actor instanceof ActorTask) || !actor.isUp)
-      return this.#refuse(order.message, failure('executor_lost', 'The actor ended before its message started.'));
-    const { host, message, args, part } = order;
-    const task = this.#messageOf({ host, message, job: actor.bound(order.job), args, part, actor });
-    if (task === undefined)
-      return this.#refuse(
-        order.message,
-        failure('unknown_job', 'The actor was reloaded, and takes no idempotency keys now.'),
-      );
-    this.#tasks.set(task.id, task);
-    actor.admit(task, order.job.actor?.concurrent === true, () => this.#begin(task));
-  }
-
-  /** Only a message with an idempotency key brings its address. Undefined: it cannot have one. */
-  #messageOf(order: RunOptions & { readonly actor: ActorTask }): RunningTask | undefined {
-    const { message, job, actor } = order;
-    if (message.shard.length === 0) return job.stream ? new StreamTask(order) : new FunctionTask(order);
-    const key = this.plainCodec.unpack(message.shard) as MessageKey;
-    return actor.durable === undefined || job.stream ? undefined : new KeyedTask(order, actor.durable, key);
   }
 
   #refuse({ task, alone }: RunMessage, failed: Failure): void {

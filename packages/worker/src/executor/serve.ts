@@ -4,8 +4,7 @@ import type { Reader } from '@muster/rexi';
 import { formatsWritten, largeMemory, onJobWaits, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore } from '../imprint/load.ts';
-import type { LoadedJob } from '../job/load.ts';
-import { loadJobs } from '../job/load.ts';
+import type { LoadedJob, LoadModule } from '../job/load.ts';
 import { outsideWaits } from './tasks/outside-waits.ts';
 import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from './job-contexts.ts';
 import { addon } from '../native/load-addon.ts';
@@ -158,7 +157,11 @@ function giveUp(message: FromExecutor, code: number): void {
   process.exit(code);
 }
 
-async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Promise<void>): Promise<void> {
+async function load(
+  { jobs, node, dataDir, imprint, anew }: Init,
+  watching: Promise<void>,
+  loadModule: LoadModule,
+): Promise<void> {
   try {
     // The watchdog must run before user code, which may block this thread.
     await watching;
@@ -171,7 +174,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
       get: () => ((currentHolder() ?? runtime?.running) === undefined ? entry : undefined),
     });
     const loaded = asNoJob(() => (anew ? importJobs(entry) : loadAsBefore(jobs, imprint)));
-    const table = loadJobs(await loaded, async () => {
+    const table = await loadModule(await loaded, async () => {
       // Loaded only when needed.
       const { loadedFiles } = await import('../imprint/loaded-files.ts');
       return loadedFiles(entry, imprint, performance.timeOrigin);
@@ -188,7 +191,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     formatsWritten(); // Reads the environment now, so that no job seems to have read it.
     const unread = anew && hasLoadedDotenv() ? findUnreadEnv(process.env) : undefined;
     leftovers.setBaseline();
-    await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers });
+    await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers }, loadModule);
     runtime = new Runtime({
       node,
       dataDir,
@@ -272,13 +275,13 @@ function uncaught(error: unknown): void {
  * Handles the agent's messages from now on. The process ends with its agent. If the main thread is blocked, the
  * watchdog ends it.
  */
-export function serve({ watching, killProcess }: Watchdog, directories: Directories): void {
+export function serve({ watching, killProcess }: Watchdog, directories: Directories, loadModule: LoadModule): void {
   useDirectories(directories);
   const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
     if (message.type !== 'init') return backlog.handle(message);
     codecs = codecsFor(message.understands);
-    void load(message, watching);
+    void load(message, watching, loadModule);
   };
   const inbox = new Inbox(maxFrameBytes, handle, { owned: valueTypes.toExecutor });
   process.on('uncaughtException', uncaught);

@@ -1,5 +1,5 @@
 import { ValueCodec } from '@muster/rexi';
-import { loadJobs } from '../job/load.ts';
+import type { LoadModule } from '../job/load.ts';
 import { stopTracking } from './job-contexts.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
 import { Outbox } from '../wire/outbox.ts';
@@ -15,7 +15,11 @@ const echo = async (args: unknown): Promise<unknown> => args;
  * Runs a complete job without any output. Code is compiled when it first runs, which takes milliseconds, and the first
  * real job should not wait for that.
  */
-export function warmUp(around: Pick<RuntimeOptions, 'node' | 'dataDir' | 'clock' | 'turn' | 'quiet'>): Promise<void> {
+export async function warmUp(
+  around: Pick<RuntimeOptions, 'node' | 'dataDir' | 'clock' | 'turn' | 'quiet'>,
+  loadModule: LoadModule,
+): Promise<void> {
+  const jobs = await loadModule({ rehearsed: echo });
   return new Promise((over) => {
     const sink = new Outbox({ cork: () => undefined, uncork: () => undefined, write: () => true }, queueMicrotask);
     const send = (message: FromExecutor): void => {
@@ -26,7 +30,7 @@ export function warmUp(around: Pick<RuntimeOptions, 'node' | 'dataDir' | 'clock'
     };
     const runtime = new Runtime({
       ...around,
-      jobs: loadJobs({ rehearsed: echo }),
+      jobs,
       lazyValues: undefined,
       send,
       congested: () => false,

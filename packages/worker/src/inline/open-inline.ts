@@ -3,7 +3,7 @@ import type { Clock } from '@muster/rexi';
 import type { Executors, Task } from '../contract/executor.ts';
 import { urlOf } from '../pool/launcher.ts';
 import { importModule } from '../imprint/typescript.ts';
-import { loadJobs } from '../job/load.ts';
+import { loadJobs, type LoadModule } from '../job/load.ts';
 import { InlineExecutor } from './inline-executor.ts';
 import type { Hold } from './loop-watch.ts';
 import { WithInline } from './with-inline.ts';
@@ -11,6 +11,8 @@ import { WithInline } from './with-inline.ts';
 export interface OpenInlineOptions {
   /** The jobs module: a path or a `file:` URL. */
   readonly jobs: string;
+  /** Default: without extensions. */
+  readonly loadModule?: LoadModule | undefined;
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
@@ -25,10 +27,10 @@ export interface OpenInlineOptions {
  * successfully. If that fails here, executors run the inline jobs, with a warning.
  */
 export async function openInline(executors: Executors, options: OpenInlineOptions): Promise<Executors> {
-  const { jobs, clock, node, dataDir, held, ignored, warn } = options;
+  const { jobs, clock, node, dataDir, held, ignored, warn, loadModule = loadJobs } = options;
   if (![...executors.jobs.values()].some(({ isolation }) => isolation === 'inline')) return executors;
   try {
-    const table = loadJobs(await importModule(urlOf(jobs)));
+    const table = await loadModule(await importModule(urlOf(jobs)));
     const inline = new InlineExecutor({
       node,
       dataDir: resolve(dataDir),

@@ -1,7 +1,7 @@
 import { orUndefined } from '@muster/base';
 import { mostListed } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
-import { wrongRule } from '../actor/define/actor-rules.ts';
+import { wrongRule } from '../contract/actor-table.ts';
 import { checkLimits } from '../contract/limits.ts';
 import type { ActorRole, JobEntry } from '../contract/executor.ts';
 import { isIsolation } from './load.ts';

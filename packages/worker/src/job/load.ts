@@ -1,9 +1,6 @@
 import { badOptions } from '@muster/base';
 import { isReservedName, rowsName } from '@muster/rexi';
 import { resolveRefs } from '@muster/store';
-import type { Actor, Handler } from '../actor/define/actor.ts';
-import { actorMark } from '../actor/define/actor.ts';
-import { readKind } from '../actor/define/kind.ts';
 import type { Isolation, JobEntry } from '../contract/executor.ts';
 import type { JobContext } from './context.ts';
 import type { Job, RefArgs } from './job.ts';
@@ -21,9 +18,19 @@ export interface LoadedJob extends JobEntry {
   /** How references in its arguments are passed. */
   readonly refs: RefArgs;
   readonly run: (args: unknown, ctx: JobContext) => unknown;
-  /** For messages to actors: the handler and the actor's definition. */
-  readonly message?: { readonly handler: Handler<unknown>; readonly actor: Actor } | undefined;
 }
+
+/** A further kind of exports that stands for jobs. */
+export interface Definitions {
+  /** Such an export has this property. */
+  readonly mark: symbol;
+  /** Sees all exports first, and may add some. */
+  prepare(exports: [string, unknown][]): void;
+  describe(name: string, exported: object): LoadedJob[];
+}
+
+/** `loadJobs` with the extensions of a node. */
+export type LoadModule = (namespace: object, files?: Place['files']) => Promise<ReadonlyMap<string, LoadedJob>>;
 
 /** The options of a job. */
 const options: readonly string[] = [
@@ -43,32 +50,22 @@ const options: readonly string[] = [
 const maxNameBytes = 128;
 
 /**
- * The jobs that a module exports, by name: async functions, async generators, and results of `job()` and `actor()`.
+ * The jobs that a module exports, by name: async functions, async generators, results of `job()`, and `more`.
  * Classes and other values are ignored.
  * @throws ClusterError `bad_options` for a module without jobs, a default export, an invalid name, or a synchronous
  * generator.
  */
-export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap<string, LoadedJob> {
+export function loadJobs(
+  namespace: object,
+  files?: Place['files'],
+  more?: Definitions,
+): ReadonlyMap<string, LoadedJob> {
   const table = new Map<string, LoadedJob>();
-  const exports = exportsOf(namespace);
-  for (const former of exports.flatMap(([name, one]) => (isQueue(one) && one[formerMark]?.(name)) || [])) {
-    if (exports.some(([name]) => name === former[0]))
-      throw badOptions(
-        `"${former[0]}" is in renamedFrom of a queue, so nothing else in the module can have that name.`,
-      );
-    exports.push(former);
-  }
+  const exports = exportsOf(namespace, more);
+  more?.prepare(exports);
   for (const [name, exported] of exports) {
-    if (!isQueue(exported)) continue;
-    const [first] = exports.find(([, other]) => other === exported) ?? [];
-    if (first !== name)
-      throw badOptions(
-        `"${first}" and "${name}" are the same queue, which can have only one name; call queue() for each.`,
-      );
-    exported[queueMark](name, namesOfJobs(exports));
-  }
-  for (const [name, exported] of exports) {
-    for (const described of describe(name, exported, files)) {
+    const jobs = more && hasMark(exported, more.mark) ? more.describe(name, exported) : describe(name, exported, files);
+    for (const described of jobs) {
       if (table.has(described.name)) throw badOptions(`Two jobs have the name "${described.name}"; rename one.`);
       table.set(described.name, described);
     }
@@ -78,29 +75,11 @@ export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap
   return table;
 }
 
-/** A registered symbol, since queues are of a package that nodes do not load. */
-const queueMark: unique symbol = Symbol.for('muster.queue');
-/** Gives the queues from which one takes over, with their names. */
-const formerMark: unique symbol = Symbol.for('muster.queue.former');
-
-/** A queue learns its name and the jobs that it may run. */
-function isQueue(value: unknown): value is {
-  [queueMark](name: string, jobs: readonly string[]): void;
-  [formerMark]?(name: string): [string, unknown][] | undefined;
-} {
-  return isActor(value) && queueMark in value;
-}
-
-function namesOfJobs(exports: readonly [string, unknown][]): string[] {
-  const isRun = (value: unknown): boolean => isJob(value) || (typeof value === 'function' && !isClass(value));
-  return exports.flatMap(([name, exported]) => (isRun(exported) ? name : []));
-}
-
-function exportsOf(namespace: object): [string, unknown][] {
+function exportsOf(namespace: object, more: Definitions | undefined): [string, unknown][] {
   if (!('default' in namespace)) return Object.entries(namespace);
   // A CommonJS module is its own default export. Node finds only some of its names in addition.
   const { default: whole, 'module.exports': _, ...named } = namespace as Record<string, unknown>;
-  const isModule = typeof whole === 'object' && whole !== null && !(jobMark in whole || actorMark in whole);
+  const isModule = typeof whole === 'object' && whole !== null && !(jobMark in whole || (more && more.mark in whole));
   // If it was compiled from an ES module, `default` is that module's default export.
   if (!isModule || ('default' in whole && whole.default !== whole))
     throw badOptions('The jobs module has a default export; export jobs by name.');
@@ -109,7 +88,6 @@ function exportsOf(namespace: object): [string, unknown][] {
 }
 
 function describe(name: string, exported: unknown, files: Place['files']): LoadedJob[] {
-  if (isActor(exported)) return messages(name, exported).map((message) => withLimits(name, exported, message));
   if (isJob(exported)) return isPlaced(exported) ? placed(exported, { name, files }) : entries(name, exported);
   if (typeof exported !== 'function' || isClass(exported)) return [];
   return entries(name, { run: exported as Job['run'] });
@@ -137,18 +115,7 @@ function entries(name: string, described: Partial<Job> & Pick<Job, 'run'>): Load
   return [own, { ...entry(name, { ...described, stream: true }), name: rows }];
 }
 
-/** The messages of an actor kind: a job `kind.handler` for each handler. */
-function messages(kind: string, actor: Actor): LoadedJob[] {
-  checkName(kind);
-  const { handlers, concurrent, schemas, rules } = readKind(kind, actor.options);
-  return Array.from(handlers, ([name, handler]) => ({
-    ...entry(`${kind}.${name}`, { run: handler as never, isolation: rules.isolation, args: schemas.get(name) }),
-    actor: { kind, concurrent: concurrent.has(name), rules },
-    message: { handler, actor },
-  }));
-}
-
-function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): LoadedJob {
+export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>): LoadedJob {
   const { run, args, isolation, lane, limits, idempotent, resumable, ranged, writes } = described;
   checkName(name);
   checkOptions(name, described);
@@ -219,7 +186,7 @@ function withValues(run: LoadedJob['run'], stream: boolean): LoadedJob['run'] {
 }
 
 /** Whether a limit requires the job's own process. */
-function limitsProcess(name: string, limits: JobLimits, isolation: Isolation | undefined): boolean {
+export function limitsProcess(name: string, limits: JobLimits, isolation: Isolation | undefined): boolean {
   checkLimits(limits, `The job "${name}"`);
   const found = ofProcesses.find((limit) => limits[limit] !== undefined);
   if (found !== undefined && isolation !== undefined && isolation !== 'exclusive')
@@ -235,23 +202,11 @@ export function isIsolation(value: unknown): value is Isolation {
   return isolations.includes(value);
 }
 
-/** Limits of messages are an option of their actor kind. */
-function withLimits(kind: string, { options: said }: Actor, message: LoadedJob): LoadedJob {
-  const { limits } = said as { readonly limits?: JobLimits };
-  if (limits === undefined) return message;
-  if (limits.heap !== undefined)
-    throw badOptions(
-      `The actor "${kind}" limits heap, which is fixed when a process starts; limit its memory instead.`,
-    );
-  limitsProcess(message.name, limits, message.isolation);
-  return { ...message, limits };
-}
-
 function defaultIsolation(stream: boolean): Isolation {
   return stream ? 'shared' : 'exclusive';
 }
 
-function checkName(name: string): void {
+export function checkName(name: string): void {
   if (isReservedName(name))
     throw badOptions(
       `"${name}" cannot be the name of a job, because JavaScript reads this property of every value; rename it, or do not export it.`,
@@ -275,12 +230,17 @@ function streamOf(
   return [isStream, isStream && kind !== 'rows' ? runForRows(name, own) : own];
 }
 
-function isActor(value: unknown): value is Actor {
-  return typeof value === 'object' && value !== null && actorMark in value;
+export function hasMark(value: unknown, mark: symbol): value is object {
+  return typeof value === 'object' && value !== null && mark in value;
+}
+
+/** Whether an export is a job. */
+export function isRun(value: unknown): boolean {
+  return isJob(value) || (typeof value === 'function' && !isClass(value));
 }
 
 function isJob(value: unknown): value is Job {
-  return typeof value === 'object' && value !== null && jobMark in value;
+  return hasMark(value, jobMark);
 }
 
 function isClass(value: object): boolean {

@@ -1,5 +1,3 @@
-import type { Queue, QueueHandleOptions } from '@muster/queue/client';
-import { Queues } from '@muster/queue/client';
 import type { Caller, ChildVerb } from '@muster/rexi';
 import {
   checkOptions,
@@ -11,7 +9,6 @@ import {
   noticesOf,
   onAbort,
   systemClock,
-  systemEntropy,
   verbsOf,
   withConversion,
 } from '@muster/rexi';
@@ -43,9 +40,8 @@ type Fold = (result: unknown, row: unknown) => unknown;
 export class JobCluster implements Caller {
   readonly jobs: unknown;
   /** The open calls of actors, but for those with a signal, whose caller reckons with their end. */
-  readonly openMessages: Set<ChildTarget> = new Set();
+  readonly #openMessages: Set<ChildTarget> = new Set();
   readonly #port: ChildPort;
-  #queues: Queues | undefined;
   #requests = 0;
 
   constructor(port: ChildPort) {
@@ -150,14 +146,15 @@ export class JobCluster implements Caller {
   }
 
   /** Jobs that are added to it are no children: they outlive this one. */
-  queue(name: string, options?: QueueHandleOptions): Queue {
-    this.#queues ??= new Queues({
-      clock: systemClock,
-      entropy: systemEntropy,
-      actor: (kind, key) => this.actor(kind, key),
-      unpack: (bytes) => this.#port.codec.unpack(bytes),
-    });
-    return this.#queues.get(name, options);
+  /** The warning for a job that returns now, if it has not awaited a call of an actor. */
+  aboutDropped(job: string): string | undefined {
+    const [dropped] = this.#openMessages;
+    if (dropped === undefined) return undefined;
+    return `"${job}" has returned without awaiting its call of "${dropped.actor?.kind}.${dropped.job}", which is cancelled and may never arrive. Await it, or use ctx.send between durable actors.`;
+  }
+
+  protected unpack(bytes: Uint8Array): unknown {
+    return this.#port.codec.unpack(bytes);
   }
 
   #value(wanted: ChildTarget, args: unknown, options: Options = {}): Promise<unknown> {
@@ -170,11 +167,11 @@ export class JobCluster implements Caller {
 
   async #valueOf(wanted: ChildTarget, args: unknown, options: Options): Promise<unknown> {
     const call = this.#begin(wanted, options);
-    if (wanted.actor !== undefined && options['signal'] === undefined) this.openMessages.add(wanted);
+    if (wanted.actor !== undefined && options['signal'] === undefined) this.#openMessages.add(wanted);
     try {
       return this.#port.codec.unpack((await call.begin(args, options)).body);
     } finally {
-      this.openMessages.delete(wanted);
+      this.#openMessages.delete(wanted);
     }
   }
 

@@ -12,16 +12,7 @@ import type {
   Response,
   Timer,
 } from '@muster/rexi';
-import {
-  chance,
-  Channel,
-  CloseCode,
-  ClusterError,
-  constants as tableOf,
-  movingMark,
-  ProtocolError,
-  tooOld,
-} from '@muster/rexi';
+import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError, tooOld } from '@muster/rexi';
 import { Registry } from '@muster/metrics';
 import type { Executors } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
@@ -35,13 +26,12 @@ import { maxWaiting } from './jobs/backpressure.ts';
 import type { JobsOptions } from './jobs/jobs.ts';
 import { Jobs } from './jobs/jobs.ts';
 import type { Polling } from './jobs/polling.ts';
-import type { QueueGate } from '../queue/queue-gate.ts';
 import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
 import type { Limits } from './jobs/limits.ts';
 import { JobMetrics } from './metrics/job-metrics.ts';
-import { eventCounter, observeNode } from './metrics/observe-node.ts';
+import { observeNode } from './metrics/observe-node.ts';
 import type { Objects } from './objects.ts';
 import { onlyAnswers, Sessions } from './sessions.ts';
 import { recordEvent } from './record.ts';
@@ -66,10 +56,7 @@ const needsSession: ReadonlySet<string> = new Set([
 /** Messages whose answers can be larger than themselves. */
 const hasAnswer: ReadonlySet<string> = new Set(['cast', 'request', 'object-get']);
 
-export interface AgentOptions extends Pick<
-  JobsOptions,
-  'wallClock' | 'snapshots' | 'logs' | 'actors' | 'holdings' | 'showJobData'
-> {
+export interface AgentOptions extends Pick<JobsOptions, 'holdings' | 'showJobData'> {
   readonly id: string;
   /** The node's incarnation, as its links have proved it. */
   readonly incarnation: string;
@@ -102,7 +89,6 @@ export interface AgentOptions extends Pick<
   readonly renewed?: (session: Session, leaseEnd: number) => void;
   /** Default: the agent never polls. */
   readonly polling?: Polling | undefined;
-  readonly gate?: QueueGate | undefined;
 }
 
 interface Conversation {
@@ -174,10 +160,8 @@ export class Agent {
     this.#executors = executors;
     this.log = log;
     this.labels = labels;
-    const count = eventCounter(metrics);
     this.#note = (event, facts) => {
       note?.(event, facts);
-      count(event, facts);
       recordEvent(log, event, facts);
       this.jobs.history.noted(event, facts);
     };
@@ -208,7 +192,7 @@ export class Agent {
       constants,
       jobs: this.jobs,
       channels: () => [...this.#links.values()].map(({ channel }) => channel),
-      handOvers: [objects, this.jobs.actors, ...(options.handOvers ?? [])],
+      handOvers: () => [objects, ...this.jobs.keptStates, ...(options.handOvers ?? [])],
       log,
     });
     this.#closing = new Closing(this.jobs, () => Array.from(this.#links.values(), ({ channel }) => channel));
@@ -269,10 +253,10 @@ export class Agent {
         this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs, session), ...this.#writers });
   }
 
-  /** Ends all links, jobs and actors. This takes at most K, or `actorsMs` if actors need that. */
-  async close(reason: string, actorsMs: number = 0): Promise<void> {
+  /** Ends all links and jobs. This takes at most K, or `saveMs` if extensions need that. */
+  async close(reason: string, saveMs: number = 0): Promise<void> {
     this.#drain.cutShort();
-    await this.#closing.run(reason, actorsMs);
+    await this.#closing.run(reason, saveMs);
     this.#objects.close();
     this.jobs.history.close();
     this.#expiry?.timer.cancel();
@@ -545,11 +529,8 @@ export class Agent {
     this.#scheduleExpiry();
   }
 
-  /** Tells coordinators that can move snapshots which kinds have any. */
   #withMarks(jobs: readonly JobManner[], reader: Pick<Peer, 'supports'>): readonly JobManner[] {
-    const kinds = reader.supports('moving-snapshots') ? this.jobs.actors.movingKinds : [];
-    const manner = { stream: true, idempotent: false, resumable: false, ranged: false };
-    return [...jobs, ...kinds.map((kind) => ({ name: kind + movingMark, ...manner }))];
+    return [...jobs, ...this.jobs.extensions.flatMap((each) => each.announced?.(reader) ?? [])];
   }
 
   get #writers(): { writers?: string[] } {

@@ -3,9 +3,9 @@ import type { Channel } from '@muster/rexi';
 import { CloseCode } from '@muster/rexi';
 import type { Jobs } from './jobs/jobs.ts';
 
-/** Ends the links, jobs and actors of an agent, in order. */
+/** Ends the links, jobs and extensions of an agent, in order. */
 export class Closing {
-  /** Coordinators keep their links until the last snapshots are stored, but what they send is ignored. */
+  /** Coordinators keep their links until all state is saved, but what they send is ignored. */
   isDeaf = false;
   readonly #jobs: Jobs;
   readonly #channels: () => readonly Channel[];
@@ -18,8 +18,8 @@ export class Closing {
   }
 
   /** May be called twice. */
-  run(reason: string, actorsMs: number): Promise<void> {
-    return (this.#over ??= this.#run(reason, actorsMs));
+  run(reason: string, saveMs: number): Promise<void> {
+    return (this.#over ??= this.#run(reason, saveMs));
   }
 
   /** The node may still listen. */
@@ -28,22 +28,21 @@ export class Closing {
   }
 
   /** Guardians come last, because go-away tells them that nothing runs here any more. */
-  async #run(reason: string, actorsMs: number): Promise<void> {
+  async #run(reason: string, saveMs: number): Promise<void> {
     const jobs = this.#jobs;
     const { clock, constants } = jobs;
     const atMost = (ms: number, work: Promise<unknown>): Promise<unknown> => within(work, { ms, clock });
-    // A service that loses its link starts an actor on another node, from the snapshot that is stored by then.
-    this.isDeaf = jobs.actors.owesSnapshots;
+    // A service that loses its link goes on at another node, with the state that is saved by then.
+    this.isDeaf = jobs.keptStates.some((state) => state.isOwed());
     if (!this.isDeaf) this.#leave(reason);
     for (const job of jobs.all) jobs.termination.end(job, undefined, 0);
-    if (!jobs.termination.isLenient) jobs.termination.hurry();
-    const [idle, ended] = [jobs.table.idle(), jobs.actors.shutDown()];
+    const [idle, ended] = [jobs.table.idle(), Promise.all(jobs.keptStates.map((state) => state.close()))];
     await Promise.all([
       atMost(constants.kill, idle),
       this.isDeaf && atMost(constants.kill, ended).then(() => this.#leave(reason)),
-      atMost(Math.max(constants.kill, actorsMs), ended),
+      atMost(Math.max(constants.kill, saveMs), ended),
     ]);
-    jobs.actors.abandon();
+    for (const state of jobs.keptStates) state.abandon();
     const isOver = jobs.all.length === 0;
     for (const channel of this.#channels()) {
       if (isOver) channel.close(CloseCode.goAway, reason);

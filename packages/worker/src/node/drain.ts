@@ -3,7 +3,6 @@ import { within } from '@muster/base';
 import type { Log } from '../log/log.ts';
 import type { HandOver } from '../contract/hand-over.ts';
 import type { Jobs } from './jobs/jobs.ts';
-import { overtimeOf } from './jobs/termination.ts';
 
 export interface DrainOptions {
   readonly clock: Clock;
@@ -11,12 +10,15 @@ export interface DrainOptions {
   readonly jobs: Jobs;
   /** The open links. */
   readonly channels: () => readonly Channel[];
-  readonly handOvers: readonly HandOver[];
+  readonly handOvers: () => readonly HandOver[];
   readonly log: Log;
 }
 
 /** The end of a drain that is kept for handing over, in ms; at most half of it. */
 const lateMs = 15_000;
+
+/** How long after the end of a drain a node still waits for state to be saved, in ms. */
+export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
 
 /**
  * Takes a node out of its cluster:
@@ -73,18 +75,19 @@ export class Drain {
 
   async #run(): Promise<void> {
     const whenQuiet = this.#whenQuiet();
-    const handing = this.#options.handOvers.map((one) => this.#handOver(one, whenQuiet));
+    const handing = this.#options.handOvers().map((one) => this.#handOver(one, whenQuiet));
     await Promise.all([whenQuiet, within(Promise.all(handing), { signal: this.#deadline.signal })]);
     await this.#whenSaved();
   }
 
-  /** While the links are open, services ask this node before they start its actors elsewhere. */
+  /** While the links are open, services ask this node before they go on with its state elsewhere. */
   async #whenSaved(): Promise<void> {
     const { clock, constants, jobs } = this.#options;
-    if (!jobs.actors.owesSnapshots) return;
-    const left = Math.min(this.#until - clock.now(), 0) + overtimeOf(constants);
-    await within(jobs.actors.close(), { ms: Math.max(0, left), clock });
-    jobs.actors.abandon();
+    for (const state of jobs.keptStates.filter((each) => each.isOwed())) {
+      const left = Math.min(this.#until - clock.now(), 0) + overtimeOf(constants);
+      await within(state.save(), { ms: Math.max(0, left), clock });
+      state.abandon();
+    }
   }
 
   /** Waits for the output of the last jobs, but no longer than the write deadline for a peer that does not read. */

@@ -1,7 +1,6 @@
-import type { LogStoreConfig } from '@muster/log';
-import type { SnapshotStore } from '../actor/agent/snapshots/store-snapshots.ts';
 import type { Registry } from '@muster/metrics';
 import type { Clock, Constants, Entropy, TlsOptions, ToRunner, Transport } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import type { EventEmitter } from 'node:events';
 import type { Executors } from '../contract/executor.ts';
@@ -28,7 +27,8 @@ export interface RunnerChild extends EventEmitter, Pick<ChildProcess, 'pid' | 'c
   send(message: ToRunner, sent: () => void): unknown;
 }
 
-export interface NodeOptions {
+/** The options of a node, but for the stores of its actors. */
+export interface BaseNodeOptions {
   /** The node's name, unique in the cluster: 1 to 64 characters of A-Z a-z 0-9 . _ - */
   readonly id: string;
   /** The listen address, e.g. `wss://0.0.0.0:7101`, or `ws://127.0.0.1:7101` without TLS. Port 0 selects a free one. */
@@ -62,21 +62,6 @@ export interface NodeOptions {
   readonly jobs: string;
   /** The node's own directory. It is created if necessary. */
   readonly dataDir: string;
-  /**
-   * The store for actors' snapshots: a directory, or a store such as `{ kind: 'redis', url: 'redis://…' }`. If nodes
-   * share it, an actor keeps its state when its node is lost. Default: `snapshots` in the node's directory.
-   */
-  readonly snapshots?: string | SnapshotStore;
-  /**
-   * Keeps snapshots in the server of `logs`, and so in its exports. The node brings its files there. Nodes before 0.4.0 cannot read them.
-   * Default: false.
-   */
-  readonly snapshotsInLogs?: boolean;
-  /**
-   * Where the state of durable actors is: a log store, as `{ kind: 'nats', servers: ['nats://…'] }`. If all nodes share it, an actor goes on
-   * at another node when its own is lost. Default: LMDB in `logs` in the node's own directory.
-   */
-  readonly logs?: LogStoreConfig;
   readonly lanes?: Readonly<Record<string, LaneOptions>>;
   /** Labels that coordinators can see, e.g. `{ zone: 'a' }`. Default: none. */
   readonly labels?: Labels;
@@ -148,4 +133,20 @@ export interface NodeOptions {
     readonly transport?: Transport;
     readonly executors?: Executors;
   };
+}
+
+/** An invalid option. `detail` is its name, so that a command line can use its own spelling. */
+export function bad(option: string, message: string, cause?: unknown): ClusterError {
+  return new ClusterError('bad_options', message, { detail: option, ...(cause === undefined ? {} : { cause }) });
+}
+
+/** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */
+export function secretBytes(secret: BaseNodeOptions['secret']): Uint8Array {
+  return typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
+}
+
+/** Turns an error of the part that uses an option into an error of that option. */
+export function ofOption(option: string, error: unknown): unknown {
+  const isOption = error instanceof ClusterError && error.code === 'bad_options';
+  return isOption ? bad(option, error.message, error) : error;
 }

@@ -7,7 +7,9 @@ import type { Job } from './jobs/job.ts';
 type Level = Parameters<Log['has']>[0];
 
 /** The events that are logged, with level and text. */
-const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
+export type EventTexts = ReadonlyMap<string, readonly [Level, string]>;
+
+const logged: EventTexts = new Map([
   ['session-opened', ['info', 'a coordinator has opened a session']],
   ['session-ended', ['info', 'a session has ended']],
   ['session-resumed', ['info', 'a session was resumed over another link']],
@@ -23,24 +25,12 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
     'late-work-crowds',
     ['warn', "work of ctx.waitUntil holds slots that other jobs may need; use a queue, or isolation: 'shared'"],
   ],
-  ['actor-up', ['debug', 'an actor has started']],
-  ['actor-crashed', ['warn', 'an actor has crashed']],
-  ['actor-gave-up', ['error', 'an actor has crashed too often, and is not restarted']],
-  ['actor-over', ['debug', 'an actor has ended']],
-  ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],
-  ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],
-  ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
-  ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
-  ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
-  ['actor-said', ['warn', 'an actor reported a problem']],
-  ['queue-said', ['warn', 'a queue reported a problem']],
-  ['queued-job-failed', ['error', 'a background job has failed for good']],
   ['poisoned', ['warn', 'a job repeatedly killed its executors, and is refused with these arguments for a while']],
 ]);
 
 /** A line about an event of the node's history. */
-export function recordEvent(log: Log, event: string, facts: Facts): void {
-  const [level, sentence] = logged.get(event) ?? [];
+export function recordEvent(log: Log, event: string, facts: Facts, texts: EventTexts = logged): void {
+  const [level, sentence] = texts.get(event) ?? [];
   if (level === undefined || sentence === undefined || !log.has(level)) return;
   const { trace, ...rest } = facts as { trace?: Trace };
   log.write(level, sentence, { ...rest, ...traceFacts(trace) });

@@ -1,9 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
-import { join } from 'node:path';
 import { messageOf, within } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Refusal, Transport } from '@muster/rexi';
 import {
-  checkTls,
   ClusterError,
   constants as tableOf,
   newIdentity,
@@ -27,18 +25,9 @@ import { parentOfGroups, parentOfMemoryGroups } from '../reaper/group-parents.ts
 import type { ChildInfo, ChildSpec, Running, SupervisorEnd, SupervisorRules } from '../supervisor/spec.ts';
 import type { Supervisor } from '../supervisor/supervisor.ts';
 import { errorOf, startSupervisor } from '../supervisor/supervisor.ts';
-import { StoreError } from '@muster/store';
-import { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
-import { loadLogClient, loadLogCode } from '../actor/agent/journal/log-code.ts';
-import { fileMemory } from '../actor/agent/journal/store-memory.ts';
-import type { Snapshots } from '../actor/agent/snapshots/snapshots.ts';
-import { FileCopies } from '../actor/agent/snapshots/copies.ts';
-import { LogSnapshots } from '../actor/agent/snapshots/log-snapshots.ts';
-import { StoreSnapshots } from '../actor/agent/snapshots/store-snapshots.ts';
 import type { Agent } from './agent.ts';
-import { ofOption, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
-import { actorsOfCopy } from '../actor/agent/copies/copy.ts';
 import { DialledServices } from './dialled-services.ts';
+import type { Extension } from './extension.ts';
 import type { Health, Phase } from './health/health.ts';
 import { healthOf } from './health/health.ts';
 import type { HealthAddress, HealthServer } from './health/health-server.ts';
@@ -47,25 +36,40 @@ import { InlineFaults } from './inline-faults.ts';
 import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import { Descriptors } from './health/descriptors.ts';
+import type { Jobs } from './jobs/jobs.ts';
 import { Limits } from './jobs/limits.ts';
 import { warnOfLimits, warnOfOrphans } from './system.ts';
 import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
-import type { NodeOptions } from './options.ts';
+import { type BaseNodeOptions, ofOption, secretBytes } from './options.ts';
 import { Refusals } from './record.ts';
-import { drainShare, QueueRunner } from '../queue/queue-runner.ts';
 import type { Shell } from './requests/requested-node.ts';
 import { holdingsFile } from './shards/holdings-file.ts';
 import { PoolWatch } from './health/pool-watch.ts';
 
-/** Other things are more urgent at the start of a node. */
-const logCodeDelayMs = 1_000;
+/** What extensions get of their node. */
+export interface NodeParts {
+  readonly jobs: Jobs;
+  readonly log: Log;
+  readonly metrics: Registry;
+  readonly entropy: Entropy;
+}
+
+/** What a node is put together with. */
+export interface Assembly<Extensions> {
+  /** Makes its extensions, before it listens. */
+  readonly extend: (node: NodeParts) => Extensions | Promise<Extensions>;
+  /** For inline jobs. */
+  readonly loadModule?: OpenInlineOptions['loadModule'];
+  /** Called while it waits for its first executor. */
+  readonly meanwhile?: () => unknown;
+}
 
 /** If a part of a node fails, restarting it would not help. The node ends and reports the reason. */
 const rules: SupervisorRules = { strategy: 'one-for-one', intensity: { maxRestarts: 0, withinMs: 1 } };
 
 /** A worker node as a supervision tree. Its parts are started in order, and stopped in reverse order. */
-export class NodeTree {
+export class NodeTree<Extensions extends readonly Extension[]> {
   readonly identity: Identity;
   readonly constants: Constants;
   health: HealthServer | undefined;
@@ -75,8 +79,10 @@ export class NodeTree {
   objects!: Objects;
   agent!: Agent;
   listener!: Listener;
-  readonly #options: NodeOptions;
-  readonly #meanwhile: (() => void) | undefined;
+  extensions!: Extensions;
+  readonly log: Log;
+  readonly #options: BaseNodeOptions;
+  readonly #assembly: Assembly<Extensions>;
   readonly #clock: Clock;
   readonly #entropy: Entropy;
   readonly #transport: Transport;
@@ -85,24 +91,22 @@ export class NodeTree {
   #warnOfLimits: (() => void) | undefined;
   readonly #limits: Limits;
   readonly #watch: LaneWatch;
-  readonly #log: Log;
   readonly #registry: Registry;
-  readonly #runner: QueueRunner;
   #services: DialledServices | undefined;
   #supervisor!: Supervisor;
   #up = false;
   #isDraining = false;
   #isClosing = false;
 
-  private constructor(options: NodeOptions, meanwhile?: () => void) {
+  constructor(options: BaseNodeOptions, assembly: Assembly<Extensions>) {
     const { clock = systemClock, entropy = systemEntropy, transport } = options.seams ?? {};
     this.#options = options;
-    this.#meanwhile = meanwhile;
+    this.#assembly = assembly;
     this.#registry = options.embedding?.metrics ?? new Registry();
     this.#clock = clock;
     this.#entropy = entropy;
     this.#transport = transport ?? wsTransport({ clock, entropy, tls: options.tls });
-    this.#log = options.log ?? plainLog(toErrorStream());
+    this.log = options.log ?? plainLog(toErrorStream());
     this.#lanes = new Lanes(options.lanes);
     this.#limits = new Limits(options.limits, options.lanes);
     this.#watch = new LaneWatch({
@@ -118,23 +122,11 @@ export class NodeTree {
     observeProcess(this.#registry);
     this.constants = tableOf(options.constants);
     this.identity = newIdentity('worker', options.id, entropy);
-    const runner = (this.#runner = new QueueRunner(options, { clock, constants: this.constants, log: this.#log }));
-    this.#registry.observed('muster_queue_unreachable_seconds', () => runner.unreachable);
-  }
-
-  /** @throws ClusterError the reason why a part could not be started */
-  static async start(options: NodeOptions, meanwhile: () => void): Promise<NodeTree> {
-    const tree = new NodeTree(options, meanwhile);
-    if (options.tls !== undefined) await checkTls(options.tls, tree.identity);
-    await tree.#loadLogClient();
-    await prepareFiles(options);
-    await tree.#start();
-    return tree;
   }
 
   /** The parts of a node with these options, in order. */
-  static plan(options: NodeOptions): readonly string[] {
-    return new NodeTree(options).#children().map(({ id }) => id);
+  static plan(options: BaseNodeOptions): readonly string[] {
+    return new NodeTree(options, { extend: () => [] }).#children().map(({ id }) => id);
   }
 
   which(): readonly ChildInfo[] {
@@ -147,20 +139,18 @@ export class NodeTree {
 
   /** Resolves when no part is left. With an error: the node had to stop because of a failure. */
   get ended(): Promise<ClusterError | undefined> {
-    return this.#supervisor.ended.then(async (end) => (await this.#runner.close(), failureOf(end)));
+    return this.#supervisor.ended.then(async (end) => (await this.#leave(), failureOf(end)));
   }
 
   async drain(ms: number): Promise<void> {
-    this.#log.write('info', 'the node drains', { ms, running: this.agent.jobs.all.length });
+    this.log.write('info', 'the node drains', { ms, running: this.agent.jobs.all.length });
     const until = this.#clock.now() + ms;
     this.#isDraining = true;
-    this.agent.jobs.termination.forewarn(ms, 'all');
-    this.agent.jobs.termination.forewarn(drainShare * ms, 'queued');
-    // A draining agent refuses messages, also those that report to a queue on this node.
-    const finishing = this.#runner.finish(ms);
-    if (finishing !== undefined) await finishing;
-    if (!this.#isClosing) await this.agent.drain(finishing ? Math.max(0, until - this.#clock.now()) : ms);
-    if (!this.#isClosing) this.#log.write('info', 'the node has drained, and ends');
+    this.agent.jobs.termination.forewarn(ms);
+    const first = this.extensions.flatMap((each) => each.willDrain?.(ms) ?? []);
+    if (first.length > 0) await Promise.all(first);
+    if (!this.#isClosing) await this.agent.drain(first.length > 0 ? Math.max(0, until - this.#clock.now()) : ms);
+    if (!this.#isClosing) this.log.write('info', 'the node has drained, and ends');
     await this.close();
   }
 
@@ -172,47 +162,45 @@ export class NodeTree {
       await this.executors.reload?.();
     } catch (error) {
       const why = messageOf(error);
-      this.#log.write('error', 'the jobs module was not reloaded; the previous one stays in use', { why });
+      this.log.write('error', 'the jobs module was not reloaded; the previous one stays in use', { why });
       throw error;
     } finally {
       exits.reloads -= 1;
     }
     await this.#addLanes();
+    await this.#prepare().catch((error: unknown) =>
+      this.log.write('error', 'a part of the jobs module does not work until the node restarts', {
+        why: messageOf(error),
+      }),
+    );
     this.agent.announceJobs();
-    this.agent.jobs.actors.renew();
-    await this.#runner.reloaded(this.executors.jobs);
+    await Promise.all(this.extensions.map(async (each) => each.reloaded?.()));
     this.#warnOfLimits?.();
     this.#options.embedding?.reloaded();
-    this.#log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
-  }
-
-  async leaveQueues(ms: number = 0): Promise<void> {
-    if (ms > 0) {
-      this.agent.jobs.termination.forewarn(ms, 'queued');
-      await this.#runner.finish(ms, 1);
-    }
-    this.agent.jobs.termination.isLenient = this.#options.savesAtClose === true;
-    await this.#runner.close();
+    this.log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
   }
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    const leaving = this.#runner.close();
+    const leaving = this.#leave();
     if (leaving !== undefined) await leaving;
-    // It listens meanwhile: a service that finds the port closed starts the actors elsewhere.
-    if (this.agent.jobs.actors.owesSnapshots)
+    // It listens meanwhile: a service that finds the port closed goes on elsewhere.
+    if (this.agent.jobs.keptStates.some((state) => state.isOwed()))
       await within(this.#closeAgent(), { ms: this.constants.kill, clock: this.#clock });
     await this.#supervisor.close();
   }
 
-  /** A node can serve without it. Only durable actors and queues need it. */
-  async #loadLogClient(): Promise<void> {
-    await loadLogClient(this.#options.logs?.kind ?? '').catch(({ message }: Error) =>
-      this.#log.write('warn', `Durable actors and queues will fail. ${message}`, { code: 'MUSTER_ACTOR' }),
-    );
+  #leave(): Promise<unknown> | undefined {
+    const leaving = this.extensions.flatMap((each) => each.willClose?.() ?? []);
+    return leaving.length > 0 ? Promise.all(leaving) : undefined;
   }
 
-  async #start(): Promise<void> {
+  async #prepare(): Promise<void> {
+    for (const extension of this.extensions) await extension.prepare?.();
+  }
+
+  /** @throws ClusterError the reason why a part could not be started */
+  async start(): Promise<void> {
     const { clock, entropy } = { clock: this.#clock, entropy: this.#entropy };
     try {
       this.#supervisor = await startSupervisor({ ...rules, children: this.#children(), seams: { clock, entropy } });
@@ -221,17 +209,15 @@ export class NodeTree {
     }
     this.#up = true;
     const { address } = this.listener;
-    this.#runner.start(address, this.executors.jobs);
+    for (const extension of this.extensions) extension.listening?.(address);
     const [cgroups, memoryCgroups] = [parentOfGroups() !== undefined, parentOfMemoryGroups() !== undefined];
     const jobs = shownJobs(this.executors.jobs.keys()).length;
-    this.#log.write('info', 'the node takes casts', { address, jobs, cgroups, memoryCgroups });
-    const warning = listenWarning(this.#options);
-    if (warning !== undefined) this.#log.write('warn', warning);
+    this.log.write('info', 'the node takes casts', { address, jobs, cgroups, memoryCgroups });
   }
 
   #tell(level: 'info' | 'error', event: string, sentence: string, facts: Record<string, unknown>): void {
     this.#options.note?.(event, facts);
-    this.#log.write(level, sentence, facts);
+    this.log.write(level, sentence, facts);
   }
 
   #children(): ChildSpec[] {
@@ -241,7 +227,7 @@ export class NodeTree {
       { id: 'executors', start: () => this.#startExecutors(), startMs: 'infinity', shutdown: 'infinity' },
       { id: 'lanes', kind: 'supervisor', start: () => this.#startLanes() },
       { id: 'objects', start: () => this.#startObjects() },
-      { id: 'sessions', start: () => this.#startSessions(), shutdown: 5_000 + this.#actorsCloseMs },
+      { id: 'sessions', start: () => this.#startSessions(), shutdown: 5_000 + this.#saveMs },
       { id: 'listener', start: () => this.#listen() },
     ];
     if (dial.length > 0) parts.push({ id: 'services', start: () => this.#dial(dial) });
@@ -264,7 +250,7 @@ export class NodeTree {
     return { stop: () => server.close() };
   }
 
-  get #actorsCloseMs(): number {
+  get #saveMs(): number {
     return this.#options.savesAtClose === true ? this.constants.drain : 0;
   }
 
@@ -273,7 +259,7 @@ export class NodeTree {
       phase: this.#phase,
       trouble: this.#up && this.executors.trouble !== undefined ? 'No executor can be started.' : undefined,
       allLanesDown: this.#watch.isAllDown,
-      warnings: this.#runner.warnings,
+      warnings: this.#up ? this.extensions.flatMap(({ warnings = [] }) => warnings) : [],
     });
   }
 
@@ -284,7 +270,7 @@ export class NodeTree {
 
   async #startExecutors(): Promise<Running> {
     const { seams = {}, embedding, jobs, id, dataDir, secret } = this.#options;
-    const warn = this.#options.pool?.warn ?? ((line: string) => this.#log.write('warn', line));
+    const warn = this.#options.pool?.warn ?? ((line: string) => this.log.write('warn', line));
     const { lease } = this.constants;
     const pool = {
       ...this.#options.pool,
@@ -303,7 +289,7 @@ export class NodeTree {
     this.executors = executors;
     if (seams.executors === undefined) {
       // `Cluster.local` shows no log, but passes on the lines with this code.
-      const lacks = this.#options.pool?.warn ?? ((line) => this.#log.write('warn', line, { code: 'MUSTER_SYSTEM' }));
+      const lacks = this.#options.pool?.warn ?? ((line) => this.log.write('warn', line, { code: 'MUSTER_SYSTEM' }));
       warnOfOrphans(lacks);
       this.#warnOfLimits = () => warnOfLimits(this.#limits.names(executors.jobs.values()), lacks);
     }
@@ -316,7 +302,7 @@ export class NodeTree {
 
   /** Loads the code of the later parts while the first executor starts. If that fails, its first use says so. */
   #loadRest(): void {
-    import('./agent.ts').then(this.#meanwhile).catch(() => undefined);
+    import('./agent.ts').then(this.#assembly.meanwhile).catch(() => undefined);
     prepareTransport('listen');
   }
 
@@ -324,7 +310,7 @@ export class NodeTree {
   async #withInline(executors: Executors, pool: Omit<OpenInlineOptions, 'held' | 'ignored'>): Promise<Executors> {
     if (this.#options.inline !== true) return executors;
     const faults = new InlineFaults({
-      log: this.#log,
+      log: this.log,
       failures: { add: (...end) => this.agent.jobs.exits.add(...end) },
     });
     const heldSeconds = this.#registry.counter('muster_agent_held_seconds_total').of();
@@ -332,6 +318,7 @@ export class NodeTree {
     const { openInline } = await import('../inline/open-inline.ts');
     return openInline(executors, {
       ...pool,
+      loadModule: this.#assembly.loadModule,
       held: (hold) => {
         heldSeconds.add(hold.ms / 1_000);
         faults.held(hold);
@@ -341,7 +328,6 @@ export class NodeTree {
   }
 
   async #startLanes(): Promise<Running> {
-    await this.#runner.check(this.executors.jobs);
     const running = await this.#watch.start();
     this.#lanes.watch = this.#watch;
     await this.#addLanes();
@@ -352,7 +338,7 @@ export class NodeTree {
     const named = new Set([...this.executors.jobs.values()].map(({ lane }) => lane));
     const given = Object.keys(this.#options.lanes ?? {});
     for (const lane of given)
-      if (!named.has(lane)) this.#log.write('warn', 'no job is in a lane with options', { lane });
+      if (!named.has(lane)) this.log.write('warn', 'no job is in a lane with options', { lane });
     return this.#watch.add([...given, ...named]);
   }
 
@@ -381,9 +367,6 @@ export class NodeTree {
     const { note, labels } = this.#options;
     const code = await import('./agent.ts');
     const holdings = await holdingsFile(this.#options.dataDir);
-    const logs = this.#actorLogs();
-    const snapshots = await this.#openSnapshots(logs);
-    this.#runner.useLogs(logs);
     const descriptors = new Descriptors(this.#clock);
     const { executors, objects, constants } = this;
     const agent = new code.Agent({
@@ -395,12 +378,8 @@ export class NodeTree {
       lanes: this.#lanes,
       limits: this.#limits,
       room: () => descriptors.full,
-      gate: this.#runner.gate,
       polling: mayPoll(this.#options) ? new Polling(this.#clock) : undefined,
       showJobData: this.#options.showJobData,
-      snapshots,
-      logs,
-      actors: await actorsOfCopy(this.#options, this.#entropy),
       holdings,
       objects,
       ...(labels && { labels }),
@@ -409,52 +388,38 @@ export class NodeTree {
       ...(note && { note }),
       // The service of local nodes would only drop those lines.
       notesJobs: this.#options.pool?.localNodes === undefined,
-      log: this.#log,
+      log: this.log,
       quiet: () => this.#services?.hurry(),
     });
     this.agent = agent;
-    return {
-      stop: async () => {
-        await this.#closeAgent(agent);
-        await Promise.all([snapshots.close(), logs.close()]);
-      },
+    const { jobs } = agent;
+    const stop = async (): Promise<void> => {
+      await this.#closeAgent();
+      await Promise.all(jobs.extensions.map(async (each) => each.closed?.()));
     };
-  }
-
-  #closeAgent(agent: Agent = this.agent): Promise<void> {
-    return agent.close('the node closes', this.#actorsCloseMs);
-  }
-
-  #actorLogs(): ActorLogs {
-    const { dataDir, logs = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = this.#options;
-    if ('kind' in logs) this.#clock.after(logCodeDelayMs, () => loadLogCode(logs.kind));
-    return new ActorLogs(this.identity.id, logs, { memory: fileMemory(dataDir, logs), entropy: this.#entropy });
-  }
-
-  /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
-  async #openSnapshots(logs: ActorLogs): Promise<Snapshots> {
-    const { dataDir, snapshots, snapshotsInLogs } = this.#options;
-    if (snapshotsInLogs && (snapshots !== undefined || !logs.isShared)) {
-      const text =
-        'Snapshots can be in the logs only if "logs" is PostgreSQL, Redis or NATS, and "snapshots" is not given.';
-      throw new ClusterError('bad_options', text, { detail: 'snapshots' });
+    try {
+      this.extensions = await this.#assembly.extend({
+        jobs,
+        log: this.log,
+        metrics: this.#registry,
+        entropy: this.#entropy,
+      });
+      jobs.extensions.push(...this.extensions);
+      await this.#prepare();
+    } catch (error) {
+      await stop();
+      throw error;
     }
-    if (typeof snapshots === 'string') return new FileCopies(snapshots);
-    if (snapshots === undefined) {
-      const files = new FileCopies(join(dataDir, 'snapshots'), `node ${this.identity.id}`);
-      return snapshotsInLogs ? new LogSnapshots(() => logs.store(), files) : files;
-    }
-    const store = new StoreSnapshots(snapshots);
-    await store.open().catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw ofOption('snapshots', error);
-      this.#log.write('warn', 'the store of snapshots cannot be reached', { why: error.message });
-    });
-    return store;
+    return { stop };
+  }
+
+  #closeAgent(): Promise<void> {
+    return this.agent.close('the node closes', this.#saveMs);
   }
 
   async #listen(): Promise<{ stop(): unknown }> {
     const { listen, advertise, secret } = this.#options;
-    const refusals = new Refusals(this.#clock, this.#log);
+    const refusals = new Refusals(this.#clock, this.log);
     const options = {
       identity: this.identity,
       secret: secretBytes(secret),
@@ -472,13 +437,13 @@ export class NodeTree {
 
   /** Services that cannot dial this node. */
   #dial(services: readonly string[]): { stop(): unknown } {
-    const dialled = (this.#services = new DialledServices(this.listener, services, this.#log));
+    const dialled = (this.#services = new DialledServices(this.listener, services, this.log));
     return { stop: () => dialled.close() };
   }
 
   #renewed(error: ClusterError | undefined): void {
-    if (error === undefined) return this.#log.write('info', 'the node uses the renewed certificates');
-    this.#log.write('warn', 'the new certificates cannot be used: the old ones stay', { why: error.message });
+    if (error === undefined) return this.log.write('info', 'the node uses the renewed certificates');
+    this.log.write('warn', 'the new certificates cannot be used: the old ones stay', { why: error.message });
   }
 
   /** Reloads the jobs module and the certificates for an operator. @throws ClusterError if either cannot be loaded */
@@ -489,10 +454,9 @@ export class NodeTree {
   }
 
   #shell(): Shell {
-    const log = this.#log;
+    const { log } = this;
     return {
       log,
-      queues: this.#runner,
       tree: () => this.which(),
       drain: (ms) => {
         if (this.#options.embedding === undefined) return void this.drain(ms);
@@ -518,7 +482,7 @@ function failureOf(end: SupervisorEnd): ClusterError | undefined {
 }
 
 /** On a single processor, polling would only delay whom it waits for. A virtual clock stands still meanwhile. */
-function mayPoll({ polling = true, seams }: NodeOptions): boolean {
+function mayPoll({ polling = true, seams }: BaseNodeOptions): boolean {
   return polling && capacity.shared > 1 && seams?.clock === undefined;
 }
 
@@ -536,7 +500,7 @@ function configOf(
     inline = false,
     polling = true,
     showJobData = false,
-  }: NodeOptions,
+  }: BaseNodeOptions,
   listen: string,
 ): object {
   const { limits, spares, loadTimeout } = poolSettings(pool);

@@ -1,6 +1,6 @@
 import type { Clock, QueuedPart, ToRunner } from '@muster/rexi';
 import { queuedOf, ValueCodec, whenToAsk } from '@muster/rexi';
-import { isHandedOver, type Job } from '../node/jobs/job.ts';
+import { type Gate, isHandedOver, type Job } from '../node/jobs/job.ts';
 
 /** A job that finds no executor within one or two of these intervals must ask again. */
 const lookMs = 50;
@@ -9,7 +9,7 @@ const codec = new ValueCodec();
 type Attempt = { readonly queue: string; readonly fence: number };
 
 /** Holds queued jobs back until their queue has recorded that they begin. Those that begin soon after their claim pass without that round trip. */
-export class QueueGate {
+export class QueueGate implements Gate {
   readonly #clock: Clock;
   readonly #tell: (message: ToRunner) => void;
   readonly #held: Map<Job, Attempt & { begin?: () => void }> = new Map();
@@ -27,10 +27,9 @@ export class QueueGate {
   }
 
   holds(job: Job): boolean {
-    return job.partKind === 'queued' && this.#held.has(job);
+    return this.#held.has(job);
   }
 
-  /** The held job has an executor. Calls `begin` with the permission, or else `release` when the job has ended. */
   ask(job: Job, begin: () => void, release: () => void): void {
     const { queue, fence } = this.#held.get(job) as Attempt;
     this.#held.set(job, { queue, fence, begin });

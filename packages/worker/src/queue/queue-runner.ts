@@ -25,11 +25,12 @@ import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import type { Spawned } from '../supervisor/respawner.ts';
 import { Respawner } from '../supervisor/respawner.ts';
-import { secretBytes } from '../node/check-options.ts';
 import { FormerQueues } from './former-queues.ts';
-import { QueueGate } from './queue-gate.ts';
-import type { NodeOptions, RunnerChild } from '../node/options.ts';
+import type { QueueGate } from './queue-gate.ts';
+import type { StorageOptions } from '../actor/options.ts';
+import { type BaseNodeOptions, type RunnerChild, secretBytes } from '../node/options.ts';
 
+export type RunnerOptions = BaseNodeOptions & StorageOptions;
 type Table = ReadonlyMap<string, JobEntry>;
 type Seen = Extract<FromRunner, { is: 'seen' }>;
 
@@ -37,6 +38,9 @@ interface Around {
   readonly clock: Clock;
   readonly constants: Constants;
   readonly log: Log;
+  readonly logs: ActorLogs;
+  readonly gate: QueueGate;
+  readonly address: () => string;
 }
 
 /** One process of the runner. */
@@ -48,8 +52,6 @@ interface RunnerProcess extends Spawned {
 
 /** A runner that has lived so long begins the backoff anew. */
 const soundMs = 60_000;
-/** The share of a drain in which queued jobs may finish. The rest is for moving logs. */
-export const drainShare: number = 2 / 3;
 /** How long a runner has for killing its jobs and reporting that, beyond their grace. */
 const reportMs = 1_500;
 /** Shorter trouble is usual while nodes start. */
@@ -86,17 +88,15 @@ const temporaryWarning =
 
 /** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
 export class QueueRunner {
-  readonly gate: QueueGate;
-  readonly #options: NodeOptions;
+  readonly #options: RunnerOptions;
   readonly #around: Around;
   readonly #respawner: Respawner<RunnerProcess>;
-  #address = '';
   #tls: RunnerSetup['tls'];
   #queues: readonly string[] = [];
   #jobs: readonly string[] = [];
   #messages: readonly string[] = [];
   #table: Table = new Map();
-  #former: FormerQueues | undefined;
+  readonly #former: FormerQueues | undefined;
   #review: Timer | undefined;
   /** The questions of observers that the runner has, by serial. */
   readonly #looks: Map<number, (answer: Seen) => void> = new Map();
@@ -111,12 +111,12 @@ export class QueueRunner {
   #wakes = false;
   #closing: Promise<void> | undefined;
 
-  constructor(options: NodeOptions, around: Around) {
+  constructor(options: RunnerOptions, around: Around) {
     this.#options = options;
     this.#around = around;
-    this.gate = new QueueGate(around.clock, (message) => {
-      if (this.#respawner.current !== undefined) send(this.#respawner.current.child, message);
-    });
+    // Only a node with peers can have had queues.
+    const mayHaveHad = options.peers !== undefined && !(options.embedding && options.isTemporary);
+    this.#former = mayHaveHad ? new FormerQueues(around.logs, around.log) : undefined;
     this.#respawner = new Respawner({
       clock: around.clock,
       backoff: { first: 100, max: 10_000 },
@@ -144,24 +144,23 @@ export class QueueRunner {
     return { ...(queues.length > 0 && { queues }), ...(formerQueues.length > 0 && { formerQueues }) };
   }
 
+  serves(queue: string): boolean {
+    return this.#respawner.current !== undefined && this.#queues.includes(queue);
+  }
+
+  tell(message: ToRunner): void {
+    if (this.#respawner.current !== undefined) send(this.#respawner.current.child, message);
+  }
+
   /** Observers cannot send messages to a queue, so the runner asks for them. @throws ClusterError `unavailable` */
   async look(question: QueueQuestion): Promise<unknown> {
-    const [child, serial] = [this.#respawner.current?.child, (this.#serial += 1)];
-    if (child === undefined || !this.#queues.includes(question.queue))
-      throw new ClusterError('unavailable', `This node does not work off a queue "${question.queue}".`);
+    const serial = (this.#serial += 1);
     const answer = new Promise<Seen>((seen) => this.#looks.set(serial, seen));
-    send(child, { do: 'look', serial, question });
+    this.tell({ do: 'look', serial, question });
     const { value, error } = (await within(answer, { ms: lookMs, clock: this.#around.clock })) ?? {};
     this.#looks.delete(serial);
     if (value === undefined) throw new ClusterError('unavailable', error ?? 'The queue does not answer.');
     return value;
-  }
-
-  /** Only a node with peers can have had queues. */
-  useLogs(logs: ActorLogs): void {
-    const { peers, embedding, isTemporary } = this.#options;
-    if (embedding !== undefined && isTemporary === true) return;
-    if (peers !== undefined) this.#former = new FormerQueues(logs, this.#around.log);
   }
 
   /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
@@ -200,16 +199,10 @@ export class QueueRunner {
     }
   }
 
-  /** The node listens, and `check` has passed. */
-  start(address: string, table: Table): void {
-    this.#address = address;
-    this.#serve(table);
-  }
-
-  async reloaded(table: Table): Promise<void> {
+  async reloaded(table: Table, sinceMs: number = 0): Promise<void> {
     try {
       if (this.#respawner.current === undefined) await this.check(table);
-      this.#serve(table);
+      this.serve(table, sinceMs);
     } catch (error) {
       const why = messageOf(error);
       this.#queues = queuesIn(table);
@@ -218,14 +211,13 @@ export class QueueRunner {
     }
   }
 
-  /** Lets the jobs finish within their share of a drain. The runner stays, to carry logs away. Undefined: there is none. */
-  finish(drainMs: number, share: number = drainShare): Promise<unknown> | undefined {
+  /** Lets the jobs finish within `ms`. The runner stays, to carry logs away. Undefined: there is none. */
+  finish(ms: number): Promise<unknown> | undefined {
     const { clock, constants } = this.#around;
     const runner = this.#respawner.current;
     this.#isLeaving = true;
     this.#respawner.stopRestarting();
     if (runner === undefined) return undefined;
-    const ms = share * drainMs;
     send(runner.child, { do: 'finish', ms });
     return within(runner.finished, { ms: ms + constants.killGrace + reportMs, clock, holdsProcess: true });
   }
@@ -243,22 +235,17 @@ export class QueueRunner {
     await this.#respawner.close(2 * this.#around.constants.kill);
   }
 
-  #serve(table: Table): void {
+  /** The node listens, and `check` has passed. `sinceMs`: for how long it has had this table. */
+  serve(table: Table, sinceMs: number = 0): void {
     if (this.#options.seams?.executors !== undefined) return;
     this.#queues = queuesIn(table);
     this.#table = table;
     this.#messages = [...table.keys()].filter((name) => isOfQueue(name, table));
-    if (this.#former !== undefined) this.#searchAfter(searchMs, this.#former);
+    if (this.#former !== undefined) this.#searchAfter(searchMs - sinceMs, this.#former);
     if (this.#queues.length === 0 && !this.#wakes && this.#respawner.current === undefined) return;
     this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
     if (this.#respawner.current === undefined) this.#respawner.start();
-    else
-      send(this.#respawner.current.child, {
-        do: 'serve',
-        queues: this.#queues,
-        jobs: this.#jobs,
-        messages: this.#messages,
-      });
+    else this.tell({ do: 'serve', queues: this.#queues, jobs: this.#jobs, messages: this.#messages });
   }
 
   #searchAfter(ms: number, former: FormerQueues): void {
@@ -283,7 +270,7 @@ export class QueueRunner {
   #spawn(): RunnerProcess {
     const child = this.#options.embedding?.startRunner() ?? forkRunner();
     const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
-    const own = { node, address: this.#address, advertise, dataDir: resolve(dataDir), tls: this.#tls };
+    const own = { node, address: this.#around.address(), advertise, dataDir: resolve(dataDir), tls: this.#tls };
     const key = Buffer.from(secretBytes(secret)).toString('base64');
     send(child, {
       do: 'begin',
@@ -321,7 +308,7 @@ export class QueueRunner {
         this.#respawner.heard();
         if (message.is === 'finished') done();
         else if (message.is === 'seen') this.#looks.get(message.serial)?.(message);
-        else if (message.is === 'permitted') this.gate.permit(message);
+        else if (message.is === 'permitted') this.#around.gate.permit(message);
         // Under `node --watch`, Node sends messages of its own.
         else if (message.is === 'alive') this.#heard(message);
       });
@@ -396,7 +383,7 @@ function forkRunner(): RunnerChild {
 }
 
 /** The runner takes the name that its certificate has. That of the node will do if it has both roles. @throws ClusterError `bad_options` */
-async function certificateOf({ tls, runnerTls }: NodeOptions, queue: string): Promise<RunnerSetup['tls']> {
+async function certificateOf({ tls, runnerTls }: RunnerOptions, queue: string): Promise<RunnerSetup['tls']> {
   if (tls === undefined) return undefined;
   const own = withPipeTexts({ ...tls, ...runnerTls });
   try {

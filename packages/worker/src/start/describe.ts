@@ -2,7 +2,7 @@ import { poolSettings } from '../pool/pool-options.ts';
 import { parentOfGroups, parentOfMemoryGroups } from '../reaper/group-parents.ts';
 import { laneIntensity, laneRules } from '../node/lanes/lane-watch.ts';
 import { Lanes } from '../node/lanes/lanes.ts';
-import type { NodeOptions } from '../node/options.ts';
+import type { NodeOptions } from './extensions.ts';
 import { NodeTree } from '../node/tree.ts';
 import { hopelessFor } from '../node/health/pool-watch.ts';
 

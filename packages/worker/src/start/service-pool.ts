@@ -11,7 +11,7 @@ import { executorModule } from '../pool/spawn.ts';
 import { processes } from '../reaper/processes.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import type { RunMessage } from '../wire/messages.ts';
-import { findJobFiles } from '../node/check-options.ts';
+import { findJobFiles } from './check-options.ts';
 import type { Embedding } from '../node/options.ts';
 import type * as Start from './start.ts';
 
@@ -66,5 +66,5 @@ function durableNames(jobs: ReadonlyMap<string, JobEntry>): Set<string> {
 
 /** Loads the rest of a node. The package's own entry would also load the code of executors. */
 export async function loadNode(): Promise<typeof Start> {
-  return (await Promise.all([import('./start.ts'), import('../node/agent.ts')]))[0];
+  return (await Promise.all([import('./start.ts'), import('./extensions.ts')]))[0];
 }

@@ -1,10 +1,11 @@
 import { expectNode, ownFile } from '@muster/base/files';
 import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
-import { shownJobs } from '@muster/rexi';
+import { checkTls, shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
-import { checkOptions, withAbsoluteFiles } from '../node/check-options.ts';
-import type { NodeOptions } from '../node/options.ts';
+import { checkOptions, listenWarning, prepareFiles, withAbsoluteFiles } from './check-options.ts';
+import { loadLogClient } from '../actor/log-code.ts';
+import type { NodeOptions } from './extensions.ts';
 import { executorModule } from '../pool/spawn.ts';
 import { NodeTree } from '../node/tree.ts';
 
@@ -66,12 +67,27 @@ export function startNode(options: NodeOptions): Promise<WorkerNode> {
 }
 
 /** Like `startNode`. It calls `work` while the node waits for its first executor, and ignores its errors. */
-export async function startNodeBeside(work: () => void, options: NodeOptions): Promise<WorkerNode> {
+export async function startNodeBeside(work: () => void, given: NodeOptions): Promise<WorkerNode> {
   expectNode();
-  checkOptions(options);
-  if (options.seams?.executors === undefined) ownFile(executorModule);
-  const tree = await NodeTree.start(withAbsoluteFiles(options), work);
-  const { identity, executors, listener, constants } = tree;
+  checkOptions(given);
+  if (given.seams?.executors === undefined) ownFile(executorModule);
+  const options = withAbsoluteFiles(given);
+  const tree = new NodeTree(options, {
+    extend: async (node) => (await import('./extensions.ts')).extend(options, node),
+    loadModule: async (module) => (await import('./load-module.ts')).loadModule(module),
+    meanwhile: () => import('./extensions.ts').then(work),
+  });
+  if (options.tls !== undefined) await checkTls(options.tls, tree.identity);
+  // A node can serve without it.
+  await loadLogClient(options.logs?.kind ?? '').catch(({ message }: Error) =>
+    tree.log.write('warn', `Durable actors and queues will fail. ${message}`, { code: 'MUSTER_ACTOR' }),
+  );
+  await prepareFiles(options);
+  await tree.start();
+  const { identity, executors, listener, constants, extensions } = tree;
+  const [[actors, queues], warning] = [extensions, listenWarning(options)];
+  if (warning !== undefined) tree.log.write('warn', warning);
+  (await import('./extensions.ts')).loadLater(options, tree.agent.jobs, extensions);
   return {
     id: identity.id,
     incarnation: identity.incarnation,
@@ -86,7 +102,11 @@ export async function startNodeBeside(work: () => void, options: NodeOptions): P
     metrics: () => tree.metrics(),
     reloadTls: async () => listener.reload?.(),
     drain: (ms = constants.drain) => tree.drain(ms),
-    leaveQueues: (ms) => tree.leaveQueues(ms),
+    leaveQueues: async (ms = 0) => {
+      if (ms > 0) await queues.finish(ms);
+      actors.messages.isLenient = options.savesAtClose === true;
+      await queues.willClose();
+    },
     close: () => tree.close(),
     closed: tree.ended,
   };

@@ -2,7 +2,7 @@ import type { Clock } from '@muster/rexi';
 import type { Executor, Executors, Isolation, AcquireOptions } from '../contract/executor.ts';
 import { InlineExecutor } from '../inline/inline-executor.ts';
 import { WithInline } from '../inline/with-inline.ts';
-import { loadJobs } from '../job/load.ts';
+import { loadJobs } from '../start/load-jobs.ts';
 import type { Script } from './script.ts';
 
 /** The jobs of a module for the table of a node that runs all of them in this process. */

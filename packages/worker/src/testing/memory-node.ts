@@ -4,7 +4,7 @@ import { constants as tableOf, newIdentity } from '@muster/rexi';
 import { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
 import type { StoreMemory } from '../actor/agent/journal/store-memory.ts';
 import type { Snapshots } from '../actor/agent/snapshots/snapshots.ts';
-import { Agent } from '../node/agent.ts';
+import { Agent } from '../start/agent.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
 import type { HandOver } from '../contract/hand-over.ts';

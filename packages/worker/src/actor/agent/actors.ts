@@ -2,30 +2,32 @@ import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import { messageOf, onAbort } from '@muster/base';
 import type { ActorFacts } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { ActorRole, JobEntry } from '../../contract/executor.ts';
+import type { ActorRole, Executor } from '../../contract/executor.ts';
 import type { Draining, HandOver } from '../../contract/hand-over.ts';
 import type { JobView } from '../../contract/views.ts';
 import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
+import { ProcessTime } from './life/process-time.ts';
+import type { ActorLogs } from './journal/actor-logs.ts';
 import { Lives, notDurable } from './journal/lives.ts';
 import type { DueActors } from './journal/lives.ts';
 import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
 import type { Pin } from './snapshots/snapshots.ts';
 import { Room } from './room.ts';
-import { isPinned, readAddress } from './address.ts';
+import { isPinned, joinsActor, readAddress } from './address.ts';
 import { givenUp, LogOrders } from './placement/log-orders.ts';
-import type { LogOrder } from '../define/actor-order.ts';
-import { logOrders } from '../define/actor-order.ts';
+import type { LogOrder } from '../../contract/actor-order.ts';
+import { logOrders } from '../../contract/actor-order.ts';
 import type { ActorDown } from '../define/orders.ts';
-import { orderEntry, readExit } from '../define/orders.ts';
-import type { ActorRules } from '../define/actor-rules.ts';
+import { readExit } from '../define/orders.ts';
+import type { ActorRules } from '../../contract/actor-table.ts';
 import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 
-// The agent's side of actors. Their code runs in executor/actor/, and job/actor.ts defines them.
+// The agent's side of actors. Their code runs in ../executor/, and ../define/actor.ts defines them. ../extension.ts joins them to a node.
 //
 //   life/        has the mailbox, the runs and the links of one actor
 //   snapshots/   stores the state of actors that are not durable
-//   journal/     stores the events of durable actors, in the log store that node/tree.ts chooses
+//   journal/     stores the events of durable actors, in the log store that open.ts chooses
 //   reminders/   knows when a durable actor must wake or expire
 //   placement/   answers coordinators that look for a log, or move it
 //   archive/     reads and copies logs for operators
@@ -71,6 +73,10 @@ export class Actors implements HandOver {
     this.#logOrders = new LogOrders({ ...options, end, endAll, kinds, isBusy, notice });
     this.#snapshotOrders = options.snapshots.copies && new SnapshotOrders(options.snapshots.copies, options);
     this.#lives = new Lives({ ...options, now: options.wallClock, isLive: (actor) => this.#live.has(actor) });
+  }
+
+  get logs(): ActorLogs {
+    return this.#options.logs;
   }
 
   /** All actors that were started and not forgotten. */
@@ -186,9 +192,18 @@ export class Actors implements HandOver {
     await this.#lives.blank.close();
   }
 
-  /** The job entry for a request about an actor. Undefined: it is another job. */
-  orderEntry(job: string): JobEntry | undefined {
-    return orderEntry(job, this.#options.executors.jobs.values());
+  async closeStores(): Promise<void> {
+    await Promise.all([this.#options.snapshots.close(), this.logs.close()]);
+  }
+
+  /** Whether a running message may wait for the message with this address. */
+  isJoining(address: Uint8Array): boolean {
+    return joinsActor(address);
+  }
+
+  /** Whether the executor is at work on last snapshots, which a kill would lose. */
+  isSaving(executor: Executor): boolean {
+    return ProcessTime.of(executor).isSaving(this.#options.clock.now());
   }
 
   /**

@@ -1,10 +1,8 @@
-import { anInteger, anything, aSwitch, badOptions, checkOptions, oneOf, type Rule, type Rules } from '@muster/base';
+import { anything, badOptions, checkOptions } from '@muster/base';
+import { type ActorRules, checks, type Overflow, wrongRule } from '../../contract/actor-table.ts';
 import type { Isolation } from '../../contract/isolation.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import type { RestartPolicy } from '../../supervisor/spec.ts';
-
-/** What happens to a message if the mailbox is full. */
-export type Overflow = 'reject' | 'drop-oldest' | 'wait';
 
 /** The options of an actor kind that concern its operation. */
 export interface ActorManner {
@@ -76,77 +74,9 @@ export interface ActorManner {
   readonly version?: number;
 }
 
-/** The same options as plain data with all defaults, as an executor sends them to its agent. */
-export interface ActorRules {
-  readonly isolation: Isolation;
-  readonly size: number;
-  readonly overflow: Overflow;
-  readonly policy: RestartPolicy;
-  readonly maxRestarts: number;
-  readonly withinMs: number;
-  readonly waiting: 'keep' | 'fail';
-  readonly throws: 'crash' | 'reply';
-  /** 0: never. */
-  readonly idleMs: number;
-  readonly startMs: number;
-  readonly stopMs: number;
-  /** 0: no snapshots. */
-  readonly snapshotMs: number;
-  /** Time limit for its own work in ms. 0: none. */
-  readonly wallMs: number;
-  /** Whether it has `trapExit` and survives the end of linked actors. */
-  readonly traps: boolean;
-  /** Whether its state is in a log. */
-  readonly durable: boolean;
-  /** Absent: a handler whose caller has left ends like any job. */
-  readonly finishMs?: number;
-  /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
-  readonly isOwn?: boolean;
-  /** For a queue: another copy of the service takes over when its owner has been silent for so many ms. */
-  readonly claimMs?: number;
-  /** Default: its actors do not expire. */
-  readonly expireMs?: number;
-  /** Whether it has `onReminder`. Default: no. */
-  readonly reminds?: boolean;
-  /** Default: no. */
-  readonly sends?: boolean;
-  /** Default: 1. */
-  readonly version?: number;
-}
-
 /** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
 const ownMark = Symbol.for('muster.actor.own');
 const claimMark = Symbol.for('muster.actor.claim');
-
-const whole = (min: number, is: string): Rule => ({ ...anInteger(min, 2 ** 31 - 1), is });
-const optional = ({ holds, is }: Rule): Rule => ({ holds: (value) => value === undefined || holds(value), is });
-const someTime = whole(1, 'milliseconds, 1 or more');
-const aMark = optional({ holds: (value) => value === true, is: 'true' });
-
-const checks: Rules<ActorRules> = {
-  isolation: oneOf('shared', 'exclusive'),
-  size: whole(1, 'a whole number of messages, 1 or more'),
-  overflow: oneOf('reject', 'drop-oldest', 'wait'),
-  policy: oneOf('permanent', 'transient', 'temporary'),
-  maxRestarts: whole(0, 'a whole number, 0 or more'),
-  withinMs: someTime,
-  waiting: oneOf('keep', 'fail'),
-  throws: oneOf('crash', 'reply'),
-  idleMs: whole(0, 'milliseconds, 1 or more, or "never"'),
-  startMs: someTime,
-  stopMs: someTime,
-  snapshotMs: whole(0, someTime.is),
-  wallMs: whole(0, 'a number of milliseconds'),
-  traps: aSwitch,
-  durable: aSwitch,
-  finishMs: optional(someTime),
-  expireMs: optional({ ...anInteger(1, Number.MAX_SAFE_INTEGER), is: someTime.is }),
-  reminds: aMark,
-  sends: optional(aSwitch),
-  version: optional(whole(1, 'a whole number, 1 or more')),
-  isOwn: aMark,
-  claimMs: optional(someTime),
-};
 
 /** The paths of options that differ from the rule's name. */
 const optionPaths: Readonly<Partial<Record<keyof ActorRules, string>>> = {
@@ -245,12 +175,6 @@ export function rulesOf(
 /** In rules, 0 means never, but it is not a valid option. */
 function nonZero(ms: number): number {
   return ms === 0 ? -1 : ms;
-}
-
-/** The first invalid rule. Undefined: all are valid. */
-export function wrongRule(rules: object): keyof ActorRules | undefined {
-  const names = Object.keys(checks) as (keyof ActorRules)[];
-  return names.find((name) => !checks[name].holds((rules as Partial<ActorRules>)[name]));
 }
 
 /** How long the requests of a job may outlive its caller, in ms. Undefined: not at all. The reader of a stream leaves on purpose. */

@@ -1,7 +1,7 @@
 import { badOptions } from '@muster/base';
 import type { StandardSchema } from '../../job/standard-schema.ts';
 import type { ActorOptions, Handler } from './actor.ts';
-import type { ActorRules } from './actor-rules.ts';
+import type { ActorRules } from '../../contract/actor-table.ts';
 import { rulesOf, wakes } from './actor-rules.ts';
 
 /** The validated definition of an actor kind. */

@@ -1,5 +1,5 @@
-import type { ActorOrder } from './actor-order.ts';
-import { actorOrders, logOrders } from './actor-order.ts';
+import type { ActorOrder } from '../../contract/actor-order.ts';
+import { actorOrders, logOrders } from '../../contract/actor-order.ts';
 import { ValueCodec, valueLimits } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';
 import { rulesOf } from './actor-rules.ts';

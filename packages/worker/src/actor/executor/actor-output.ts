@@ -1,6 +1,6 @@
 import type { FromExecutor } from '../../wire/messages.ts';
 import { described, failure } from '../../executor/tasks/failure.ts';
-import type { HostedActor } from '../../executor/host.ts';
+import type { HostedActor } from './hosted-actor.ts';
 
 /** Output behind it waits until it is over. */
 interface Pause {

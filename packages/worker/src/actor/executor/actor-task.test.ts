@@ -14,7 +14,7 @@ import {
 } from '../agent/journal/journal-entry.ts';
 import { SnapshotWriter } from '../agent/snapshots/keeping.ts';
 import { overdue } from '../define/orders.ts';
-import { loadJobs } from '../../job/load.ts';
+import { loadJobs } from '../../start/load-jobs.ts';
 import { Runtime } from '../../executor/runtime.ts';
 import { Turn } from '../../executor/turn.ts';
 import type { FromExecutor } from '../../wire/messages.ts';

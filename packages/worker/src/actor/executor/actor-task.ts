@@ -1,16 +1,18 @@
 import { within } from '@muster/base';
-import type { Timer } from '@muster/rexi';
+import type { ChildBegin, Timer } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { ActorContext, ActorEnd, ActorOptions } from '../define/actor.ts';
+import type { ActorContext, ActorEnd, ActorOptions, Handler } from '../define/actor.ts';
 import { overdue, remindOf, trapOf } from '../define/orders.ts';
 import type { LoadedJob } from '../../job/load.ts';
+import type { HostedActor } from './hosted-actor.ts';
+import { packCancellation, packOutgoing, packReminder } from './reminders.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
 import { Gate } from './gate.ts';
 import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
 import { packLine } from '../../wire/notice.ts';
-import type { RunOptions } from '../../executor/tasks/running-task.ts';
+import type { HostedTask, RunOptions } from '../../executor/host.ts';
 import { RunningTask } from '../../executor/tasks/running-task.ts';
 import { SharedTime } from './shared-time.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
@@ -39,6 +41,11 @@ interface ActorArgs {
   readonly steps?: boolean;
 }
 
+/** The job of one handler. */
+export interface MessageJob extends LoadedJob {
+  readonly handler: Handler<unknown>;
+}
+
 const empty = new Uint8Array(0);
 /** How long an idle durable actor may write its last snapshot, in ms. The agent waits twice as long. */
 const maxLastSnapshotMs = 30_000;
@@ -48,7 +55,7 @@ const one = Uint8Array.of(1);
  * An actor from `init` to `terminate`. It is `taken` when `init` has returned its state. It ends when it is asked to or
  * fails; before that, its messages fail.
  */
-export class ActorTask extends RunningTask {
+export class ActorTask extends RunningTask implements HostedActor {
   key = '';
   readonly concurrent: readonly string[];
   readonly #options: ActorOptions<unknown, unknown>;
@@ -90,6 +97,10 @@ export class ActorTask extends RunningTask {
 
   get durable(): DurableState | undefined {
     return this.#durable;
+  }
+
+  get output(): HostedActor['output'] {
+    return this.#durable?.output;
   }
 
   begin(): void {
@@ -134,7 +145,7 @@ export class ActorTask extends RunningTask {
     const known = this.#bound.get(job.name);
     if (known !== undefined) return known;
     const { handlers } = this.#options;
-    const handler = job.message?.handler as unknown as (...all: unknown[]) => unknown;
+    const handler = (job as MessageJob).handler as unknown as (...all: unknown[]) => unknown;
     const run: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#state, args, ctx]);
     const remind: LoadedJob['run'] = (args, ctx) => {
       const reminder = args as { readonly message: Uint8Array };
@@ -146,15 +157,15 @@ export class ActorTask extends RunningTask {
   }
 
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
-  record(by: RunningTask, events: readonly unknown[]): void {
+  record(by: HostedTask, events: readonly unknown[]): void {
     this.#durableTo('record').record(by, events);
   }
 
-  send(by: RunningTask, pack: () => Uint8Array): void {
-    this.#durableTo('use ctx.send').send(by, pack);
+  send(by: HostedTask, to: unknown, handler: string, args: unknown): void {
+    this.#durableTo('use ctx.send').send(by, () => packOutgoing(this.host.plainCodec, to, handler, args));
   }
 
-  async saved(by: RunningTask): Promise<void> {
+  async saved(by: HostedTask): Promise<void> {
     this.#durableTo('wait for its log');
     if ((this.args as ActorArgs).confirms !== true)
       throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.saved(); restart it.');
@@ -164,7 +175,19 @@ export class ActorTask extends RunningTask {
     await this.host.ask(asker, 'saved', empty);
   }
 
-  change(by: RunningTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
+  remind(by: HostedTask, name: string, when: number | Date, message: unknown): void {
+    this.#change(by, 'remind', packReminder(this.host.plainCodec, name, when, message));
+  }
+
+  cancelReminder(by: HostedTask, name: string): void {
+    this.#change(by, 'remind', packCancellation(name));
+  }
+
+  delete(by: HostedTask): void {
+    this.#change(by, 'delete', empty);
+  }
+
+  #change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
     const durable = this.#durableTo(operation === 'delete' ? 'be deleted' : 'have reminders');
     this.#expectPlans(`ctx.${operation}()`);
     if (operation === 'remind' && this.#options.onReminder === undefined)
@@ -200,6 +223,11 @@ export class ActorTask extends RunningTask {
 
   keepsWaiting(message: RunningTask): boolean {
     return this.#gate.isWaiting(message);
+  }
+
+  heldBy({ job: { actor, name } }: HostedTask): ChildBegin['holds'] {
+    if (actor?.concurrent !== false) return undefined;
+    return { kind: actor.kind, key: this.key, handler: name.slice(actor.kind.length + 1), concurrent: this.concurrent };
   }
 
   /** A message has ended. */

@@ -6,7 +6,8 @@ import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../ag
 import { readVersion, withVersion } from '../agent/journal/state-version.ts';
 import { ActorOutput } from './actor-output.ts';
 import { ApplyCheck, NextStateError } from './apply-check.ts';
-import type { HostedActor, HostedTask } from '../../executor/host.ts';
+import type { HostedTask } from '../../executor/host.ts';
+import type { HostedActor } from './hosted-actor.ts';
 import { KeyedMessages } from './keyed-messages.ts';
 import { Replay } from './replay.ts';
 

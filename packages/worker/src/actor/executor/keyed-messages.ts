@@ -1,7 +1,8 @@
 import { ClusterError } from '@muster/rexi';
 import { keyedRecord, pieceBytes } from '../agent/journal/journal-entry.ts';
 import type { ActorOutput } from './actor-output.ts';
-import type { HostedActor, HostedTask } from '../../executor/host.ts';
+import type { HostedTask } from '../../executor/host.ts';
+import type { HostedActor } from './hosted-actor.ts';
 import type { Reply } from './replies.ts';
 import { Replies } from './replies.ts';
 

@@ -6,7 +6,7 @@ import { failure } from '../../executor/tasks/failure.ts';
 import { FunctionTask } from '../../executor/tasks/function-task.ts';
 import type { Serial } from './keyed-messages.ts';
 import type { Reply } from './replies.ts';
-import type { RunOptions } from '../../executor/tasks/running-task.ts';
+import type { RunOptions } from '../../executor/host.ts';
 
 const empty = new Uint8Array(0);
 

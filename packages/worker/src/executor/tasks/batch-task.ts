@@ -4,7 +4,7 @@ import { emptyReport, maxShownArgs } from '../../wire/report.ts';
 import type { Failure } from '../../contract/executor.ts';
 import type { Thrown } from './failure.ts';
 import { notSerializable, thrown } from './failure.ts';
-import type { RunOptions } from './running-task.ts';
+import type { RunOptions } from '../host.ts';
 import { RunningTask } from './running-task.ts';
 
 /** The arguments of one item, or why the job does not take them. */

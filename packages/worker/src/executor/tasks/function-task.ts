@@ -22,7 +22,7 @@ export class FunctionTask extends RunningTask {
   /** An async function around the job that checked its value would cost two more promises. */
   readonly #done = (value: unknown): void => {
     try {
-      if (this.actor === undefined) checkValue(this.job, value);
+      if (this.resident === undefined) checkValue(this.job, value);
     } catch (error) {
       this.isAskedAgain = this.state === 'open' && (error as { readonly code?: unknown }).code === valueExpected;
       return this.#threw(error);

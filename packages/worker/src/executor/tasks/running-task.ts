@@ -1,16 +1,15 @@
 import type { AsyncResource } from 'node:async_hooks';
-import { ClusterError, droppedResult, withConversion } from '@muster/rexi';
+import { ClusterError, droppedResult, isQueuedPart, withConversion } from '@muster/rexi';
 import { escortOf, handOver, isHolding, isObjectRef, soleMark } from '@muster/store';
-import type { LoadedJob } from '../../job/load.ts';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
 import type { Failure } from '../../contract/executor.ts';
-import type { Host, HostedActor, HostedTask } from '../host.ts';
+import type { Host, HostedTask, Resident, RunnableJob, RunOptions } from '../host.ts';
 import type { Holder } from '../job-contexts.ts';
 import { LateWork } from './late-work.ts';
 import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
-import type { FromExecutor, Last, Reply, RunMessage } from '../../wire/messages.ts';
+import type { FromExecutor, Last, Reply } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { emptyReport } from '../../wire/report.ts';
 
@@ -25,17 +24,8 @@ import { emptyReport } from '../../wire/report.ts';
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
 const maxUnreportedLines = 256;
 
-/** The parameters of a run. */
-export interface RunOptions {
-  readonly host: Host;
-  readonly message: RunMessage;
-  readonly job: LoadedJob;
-  readonly args: unknown;
-  /** The message's `shard`, if it is decoded already. */
-  readonly part?: unknown;
-  /** The actor that gets this message. */
-  readonly actor?: HostedActor | undefined;
-}
+/** `Context` makes its `ctx`, with what extensions add. */
+export type ExtendedJob = RunnableJob & { readonly Context?: typeof TaskContext };
 
 const none: readonly never[] = [];
 
@@ -50,10 +40,10 @@ export abstract class RunningTask implements HostedTask {
   readonly id: number;
   readonly alone: boolean;
   readonly host: Host;
-  readonly job: LoadedJob;
+  readonly job: RunnableJob;
   readonly context: TaskContext;
   scope: AsyncResource | undefined;
-  readonly actor: HostedActor | undefined;
+  readonly resident: Resident | undefined;
   state: 'open' | 'aborting' | 'ended' = 'open';
   steppedAt = -1;
   hasFailed = false;
@@ -61,8 +51,8 @@ export abstract class RunningTask implements HostedTask {
   isAskedAgain = false;
   /** See `Asker`. */
   room = 0;
-  /** It descends from a queued job. */
-  readonly ofQueue: boolean;
+  /** It is a queued job or descends from one, so another attempt may follow it. */
+  readonly isBackground: boolean;
   protected readonly inlineUpTo: number | undefined;
   protected readonly args: unknown;
   #notices: Notices | undefined;
@@ -73,29 +63,29 @@ export abstract class RunningTask implements HostedTask {
   #late: LateWork | undefined;
   /** It has succeeded, and what it has started is no leftover yet. */
   #goesOn = false;
-  /** The engine has rules of its own for what a checkpoint leaves behind. */
+  /** It reports its own attempts, and has its own rules for what it leaves behind. */
   #isCheckpoint = false;
 
-  constructor({ host, message, job, args, part, actor }: RunOptions) {
+  constructor({ host, message, job, args, part, resident }: RunOptions) {
     this.host = host;
-    this.actor = actor;
+    this.resident = resident;
     this.id = message.task;
     this.alone = message.alone;
-    this.ofQueue = message.ofQueue === true;
+    this.isBackground = message.ofQueue === true || isQueuedPart(message.shard);
     this.inlineUpTo = message.inlineUpTo;
     this.job = job;
     this.args = args;
-    this.context = new TaskContext(this, message, part);
+    const { Context = TaskContext }: ExtendedJob = job;
+    this.context = new Context(this, message, part);
   }
 
-  /** What it starts belongs to it, or to its actor. */
+  /** What it starts belongs to it, or to its resident. */
   get holder(): Holder {
-    return this.actor ?? this;
+    return this.resident ?? this;
   }
 
   get title(): string {
-    const { actor, name } = this.job;
-    return actor === undefined ? `the job "${name}"` : `an actor of the kind "${actor.kind}"`;
+    return this.job.kind?.title ?? `the job "${this.job.name}"`;
   }
 
   get isOver(): boolean {
@@ -146,7 +136,7 @@ export abstract class RunningTask implements HostedTask {
     if (this.state !== 'open') return;
     this.state = 'aborting';
     this.#signal(new ClusterError('cancelled', reason));
-    if (this.actor?.keepsWaiting(this) === true) this.skip();
+    if (this.resident?.keepsWaiting(this) === true) this.skip();
     else this.unwind();
   }
 
@@ -157,7 +147,7 @@ export abstract class RunningTask implements HostedTask {
 
   /** The job fails because something that it needs is gone. Its later output is ignored. */
   lose(lost: Failure | Thrown): void {
-    // The end of an actor must not overtake the outcome of its message.
+    // The end of a resident must not overtake the outcome of its job.
     if (this.state === 'ended') return this.#reportOutcome();
     this.#reportFailure(lost);
     this.#signal(new ClusterError('executor_lost', lost.message));
@@ -233,13 +223,8 @@ export abstract class RunningTask implements HostedTask {
     this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
     this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
     this.state = 'ended';
-    // What a message starts belongs to its actor.
-    this.#goesOn =
-      !this.hasFailed &&
-      this.job.actor === undefined &&
-      this.actor === undefined &&
-      !this.#isCheckpoint &&
-      this.host.allowsLateWork;
+    // What a job starts in a resident belongs to that.
+    this.#goesOn = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint && this.host.allowsLateWork;
     this.context.close();
     const report = (): void => this.#reportOutcome();
     this.host.release(this, this.#goesOn ? () => this.host.afterRequests(report) : report);
@@ -267,7 +252,7 @@ export abstract class RunningTask implements HostedTask {
     this.context.removeFiles();
     this.host.send(outcome);
     this.host.ended(this);
-    this.actor?.left(this);
+    this.resident?.left(this);
   }
 
   /** Ends with a value, or with a reference if the value stays in the store. */
@@ -297,8 +282,8 @@ export abstract class RunningTask implements HostedTask {
   }
 
   protected pack(value: unknown, mayBeLarge: boolean = this.host.sendsLarge): Packed {
-    // Callers of Muster's own actors ask for smaller pages when one is refused.
-    const codec = mayBeLarge && this.job.actor?.rules.isOwn !== true ? this.host.codec.large() : this.host.codec;
+    // Muster's own callers ask for smaller pages when one is refused.
+    const codec = mayBeLarge && this.job.kind?.isOwn !== true ? this.host.codec.large() : this.host.codec;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
     const encode = (): Packed => {
@@ -314,9 +299,9 @@ export abstract class RunningTask implements HostedTask {
     return !this.#isCheckpoint;
   }
 
-  /** What becomes of owned and borrowed objects in a value that cannot be sent. Only an actor can still use them. */
+  /** What becomes of owned and borrowed objects in a value that cannot be sent. Only a resident can still use them. */
   protected get unsent(): 'keep' | 'release' {
-    return this.actor === undefined ? 'release' : 'keep';
+    return this.resident === undefined ? 'release' : 'keep';
   }
 
   /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */

@@ -7,7 +7,7 @@ import type { Thrown } from './failure.ts';
 import { described, failure, notSerializable, thrown } from './failure.ts';
 import { Flow } from './flow.ts';
 import { HeldRows } from './held-rows.ts';
-import type { RunOptions } from './running-task.ts';
+import type { RunOptions } from '../host.ts';
 import { RunningTask } from './running-task.ts';
 import type * as Shuffling from './shuffle.ts';
 

@@ -1,10 +1,10 @@
-import type { ChildBegin, RefHook } from '@muster/rexi';
+import type { RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
 import { holdingHook, refHook, soleMark } from '@muster/store';
-import { requestsMs } from '../../actor/define/actor-rules.ts';
 import type { HostedTask } from '../host.ts';
-import { JobCluster } from '../../nested/job-cluster.ts';
+import type { ChildPort } from '../../nested/child-call.ts';
+import type { JobCluster } from '../../nested/job-cluster.ts';
 
 /** The cluster handle of one running job, with the objects that it received. */
 export class TaskCluster {
@@ -19,7 +19,7 @@ export class TaskCluster {
   /** Each rejects one of the open requests. */
   readonly #open: Set<(error: Error) => void> = new Set();
 
-  constructor(task: HostedTask) {
+  constructor(task: HostedTask, Cluster: new (port: ChildPort) => JobCluster) {
     this.#task = task;
     const { host, context } = task;
     const refs: RefHook = {
@@ -28,12 +28,12 @@ export class TaskCluster {
         host.soleRefs && key.startsWith(soleMark) ? host.soleRefs.hook.decode(key) : host.store.ref(key),
     };
     const holding = holdingHook(refs, (held) => this.#held.push(held));
-    const finishes = requestsMs(task.job) !== undefined;
-    this.cluster = new JobCluster({
+    const finishes = task.job.kind?.outlivesCaller(task.job) === true;
+    this.cluster = new Cluster({
       argsCodec: new ValueCodec({ refs: errorHook(holding), limits: host.sendsLarge ? largeLimits : {} }),
       codec: gatheredCodec(holding),
       readsSole: host.soleRefs !== undefined,
-      holds: heldBy(task),
+      holds: task.resident?.heldBy(task),
       escorts: this.#escorts,
       ask: (operation, payload) =>
         task.state === 'ended'
@@ -54,12 +54,11 @@ export class TaskCluster {
     return this.#open.size > 0;
   }
 
-  /** No caller hears of these. Checkpoints and Muster's own actors leave calls open on purpose. */
+  /** No caller hears of these. Muster's own jobs leave calls open on purpose. */
   #reportDropped(): void {
     const { host, job, hasFailed, context } = this.#task;
-    const [dropped] = this.cluster.openMessages;
-    if (dropped === undefined || hasFailed || job.actor?.rules.isOwn || 'onUncaught' in context) return;
-    const text = `"${job.name}" has returned without awaiting its call of "${dropped.actor?.kind}.${dropped.job}", which is cancelled and may never arrive. Await it, or use ctx.send between durable actors.`;
+    const text = this.cluster.aboutDropped(job.name);
+    if (text === undefined || hasFailed || job.kind?.isOwn || 'onUncaught' in context) return;
     host.send({ type: 'warning', text, once: text });
   }
 
@@ -70,13 +69,6 @@ export class TaskCluster {
     for (const escort of this.#escorts) escort.close();
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
-}
-
-/** The actor that handles no other message while this one runs. The coordinator finds cycles of calls with that. */
-function heldBy({ actor, job }: HostedTask): ChildBegin['holds'] {
-  if (actor === undefined || job.actor?.concurrent !== false) return undefined;
-  const { kind } = job.actor;
-  return { kind, key: actor.key, handler: job.name.slice(kind.length + 1), concurrent: actor.concurrent };
 }
 
 function ended({ job, context }: HostedTask): ClusterError {

@@ -1,13 +1,12 @@
 import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
-import type { MessageContext } from '../../actor/define/actor.ts';
 import { SoleRefs, type ObjectRef } from '@muster/store';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
+import { JobCluster } from '../../nested/job-cluster.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
-import type { HostedActor, HostedTask } from '../host.ts';
-import { packCancellation, packOutgoing, packReminder } from '../../actor/executor/reminders.ts';
+import type { HostedTask } from '../host.ts';
 import { madeDataDir, makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
@@ -51,11 +50,13 @@ function partOf(decoded: unknown): JobPart {
  * The context of a job. Most jobs use little of it, and tens of thousands can start per second, so all members are
  * created on first use. They are functions that can be detached from the object.
  */
-export class TaskContext implements MessageContext<unknown> {
+export class TaskContext implements JobContext {
+  /** Makes `ctx.cluster`. */
+  static readonly Cluster: typeof JobCluster = JobCluster;
   readonly ref: string;
   readonly deadline: number | undefined;
   readonly trace: Trace | undefined;
-  /** For the engine: called before an uncaught error ends the job. */
+  /** For a job that supervises other code: called before an uncaught error ends the job. */
   declare onUncaught?: (error: unknown) => void;
   readonly #task: HostedTask;
   readonly #packedShard: Uint8Array;
@@ -167,7 +168,8 @@ export class TaskContext implements MessageContext<unknown> {
   }
 
   get cluster(): JobContext['cluster'] {
-    return (this.#cluster ??= new TaskCluster(this.#task)).cluster as unknown as JobContext['cluster'];
+    const { Cluster } = this.constructor as typeof TaskContext;
+    return (this.#cluster ??= new TaskCluster(this.#task, Cluster)).cluster as unknown as JobContext['cluster'];
   }
 
   get log(): JobContext['log'] {
@@ -188,45 +190,6 @@ export class TaskContext implements MessageContext<unknown> {
     };
   }
 
-  get record(): MessageContext<unknown>['record'] {
-    const task = this.#task;
-    return (...events) => this.#actorThatCan('record events').record(task, events);
-  }
-
-  get saved(): MessageContext<unknown>['saved'] {
-    return async () => this.#actorThatCan('wait for a log').saved(this.#task);
-  }
-
-  get remind(): MessageContext<unknown>['remind'] {
-    const task = this.#task;
-    return (name, when, message) =>
-      this.#actorThatCan('set reminders').change(
-        task,
-        'remind',
-        packReminder(task.host.plainCodec, name, when, message),
-      );
-  }
-
-  get send(): MessageContext<unknown>['send'] {
-    const task = this.#task;
-    return (to, handler, args) =>
-      this.#actorThatCan('use ctx.send').send(task, () => packOutgoing(task.host.plainCodec, to, handler, args));
-  }
-
-  get cancelReminder(): MessageContext<unknown>['cancelReminder'] {
-    return (name) => this.#actorThatCan('cancel reminders').change(this.#task, 'remind', packCancellation(name));
-  }
-
-  get delete(): MessageContext<unknown>['delete'] {
-    return () => this.#actorThatCan('delete an actor').change(this.#task, 'delete', new Uint8Array(0));
-  }
-
-  #actorThatCan(what: string): HostedActor {
-    const { actor, job } = this.#task;
-    if (actor !== undefined) return actor;
-    throw new ClusterError('bad_options', `The job "${job.name}" cannot ${what}; only messages of durable actors can.`);
-  }
-
   get ping(): JobContext['ping'] {
     const { notices } = this.#task;
     return () => {
@@ -244,12 +207,12 @@ export class TaskContext implements MessageContext<unknown> {
     return (key) => task.host.locals.drop(task, key);
   }
 
-  /** For the engine: no further job may run in this process. */
+  /** For such a job too: no further job may run in this process. */
   spoilProcess(why: string): void {
     this.#task.host.spoil(why);
   }
 
-  /** For the engine, whose jobs have their process to themselves. */
+  /** For such a job, if it has its process to itself. */
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined {
     const watch = this.#task.host.watchWork(allowsPools);
     if (watch === undefined) return undefined;
@@ -257,7 +220,7 @@ export class TaskContext implements MessageContext<unknown> {
       [await watch(ownThreads), this.#cluster?.isWaiting === true && 'calls in flight'].filter(Boolean).join(', ');
   }
 
-  /** For the engine, whose checkpoints return their failures and keep their lines, without their secrets. See `Report`. */
+  /** For such a job, which returns its failures and keeps its lines, without their secrets. See `Report`. */
   report({ lines = [], args, error, ...rest }: CheckpointReport): void {
     const { plainCodec: codec } = this.#task.host;
     this.#task.report({

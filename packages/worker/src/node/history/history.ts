@@ -1,6 +1,7 @@
 import type { Clock, NodeEvent, NodeEvents } from '@muster/rexi';
 import { verdictOf } from '@muster/rexi';
-import { isShown, type Job } from '../jobs/job.ts';
+import { isShown } from '../../contract/own-jobs.ts';
+import type { Job } from '../jobs/job.ts';
 import type { Session } from '../sessions.ts';
 import { ShortJobs } from './short-jobs.ts';
 

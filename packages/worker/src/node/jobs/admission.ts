@@ -2,6 +2,7 @@ import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
 import {
   ClusterError,
   formatRef,
+  isBatchPart,
   isLarge,
   largeValues,
   shardMoved,
@@ -9,12 +10,12 @@ import {
   shardPartOf,
   traceOf,
 } from '@muster/rexi';
-import { joinsActor } from '../../actor/agent/address.ts';
 import type { Executor, JobEntry } from '../../contract/executor.ts';
+import { isOwn, isProbe } from '../../contract/own-jobs.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';
-import type { Job } from './job.ts';
-import { isOwn, newJob, partKindOf } from './job.ts';
+import type { Job, JobKind } from './job.ts';
+import { newJob } from './job.ts';
 import type { JobsContext } from './context.ts';
 import type { Limiter } from './limiter.ts';
 import { LateCasts } from './late-casts.ts';
@@ -23,6 +24,9 @@ import { Limits } from './limits.ts';
 export type AdmissionContext = JobsContext & { readonly limiter: Limiter };
 
 type Part = Cast['parts'][number];
+
+const plain: JobKind = {};
+const noPart = new Uint8Array(0);
 
 /** A cast, and what holds for all of its parts. One message may contain thousands. */
 export interface Arrival {
@@ -59,8 +63,8 @@ export class Admission {
   }
 
   arrival(session: Session, cast: Cast): Arrival {
-    const { actors, clock, executors, lanes, table } = this.#jobs;
-    const entry = executors.jobs.get(cast.job) ?? actors.orderEntry(cast.job);
+    const { clock, executors, extensions, lanes, table } = this.#jobs;
+    const entry = executors.jobs.get(cast.job) ?? extensions.flatMap((each) => each.entryOf?.(cast.job) ?? [])[0];
     const down = entry && lanes.watch?.trouble(entry.lane);
     return { session, cast, now: clock.now(), table: table.open(session), entry, down, shortage: this.#room?.() };
   }
@@ -96,11 +100,11 @@ export class Admission {
     const { session, cast, entry, down } = arrival;
     const { counter, shard } = part;
     const { job: name, args, inlineUpTo } = cast;
-    // A draining node still handles requests to move an actor, and messages for which its running ones wait.
-    if (this.draining && entry?.actor?.order === undefined && !(entry?.actor !== undefined && joinsActor(shard)))
+    const kind = this.kindOf(entry, shard, cast);
+    if (this.draining && !(entry && kind.host?.isAdmitted(entry, shard, 'drain')))
       return this.#refuse(arrival, part, 'maintenance', 'The node is draining.');
     if (entry === undefined) return this.#refuse(arrival, part, 'unknown_job', `The node has no job "${name}".`);
-    // Runs, queues and catalogs split their messages when one is refused, and keep only what they can read back in pages.
+    // Muster's own callers split their messages when one is refused, and keep only what they can read back in pages.
     if (isOwn(entry) && isLarge(args))
       return this.#refuse(
         arrival,
@@ -109,7 +113,7 @@ export class Admission {
         `"${name}" takes no ${largeValues}; send a reference.`,
         'args',
       );
-    const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard, entry.writes) : undefined;
+    const moved = kind.host === undefined ? this.#jobs.replicas.refusal(shard, entry.writes) : undefined;
     if (moved !== undefined)
       return this.#refuse(
         arrival,
@@ -128,7 +132,7 @@ export class Admission {
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
     if (poison !== undefined) return this.#refuse(arrival, part, 'poisoned', poison);
     if (down !== undefined) return this.#refuse(arrival, part, 'unavailable', down, 'lane');
-    const overload = this.#overload(arrival, entry);
+    const overload = kind.host?.isAdmitted(entry, shard, 'overload') ? undefined : this.#overload(arrival, entry, kind);
     if (overload !== undefined) return this.#refuse(arrival, part, 'overloaded', overload);
 
     const ref = formatRef({ incarnation: session.incarnation, counter });
@@ -148,13 +152,13 @@ export class Admission {
       ofQueue: cast.ofQueue,
       actor: undefined, // V8 is slow to add a field to a copy.
     };
-    const job = newJob({ session, counter, entry, task, priority: cast.priority, limits, since: arrival.now });
+    const job = newJob({ session, counter, kind, entry, task, priority: cast.priority, limits, since: arrival.now });
     arrival.table.jobs.set(counter, job);
     return job;
   }
 
   /** Why a job that has waited for its executor must not run after all. */
-  recheck({ entry: { name, stream }, task, partKind }: Job, executor: Executor): ClusterError | undefined {
+  recheck({ entry: { name, stream }, task }: Job, executor: Executor): ClusterError | undefined {
     if (this.#jobs.executors.jobs.get(name)?.stream !== stream)
       return new ClusterError(
         'unknown_job',
@@ -162,37 +166,36 @@ export class Admission {
       );
     const poison = this.#jobs.limiter.refusal(task);
     if (poison !== undefined) return new ClusterError('poisoned', poison);
-    if (partKind === 'batch' && executor.understands?.('batches') === false) return oldExecutors('batches');
+    if (isBatchPart(task.shard) && executor.understands?.('batches') === false) return oldExecutors('batches');
     return executor.understands?.('large-values') === false && isLarge(task.args)
       ? oldExecutors(largeValues)
       : undefined;
   }
 
-  #overload({ session, table, shortage }: Arrival, { lane, actor }: JobEntry): string | undefined {
-    const { constants, lanes } = this.#jobs;
-    // It is answered at once, and another job may have to end because of it.
-    if (actor?.order === 'exit') return undefined;
-    if (table.jobs.size >= constants.jobs) return `The session already has ${constants.jobs} jobs, which is the limit.`;
-    // An actor's mailbox has its own limit.
-    return shortage ?? (actor === undefined ? lanes.full(lane, session.incarnation) : undefined);
+  kindOf(entry: JobEntry | undefined, part: Uint8Array = noPart, cast?: Cast): JobKind {
+    for (const extension of this.#jobs.extensions) {
+      const kind = extension.kindOf(entry, part, cast);
+      if (kind !== undefined) return kind;
+    }
+    return plain;
   }
 
-  #refuse(
-    { session, cast }: Arrival,
-    { counter, shard }: Part,
-    code: ErrorCode,
-    message: string,
-    detail = '',
-  ): undefined {
-    const { actors, executors, exits, metrics } = this.#jobs;
-    const { job, trace } = cast;
-    const [entry, reason] = [executors.jobs.get(job) ?? actors.orderEntry(job), { code, detail, message }];
+  #overload({ session, table, shortage }: Arrival, { lane }: JobEntry, { host }: JobKind): string | undefined {
+    const { constants, lanes } = this.#jobs;
+    if (table.jobs.size >= constants.jobs) return `The session already has ${constants.jobs} jobs, which is the limit.`;
+    return shortage ?? (host === undefined ? lanes.full(lane, session.incarnation) : undefined);
+  }
+
+  #refuse(arrival: Arrival, part: Part, code: ErrorCode, message: string, detail = ''): undefined {
+    const { executors, exits, metrics } = this.#jobs;
+    const { session, cast, entry } = arrival;
+    const [{ job, trace }, { counter }, reason] = [cast, part, { code, detail, message }];
     const own = entry === undefined ? isProbe(job, executors.jobs.values()) : isOwn(entry);
     const ref = formatRef({ incarnation: session.incarnation, counter });
     if (!own) metrics.refused(entry, code);
     exits.add({ ref, job, trace: trace && traceOf(trace, counter) }, reason, {
       isOwn: own,
-      isQueued: partKindOf(shard, entry) === 'queued',
+      isQueued: this.kindOf(entry, part.shard, cast).isBackground === true,
     });
     exits.send(session, counter, reason);
   }
@@ -201,15 +204,4 @@ export class Admission {
 function oldExecutors(lacked: string): ClusterError {
   const text = `The executors of the node run an older version without ${lacked}; install the version of the node.`;
   return new ClusterError('version_mismatch', text);
-}
-
-/** How Muster asks for runs and pipelines. A user's actor may have one of their names. */
-const firstQuestions: ReadonlySet<string> = new Set(['runs.runs', 'catalog.ask']);
-
-/** Muster itself finds out by asking whether a node has runs, a catalog or a checkpoint. Other actors get only its orders. */
-function isProbe(unknownJob: string, entries: Iterable<JobEntry>): boolean {
-  const [kind, handler] = unknownJob.split('.');
-  if (firstQuestions.has(unknownJob) || unknownJob.includes('?') || handler?.startsWith('$') === true) return true;
-  if (handler === undefined) return false;
-  return ![...entries].some((entry) => entry.actor !== undefined && entry.name.startsWith(`${kind}.`) && !isOwn(entry));
 }

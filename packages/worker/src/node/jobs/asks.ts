@@ -1,6 +1,5 @@
 import type { AskAnswer, ChildAsk, Message } from '@muster/rexi';
 import { ClusterError, guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
-import { requestsMs } from '../../actor/define/actor-rules.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/pieces.ts';
 import { joinAsk, splitAsk } from '../../nested/pieces.ts';
@@ -134,7 +133,7 @@ export class Asks {
     if (this.#open.size >= max)
       throw new ClusterError('overloaded', `The jobs of this node have ${max} open requests, which is the limit.`);
     if (waits) suspend(job);
-    const ms = finishingMs(job);
+    const ms = job.kind.host?.requestsMs(job);
     if (ms !== undefined && !this.#finishing.has(job.task.id)) this.#announce(job, ms);
     do this.#last = (this.#last % 0xffff_ffff) + 1;
     while (this.#open.has(this.#last));
@@ -150,12 +149,6 @@ export class Asks {
 
 const plain = new ValueCodec();
 const nothing = new Uint8Array(0);
-
-/** How long the job's requests may outlive its caller, if its coordinator can let them. */
-export function finishingMs({ entry, session }: Job): number | undefined {
-  const ms = requestsMs(entry);
-  return ms !== undefined && session.supports('actor-messages') ? ms : undefined;
-}
 
 function read(payload: Uint8Array): AskFrame {
   try {

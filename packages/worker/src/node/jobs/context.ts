@@ -1,6 +1,6 @@
 import type { Clock, Constants } from '@muster/rexi';
-import type { Actors } from '../../actor/agent/actors.ts';
 import type { Executors } from '../../contract/executor.ts';
+import type { Extension } from '../extension.ts';
 import type { History } from '../history/history.ts';
 import type { Lanes } from '../lanes/lanes.ts';
 import type { JobMetrics } from '../metrics/job-metrics.ts';
@@ -25,7 +25,7 @@ export interface JobsContext {
   readonly outlets: Outlets;
   readonly exits: Exits;
   readonly parents: Parents;
-  readonly actors: Actors;
+  readonly extensions: readonly Extension[];
   readonly replicas: Replicas;
   readonly history: History;
   readonly metrics: JobMetrics;

@@ -1,6 +1,6 @@
 import { duringDeployment } from '@muster/base';
-import type { AttemptEnd, Clock, FailureFacts, QueuedPart } from '@muster/rexi';
-import { ClusterError, queuedOf, rowsName, shownName, verdictOf } from '@muster/rexi';
+import type { AttemptEnd, Clock, FailureFacts } from '@muster/rexi';
+import { ClusterError, isBatchPart, rowsName, shownName, verdictOf } from '@muster/rexi';
 import type { Executors, Failure, Task } from '../../contract/executor.ts';
 import type { Report } from '../../wire/report.ts';
 import { shownLines } from '../../wire/report.ts';
@@ -65,7 +65,7 @@ export class Exits {
     // The order of a checkpoint has the secrets of its run. Only its own report is free of them.
     const isCheckpoint = this.#options.executors.jobs.has(rowsName(`${task.job}?`));
     const told = isCheckpoint && reason.code === 'job_failed' ? checkpointFailed : reason;
-    const given = isCheckpoint || job.partKind === 'batch' ? nothing : task.args;
+    const given = isCheckpoint || isBatchPart(task.shard) ? nothing : task.args;
     this.#conclude(job, told, { lines: story?.lines ?? [], given }, isLogged);
   }
 
@@ -108,7 +108,7 @@ export class Exits {
   #conclude(job: Job, reason: Reason, data: Data, isLogged: boolean): void {
     const { code, detail, message, error } = reason;
     const thrown = decoded(error);
-    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued: job.partKind === 'queued' });
+    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued: job.kind.isBackground === true });
     // Such a job throws only to have itself run again, later or for its rows.
     const isPostponed = code === 'job_failed' && verdict !== 'failed' && !job.isOwn;
     const isRedirected = code === 'maintenance' && verdict === 'own' && detail === 'elsewhere';
@@ -121,7 +121,7 @@ export class Exits {
 
   #failed(job: Job, reason: Reason, thrown: unknown, { lines, given }: Data): FailureRecord {
     const { showsData } = this.#options;
-    const attempt = job.story?.attempt ?? queuedAttempt(job);
+    const attempt = job.story?.attempt ?? job.kind.attemptOf?.(job);
     const args = showsData ? argsText(given) : undefined;
     job.failures += 1;
     return this.#keep(job.task, reason, {
@@ -157,16 +157,3 @@ const checkpointFailed: Reason = {
   detail: '',
   message: 'The checkpoint has failed; the log of its run says why.',
 };
-
-function queuedAttempt({ partKind, task }: Job): FailureFacts['attempt'] {
-  const part = partKind === 'queued' ? decoded(task.shard) : undefined;
-  if (!Array.isArray(part)) return undefined;
-  const { queue, id, attempt, attempts } = queuedOf(part as unknown as QueuedPart);
-  // Any coordinator may have sent this part.
-  if (typeof queue !== 'string' || typeof id !== 'string' || typeof attempt !== 'number') return undefined;
-  return {
-    number: attempt,
-    ...(Number.isFinite(attempts) && { of: attempts }),
-    series: clipped(`${queue}/${id}`, 512),
-  };
-}

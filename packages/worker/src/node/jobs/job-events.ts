@@ -1,6 +1,5 @@
 import { guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
 import { soleMark } from '@muster/store';
-import type { Turn } from '../../actor/agent/life/message.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
 import type { Notice } from '../../wire/notice.ts';
@@ -21,13 +20,10 @@ type EventsContext = StreamsContext & { readonly streams: Streams };
 export class JobEvents implements ExecutorEvents {
   readonly #jobs: EventsContext;
   readonly #job: Job;
-  readonly #turn: Turn | undefined;
 
-  /** `turn`: that of a message to an actor. It learns of a failure first, so that no further message starts there. */
-  constructor(jobs: EventsContext, job: Job, turn?: Turn) {
+  constructor(jobs: EventsContext, job: Job) {
     this.#jobs = jobs;
     this.#job = job;
-    this.#turn = turn;
   }
 
   #isAlive(): boolean {
@@ -81,7 +77,6 @@ export class JobEvents implements ExecutorEvents {
   }
 
   failed(_task: number, failure: Failure): void {
-    this.#turn?.failed(failure);
     if (failure.error.length > 0) guard(failure.error, valueLimits);
     const breach = failure.code === 'job_failed' ? this.#jobs.limiter.breachOf(this.#job) : undefined;
     this.#jobs.termination.fail(this.#job, breach ?? failure);

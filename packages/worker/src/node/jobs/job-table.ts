@@ -68,15 +68,15 @@ export class JobTable {
     jobs.set(job.task.id, job);
   }
 
-  /** The jobs of an executor. That of an actor serves many sessions, any other one a single session at a time. */
+  /** The jobs of an executor. That of hosted jobs serves many sessions, any other one a single session at a time. */
   in(executor: Executor | undefined): Job[] {
     return executor === undefined ? [] : [...(this.#executors.get(executor)?.values() ?? [])];
   }
 
   /** Whether killing the job's executor would end other jobs that should continue. */
   hasNeighbours(job: Job): boolean {
-    // The actor itself, or the agent.
-    if (job.entry.actor !== undefined || job.executor?.isolation === 'inline') return true;
+    // The task that hosts it, or the agent.
+    if (job.kind.host !== undefined || job.executor?.isolation === 'inline') return true;
     return this.in(job.executor).some((other) => other !== job && other.state !== 'dying');
   }
 

@@ -1,6 +1,5 @@
 import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
-import { isBatchPart, isQueuedPart, rowsName, runsAlone } from '@muster/rexi';
-import type { Executor, Isolation, JobEntry, Task, Ticket, Totals } from '../../contract/executor.ts';
+import type { Executor, Isolation, Task, Ticket, Totals } from '../../contract/executor.ts';
 import type { JobView } from '../../contract/views.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import { limitsProcess } from '../../contract/limits.ts';
@@ -8,6 +7,7 @@ import type { Slot } from '../lanes/lane.ts';
 import type { QueueKey } from '../lanes/lanes.ts';
 import type { KillCause } from '../metrics/kill-cause.ts';
 import type { Session } from '../sessions.ts';
+import { isOwn } from '../../contract/own-jobs.ts';
 
 /**
  * The state of a job in the table:
@@ -45,28 +45,55 @@ interface Story {
   item?: { readonly code: string; readonly cause: string };
 }
 
-/** What the field `shard` of a cast holds. Only a `shard` says which data the job works on: it may be empty, or carry the order of a shuffle. */
-type PartKind = 'shard' | 'queued' | 'batch' | 'address';
+/** What sets a kind of job apart from a plain one. An absent member means that it does not differ. */
+export interface JobKind {
+  /** Muster runs it again until it has succeeded, and no caller waits for it. */
+  readonly isBackground?: boolean;
+  /** Whether it leaves an executor to others. A backlog keeps all its shared executors busy, and no job waits for those. */
+  readonly leavesRoom?: boolean;
+  /** Holds it back, with its executor, until it may begin. */
+  readonly gate?: Gate | undefined;
+  /** It runs inside a task that outlasts it. That task has the executor, and the job takes no slot of a lane. */
+  readonly host?: JobHost;
+  /** How it shares its executor. Undefined: as its entry declares. */
+  isolationOf?(entry: Job['entry'], task: Task): Isolation | undefined;
+  /** Whether its reply waits until nothing is left of it. `goesOn`: it has late work. */
+  repliesWhenClean?(job: Job, goesOn: boolean): boolean;
+  attemptOf?(job: Job): FailureFacts['attempt'];
+}
 
-export function partKindOf(part: Uint8Array, entry: JobEntry | undefined): PartKind {
-  if (isQueuedPart(part)) return 'queued';
-  if (isBatchPart(part)) return 'batch';
-  return entry?.actor === undefined ? 'shard' : 'address';
+export interface Gate {
+  enter(job: Job): void;
+  holds(job: Job): boolean;
+  /** The held job has an executor. Calls `begin` when it may, or else `release` when it has ended. */
+  ask(job: Job, begin: () => void, release: () => void): void;
+}
+
+/** Places and ends the jobs that run inside longer tasks. */
+export interface JobHost {
+  /** Whether the node takes it although it drains, or has no room. */
+  isAdmitted(entry: Job['entry'], part: Uint8Array, despite: 'drain' | 'overload'): boolean;
+  /** Waits for its turn, and calls `Jobs.run`. */
+  place(job: Job): Promise<void>;
+  /** How long its requests may outlive its caller, in ms. Undefined: not at all. */
+  requestsMs(job: Job): number | undefined;
+  /** Whether the end of a drain leaves it alone. */
+  outlastsDrain(job: Job): boolean;
+  /** It is told to end. True: the host sees to that. False: it is stopped like any job. */
+  end(job: Job, executor: Executor, reason: Reason | undefined): boolean;
+  /** It has not ended in time. Kills its executor, now or after more patience. */
+  kill(job: Job, why: string): void;
+  /** Called by each `Termination.finish`. `isAgain`: it had left the table before. */
+  finished(job: Job, isAgain: boolean): void;
 }
 
 /** One run of a job, as the agent sees it. */
 export interface Job extends JobView {
   readonly session: Session;
   readonly counter: number;
-  readonly partKind: PartKind;
+  readonly kind: JobKind;
   /** How it shares its executor, which may be stricter than its entry declares. */
   readonly isolation: Isolation;
-  /** When its timeout begins. No caller waits for a queued job, which must not use up its attempts before it has run. */
-  readonly timedFrom: 'cast' | 'run';
-  /** Whether its reply waits until nothing is left of it, because the reply lets the next job of its key start. */
-  readonly repliesWhenClean: boolean;
-  /** Whether it leaves an executor to others. A backlog keeps all its shared executors busy, and no job waits for those. */
-  readonly leavesRoom: boolean;
   readonly priority: number;
   /** Its declared limits, capped by those of its lane and node. */
   readonly limits: JobLimits;
@@ -132,23 +159,17 @@ export interface Job extends JobView {
 
 const none: Totals = { rows: 0, bytes: 0 };
 
-type Admitted = Pick<Job, 'session' | 'counter' | 'entry' | 'task' | 'priority' | 'limits' | 'since'>;
+type Admitted = Pick<Job, 'session' | 'counter' | 'kind' | 'entry' | 'task' | 'priority' | 'limits' | 'since'>;
 
 export function newJob(base: Admitted): Job {
-  const { session, counter, entry, task, priority, limits, since } = base;
-  const partKind = partKindOf(task.shard, entry);
-  const isQueued = partKind === 'queued';
-  const isolation = isolationOf(base, isQueued);
+  const { session, counter, kind, entry, task, priority, limits, since } = base;
   return {
     session,
     counter,
     entry,
     task,
-    partKind,
-    isolation,
-    timedFrom: isQueued ? 'run' : 'cast',
-    repliesWhenClean: isQueued && isolation === 'exclusive',
-    leavesRoom: isQueued || task.ofQueue === true,
+    kind,
+    isolation: isolationOf(base),
     priority,
     limits,
     since,
@@ -198,13 +219,6 @@ export function succeededOf({ outcome, isOwn: own, story }: Job): number {
   return outcome !== undefined || own ? 0 : (story?.items ?? 1);
 }
 
-const describers = rowsName('?');
-
-/** Whether it is no job of a user: a question about an actor or a checkpoint, or a message to a queue, run or catalog. */
-export function isOwn({ name, actor }: JobEntry): boolean {
-  return actor === undefined ? name.endsWith(describers) : actor.order !== undefined || actor.rules.isOwn === true;
-}
-
 /** Whether its code may have run. A stream that waits for its start has computed nothing yet. */
 export function hasBegun({ entry, state }: Job): boolean {
   return state !== 'dying' && !(entry.stream && (state === 'sent' || state === 'waiting'));
@@ -235,15 +249,15 @@ export function releaseSlot(job: Job): void {
   job.slot = undefined;
 }
 
-/** Limits of a process cannot be enforced inside the agent, and a queued job and its children need a process that can be killed. */
-function isolationOf({ entry: { isolation }, limits, task }: Admitted, isQueued: boolean): Isolation {
-  if (isolation !== 'exclusive' && isQueued) return runsAlone(task.shard) ? 'exclusive' : 'shared';
-  return isolation === 'inline' && (task.ofQueue === true || limitsProcess(limits)) ? 'shared' : isolation;
+/** Limits of a process cannot be enforced inside the agent. */
+function isolationOf({ kind, entry, limits, task }: Admitted): Isolation {
+  const isolation = kind.isolationOf?.(entry, task) ?? entry.isolation;
+  return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
 }
 
-/** When its timeout has begun. */
-export function timedSince({ timedFrom, since, began }: Job, now: number): number {
-  return timedFrom === 'run' ? (began ?? now) : since;
+/** When its timeout has begun. A background job must not use up its attempts before it has run. */
+export function timedSince({ kind, since, began }: Job, now: number): number {
+  return kind.isBackground ? (began ?? now) : since;
 }
 
 /** The task with the time that it has left. */
@@ -251,15 +265,10 @@ export function taskAt(job: Job, now: number): Task {
   const { task } = job;
   if (task.timeLeft === undefined) return task;
   const timeLeft = Math.max(1, Math.ceil(timedSince(job, now) + task.timeLeft - now));
-  return job.timedFrom === 'run' ? { ...task, timeLeft, timedFromRun: true } : { ...task, timeLeft };
+  return job.kind.isBackground ? { ...task, timeLeft, timedFromRun: true } : { ...task, timeLeft };
 }
 
 /** The trace as a field of an event. */
 export function traced({ trace }: Task): Partial<Pick<Task, 'trace'>> {
   return trace === undefined ? {} : { trace };
-}
-
-/** Messages to Muster's own actors, such as a runner's wait for work, are no jobs to an operator. */
-export function isShown({ entry }: Job): boolean {
-  return entry.actor?.rules.isOwn !== true;
 }

@@ -1,18 +1,11 @@
-import { wallClock } from '@muster/base';
-import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
-import { ClusterError, formatRef, largeMemory, mapCallsPerNode, ValueCodec } from '@muster/rexi';
-import { ActorLogs } from '../../actor/agent/journal/actor-logs.ts';
-import type { ActorsOptions } from '../../actor/agent/actors-options.ts';
-import { Actors } from '../../actor/agent/actors.ts';
-import { Crash } from '../../actor/agent/life/crash.ts';
-import type { Turn } from '../../actor/agent/life/message.ts';
-import type { Snapshots } from '../../actor/agent/snapshots/snapshots.ts';
-import { memorySnapshots } from '../../actor/agent/snapshots/snapshots.ts';
-import type { Applicant, Executor, Executors } from '../../contract/executor.ts';
+import { ClusterError, formatRef, largeMemory, mapCallsPerNode } from '@muster/rexi';
+import { Crash } from '../../contract/crash.ts';
+import type { Applicant, Executor, ExecutorEvents, Executors, Task } from '../../contract/executor.ts';
 import { isSampled } from '../../contract/limits.ts';
 import type { Log } from '../../log/log.ts';
 import { noLog } from '../../log/log.ts';
+import type { Extension, KeptState } from '../extension.ts';
 import { History } from '../history/history.ts';
 import type { Slot } from '../lanes/lane.ts';
 import type { Lanes } from '../lanes/lanes.ts';
@@ -37,19 +30,19 @@ import { MapPlaces } from './map-places.ts';
 import { Outlets } from './outlets.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
-import type { QueueGate } from '../../queue/queue-gate.ts';
 import { Streams, takesTurns } from './streams.ts';
 import { Termination } from './termination.ts';
 
 // A job from top to bottom:
 //
 //   cast          `Admission` makes a job of each part, or refuses it
-//   place         gets a slot of its lane and an executor, or its turn in an actor
+//   place         gets a slot of its lane and an executor
 //   #run          sends the task to the executor
 //   JobEvents     checks what the executor reports, and passes rows to `Streams`
 //   Termination   replies, fails or kills, and frees what the job held
 //
 // Each stage knows only those before it in this list: `Limiter`, `Admission`, `Termination`, `Streams`, `JobEvents`, `Jobs`.
+// None knows an `Extension` by name. They ask the job's `JobKind` where it may differ from a plain one.
 
 export interface JobsOptions {
   readonly clock: Clock;
@@ -60,29 +53,18 @@ export interface JobsOptions {
   readonly limits?: Limits;
   /** Why the node accepts no jobs now. Undefined: it does. Default: always. */
   readonly room?: () => string | undefined;
-  /** The store for actors' snapshots. Default: memory. */
-  readonly snapshots?: Snapshots;
-  /** Where the state of durable actors is. Default: in memory. */
-  readonly logs?: ActorLogs;
-  /** Makes the node's actors. Default: plain `Actors`. */
-  readonly actors?: ((options: ActorsOptions) => Actors) | undefined;
   /** Where the node keeps what it knows of its shards. Default: in memory. */
   readonly holdings?: HoldingsStore;
-  /** Milliseconds since the epoch. Default: the machine's. */
-  readonly wallClock?: () => number;
   readonly port: JobsPort;
   /** Receives the log lines of jobs. Default: none. */
   readonly log?: Log;
   /** Default: its own. */
   readonly metrics?: JobMetrics;
   readonly polling?: Polling | undefined;
-  readonly gate?: QueueGate | undefined;
   /** Whether failures show the arguments and last log lines of their jobs. Default: no. */
   readonly showJobData?: boolean | undefined;
 }
 
-const codec = new ValueCodec();
-const nothing = new Uint8Array(0);
 const expired: Reason = { code: 'deadline', detail: '', message: 'The overall timeout has expired.' };
 
 /** Runs the jobs of a node. */
@@ -101,18 +83,18 @@ export class Jobs implements JobsContext {
   readonly outlets: Outlets;
   readonly exits: Exits;
   readonly parents: Parents;
-  readonly actors: Actors;
+  /** They are added before the first cast. */
+  readonly extensions: Extension[] = [];
   readonly replicas: Replicas;
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
-  readonly #gate: QueueGate | undefined;
   readonly #maps: MapPlaces = new MapPlaces(this, (job) => this.#placeOrFail(job));
   /** The names of the jobs that change their shard. */
   readonly writers: () => string[];
 
   constructor(options: JobsOptions) {
-    const { clock, constants, executors, port, log = noLog, actors = (given) => new Actors(given) } = options;
+    const { clock, constants, executors, port, log = noLog } = options;
     this.clock = clock;
     this.constants = constants;
     this.executors = executors;
@@ -122,7 +104,7 @@ export class Jobs implements JobsContext {
     this.parents = new Parents(options.lanes, executors);
     this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes ? name : []));
     this.replicas = new Replicas(
-      () => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : { part: task.shard, writes: entry.writes })),
+      () => this.all.flatMap(({ kind, entry, task }) => (kind.host ? [] : { part: task.shard, writes: entry.writes })),
       options.holdings,
       () => this.writers().length > 0,
     );
@@ -131,7 +113,6 @@ export class Jobs implements JobsContext {
     this.metrics = options.metrics ?? new JobMetrics(clock);
     this.exits = new Exits({ clock, port, executors, metrics: this.metrics, showsData: options.showJobData === true });
     this.polling = options.polling;
-    this.#gate = options.gate;
     this.outlets = new Outlets({
       constants,
       tell: (job, message, left) => this.termination.sendOrEnd(job, message, left),
@@ -140,21 +121,6 @@ export class Jobs implements JobsContext {
         this.exits.said(job, lines);
       },
     });
-    this.actors = actors({
-      clock,
-      executors,
-      snapshots: options.snapshots ?? memorySnapshots(),
-      // Real nodes get theirs from tree.ts.
-      logs: options.logs ?? new ActorLogs('', memoryLogs()),
-      wallClock: options.wallClock ?? wallClock,
-      sessions: () => port.sessions(),
-      nextTask: () => this.admission.nextTask(),
-      // Actors only hand back the jobs that `#toActor` gave them.
-      answer: (job, down) => this.#answer(job as Job, down),
-      fail: (job, { code, detail = '', text: message }) =>
-        void ((job as Job).isOver || this.termination.end(job as Job, { code, detail, message })),
-      note: (event, facts) => port.note(event, facts),
-    });
   }
 
   /** All jobs that have not ended. */
@@ -162,13 +128,18 @@ export class Jobs implements JobsContext {
     return this.table.all;
   }
 
+  get keptStates(): KeptState[] {
+    return this.extensions.flatMap(({ state }) => state ?? []);
+  }
+
   /** The functions of which fewer can run at once than a map would send. */
   get places(): { job: string; most: number }[] {
     const { jobs, processes } = this.executors;
-    return [...jobs.values()].flatMap(({ name, lane, isolation, stream, actor }) => {
+    return [...jobs.values()].flatMap((entry) => {
+      const { name, lane, isolation, stream } = entry;
       const executors = isolation === 'exclusive' ? processes?.most : undefined;
       const most = Math.min(this.lanes.settings([lane])[lane]?.concurrency ?? Infinity, executors ?? Infinity);
-      return most < mapCallsPerNode && !stream && actor === undefined ? [{ job: name, most }] : [];
+      return most < mapCallsPerNode && !stream && !this.admission.kindOf(entry).host ? [{ job: name, most }] : [];
     });
   }
 
@@ -197,8 +168,8 @@ export class Jobs implements JobsContext {
     const { args } = job.task;
     if (arrival.cast.following !== undefined && largeMemory.hold(args))
       job.exitListeners.push(() => void largeMemory.release(args));
-    if (job.timedFrom === 'cast') this.#time(job);
-    if (job.partKind === 'queued') this.#gate?.enter(job);
+    if (!job.kind.isBackground) this.#time(job);
+    job.kind.gate?.enter(job);
     const { ofMap } = arrival.cast;
     if (ofMap === undefined) this.#placeOrFail(job);
     else this.#maps.enter(job, ofMap);
@@ -233,7 +204,7 @@ export class Jobs implements JobsContext {
    * @throws ClusterError `overloaded`, `unavailable`, `unknown_job`, `poisoned`, or rejects with it
    */
   place(job: Job): void | Promise<void> {
-    if (job.entry.actor !== undefined) return this.#toActor(job);
+    if (job.kind.host !== undefined) return job.kind.host.place(job);
     const slot = this.lanes.enter(queueKeyOf(job), () => slotSignal(job));
     return slot instanceof Promise ? slot.then((given) => this.#withSlot(job, given)) : this.#withSlot(job, slot);
   }
@@ -255,7 +226,7 @@ export class Jobs implements JobsContext {
       map: job.map,
       make: this.limiter.makeFor(job),
       isMetered: isSampled(job.limits),
-      isHeld: job.partKind === 'queued' ? () => this.#gate?.holds(job) === true : undefined,
+      isHeld: job.kind.gate && (() => job.kind.gate?.holds(job) === true),
       task: (executor) =>
         this.admission.recheck(job, executor) === undefined ? taskAt(job, this.clock.now()) : undefined,
       granted: (executor, wasSent) => this.#granted(job, executor, wasSent),
@@ -289,7 +260,7 @@ export class Jobs implements JobsContext {
       left: () => slotSignal(job),
       parks: job.entry.stream,
       isRead: takesTurns(job),
-      leavesRoom: job.leavesRoom,
+      leavesRoom: job.kind.leavesRoom === true,
       priority: job.priority,
       make: this.limiter.makeFor(job),
     });
@@ -329,52 +300,29 @@ export class Jobs implements JobsContext {
     throw refusal;
   }
 
-  /** A message to an actor waits for its turn instead of a slot and an executor. */
-  async #toActor(job: Job): Promise<void> {
-    await new Promise<void>((entered, refuse) => {
-      const turn = (given: Turn): void => {
-        entered();
-        // This must not be delayed, because the actor may crash.
-        if (job.state === 'queued') this.#run(job, given.executor, given);
-      };
-      this.actors.enter(job, { turn, refuse });
-    });
-  }
-
-  /** A question about an actor never runs in an executor. */
-  #answer(job: Job, answer: unknown): void {
-    if (job.state === 'dying' || job.isOver) return;
-    const value = answer instanceof Uint8Array ? answer : codec.pack(answer);
-    this.termination.sendOrEnd(job, { type: 'reply', counter: job.counter, value });
-    this.termination.finish(job);
-  }
-
-  #askQueue(job: Job, executor: Executor): void {
-    const begin = (): void => this.#placeOrFail(job, executor);
-    this.#gate?.ask(job, begin, () => this.executors.release(executor));
-  }
-
-  #run(job: Job, executor: Executor, turn?: Turn): void {
-    const { task, entry } = job;
+  #run(job: Job, executor: Executor): void {
+    const { gate } = job.kind;
     job.slotWait = undefined;
-    if (this.#gate?.holds(job) === true) return this.#askQueue(job, executor);
+    if (gate?.holds(job) !== true) return this.run(job, executor, new JobEvents(this, job));
+    const begin = (): void => this.#placeOrFail(job, executor);
+    gate.ask(job, begin, () => this.executors.release(executor));
+  }
+
+  /** Sends the job to its executor. `changes`: how its task differs there. */
+  run(job: Job, executor: Executor, events: ExecutorEvents, changes?: Partial<Task>): void {
+    const { task, entry } = job;
     job.state = 'sent';
     this.table.assign(job, executor);
     this.backpressure.pauseIfFull(job);
     if (job.began === undefined) this.polling?.began();
     job.began = this.clock.now();
-    if (job.timedFrom === 'run') this.#time(job);
+    if (job.kind.isBackground) this.#time(job);
     if (this.port.followsJobs())
       this.port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
     this.history.started(job);
     this.limiter.began(job, executor);
     this.metrics.began(job);
-    if (turn === undefined) return executor.run(taskAt(job, job.began), new JobEvents(this, job));
-    const events = turn.hold?.(new JobEvents(this, job)) ?? new JobEvents(this, job, turn);
-    // The part's value was only needed to find the actor.
-    executor.run(
-      { ...taskAt(job, job.began), actor: turn.actor, shard: turn.address ?? nothing, args: turn.args ?? task.args },
-      events,
-    );
+    const timed = taskAt(job, job.began);
+    executor.run(changes === undefined ? timed : { ...timed, ...changes }, events);
   }
 }

@@ -23,7 +23,7 @@ export class LateWorkWatch {
 
   #look(): void {
     const { clock, port, table } = this.#jobs;
-    const jobs = table.all.filter(({ entry, state }) => entry.actor === undefined && state !== 'dying');
+    const jobs = table.all.filter(({ kind, state }) => kind.host === undefined && state !== 'dying');
     const late = jobs.filter(({ isAnswered }) => isAnswered);
     this.#willLook = false;
     if (late.length > 0) this.start();

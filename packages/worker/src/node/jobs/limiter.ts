@@ -109,9 +109,9 @@ export class Limiter {
     const { executor } = job;
     if (executor === undefined || executor.ending) return;
     const why = describeBreach(breach);
-    if (job.entry.actor !== undefined && job.entry.isolation === 'exclusive') {
+    if (job.kind.host !== undefined && job.entry.isolation === 'exclusive') {
       this.#end(job, reasonOf(breach), 0);
-      void executor.kill(why); // The actor has crashed, and its supervisor restarts it.
+      void executor.kill(why); // The task that hosts it is over the limit too.
       return;
     }
     if (this.#jobs.table.hasNeighbours(job)) {
@@ -124,8 +124,8 @@ export class Limiter {
   }
 
   #died(job: Job, cause: string): void {
-    // The supervisor gives up an actor that dies too often. Another actor may handle the same message.
-    if (job.entry.actor !== undefined) return;
+    // Its host has rules of its own for tasks that die too often, and another task may handle the same job.
+    if (job.kind.host !== undefined) return;
     const { clock, port } = this.#jobs;
     if (this.#poison.died(job.task, cause, clock.now()))
       port.note('poisoned', { ref: job.task.ref, job: job.entry.name, cause });

@@ -43,7 +43,7 @@ export class Parents {
   async resume(job: Job): Promise<void> {
     const wait = this.#waits.get(job);
     if (wait === undefined || (wait.open -= 1) > 0) return;
-    // A message to an actor holds the actor instead of a slot, and a stream may wait for credit.
+    // A hosted job has no slot, and a stream may wait for credit.
     if (job.state === 'running' || job.state === 'streaming') await this.#enter(job);
     // Another request may have started while the job waited for its slot.
     if (wait.open > 0 || this.#waits.get(job) !== wait) return;

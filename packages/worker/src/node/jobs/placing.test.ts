@@ -39,7 +39,7 @@ function bench(others?: Executors, lanes: Lanes = new Lanes()): Bench {
       args: new Uint8Array(),
       shard: new Uint8Array(),
     };
-    const job = newJob({ session, counter, entry, task, priority: 128, limits: {}, since: 0 });
+    const job = newJob({ session, counter, kind: {}, entry, task, priority: 128, limits: {}, since: 0 });
     jobs.table.open(session).jobs.set(counter, job);
     return [job, (async () => jobs.place(job))()];
   };

@@ -1,5 +1,4 @@
 import type { Clock } from '@muster/rexi';
-import { ProcessTime } from '../../actor/agent/life/process-time.ts';
 import type { Executor, Usage } from '../../contract/executor.ts';
 import type { Job } from './job.ts';
 import type { JobsContext } from './context.ts';
@@ -42,15 +41,13 @@ export interface StopOptions {
  * or have made no progress for `lingerTime`.
  */
 export class Stopping {
-  readonly #lenientMs: (job: Job) => number | undefined;
   readonly #jobs: JobsContext;
   /** Jobs that have exceeded their grace period. */
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
   /** Jobs that must end even if their neighbours do. */
   readonly #sure: WeakSet<Job> = new WeakSet();
 
-  constructor(jobs: JobsContext, lenientMs: (job: Job) => number | undefined) {
-    this.#lenientMs = lenientMs;
+  constructor(jobs: JobsContext) {
     this.#jobs = jobs;
   }
 
@@ -82,8 +79,8 @@ export class Stopping {
   /** A job that was asked before is ended again, perhaps more strictly. */
   askAgain(job: Job, grace: number, surely: boolean): void {
     if (job.hasReturned) return;
-    // A session ends right after its guardian's kill. The handler must still have its time, since others use its process.
-    if (grace === 0 && job.entry.actor !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
+    // A session ends right after its guardian's kill. A hosted job must still have its time, since others use its process.
+    if (grace === 0 && job.kind.host !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
     if (grace === 0) return killExecutor(job, 'kill');
     if (!surely || this.#sure.has(job)) return;
     this.#sure.add(job);
@@ -104,28 +101,9 @@ export class Stopping {
     if (one !== undefined && !this.#jobs.table.hasNeighbours(one)) killExecutor(one, 'end beside');
   }
 
-  /** Kills the job's executor after `ms`, but not before a grace period is over. */
-  killAfter(job: Job, ms: number): void {
-    const { clock, constants } = this.#jobs;
-    job.wait?.cancel();
-    job.wait = clock.after(Math.max(ms, constants.killGrace), () => this.#killAfterSnapshots(job, 'patience'));
-  }
-
-  /** A cancel may have come just before the node heard that it is to be lenient. */
   #kill(job: Job, why: string): void {
-    const ms = this.#lenientMs(job);
-    if (ms === undefined) this.#killAfterSnapshots(job, why);
-    else job.wait = this.#jobs.clock.after(ms, () => this.#killAfterSnapshots(job, why));
-  }
-
-  /** A message may only be held up by the last snapshots of its process. After them it has its grace period once more. */
-  #killAfterSnapshots(job: Job, why: string, hasWaited: boolean = false): void {
-    const { clock, constants } = this.#jobs;
-    const { entry, executor } = job;
-    const isSaving =
-      entry.actor !== undefined && executor !== undefined && ProcessTime.of(executor).isSaving(clock.now());
-    if (!isSaving && !hasWaited) return killExecutor(job, why);
-    job.wait = clock.after(constants.killGrace, () => this.#killAfterSnapshots(job, why, isSaving));
+    if (job.kind.host === undefined) killExecutor(job, why);
+    else job.kind.host.kill(job, why);
   }
 
   #linger(job: Job, executor: Executor, until: number): void {
@@ -135,8 +113,8 @@ export class Stopping {
     this.#lingering.set(executor, lingering.add(job));
     const isHeldUp = queueWatch(executor, clock);
     const check = (): void => {
-      // A message blocks its actor's mailbox, and an inline job has no process to end with.
-      if (job.entry.actor !== undefined || executor.isolation === 'inline') return this.#kill(job, 'patience');
+      // A hosted job holds up those behind it, and an inline job has no process to end with.
+      if (job.kind.host !== undefined || executor.isolation === 'inline') return this.#kill(job, 'patience');
       if (executor.progress !== progress) {
         executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
         this.#linger(job, executor, clock.now() + lingerTime);

@@ -13,8 +13,8 @@ export type StreamsContext = TerminationContext & { readonly termination: Termin
 const stallMs = 1_000;
 
 /** Whether others wait for the job's executor while it is read. A stream for a shard or part is expected to end; others may be feeds. */
-export function takesTurns({ entry, isolation, task }: Job): boolean {
-  return entry.stream && isolation === 'exclusive' && entry.actor === undefined && task.shard.length > 0;
+export function takesTurns({ kind, entry, isolation, task }: Job): boolean {
+  return entry.stream && isolation === 'exclusive' && kind.host === undefined && task.shard.length > 0;
 }
 
 /** Passes rows to coordinators and credit to executors. A stream that waits for credit holds no slot. */
@@ -101,9 +101,9 @@ export class Streams {
     job.stall ??= this.#jobs.clock.after(stallMs, () => this.#jobs.executors.setRead?.(executor, false));
   }
 
-  /** Calls `go` when the stream has a slot again. A message to an actor holds the actor instead. */
+  /** Calls `go` when the stream has a slot again. A hosted one needs none. */
   resume(job: Job, go: (executor: Executor) => void): void {
-    if (job.entry.actor !== undefined) {
+    if (job.kind.host !== undefined) {
       job.state = 'streaming';
       return job.executor && go(job.executor);
     }

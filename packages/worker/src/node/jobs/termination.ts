@@ -1,11 +1,9 @@
-import type { Constants, Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
+import type { Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
 import { ClusterError, formatRef, largeMemory } from '@muster/rexi';
 import { soleMark } from '@muster/store';
-import { hasSnapshots, requestsMs } from '../../actor/define/actor-rules.ts';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Admission, AdmissionContext } from './admission.ts';
-import { finishingMs } from './asks.ts';
 import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
@@ -18,8 +16,9 @@ import { killExecutor, Stopping } from './stopping.ts';
 //   end           it is killed: `cancel`, `kill`, `drain`, `endSession`, timeouts and limits all lead here
 //   Stopping      aborts it, and kills its executor if it does not end in time. `end` does so itself if it is alone and has no grace
 //   notRecalled   does the same for a job that was sent ahead, and has got its turn there after all
-//   #detach       lets a message to an actor go on without its caller instead
 //   finish        takes it out of the table, and frees what it held; every way ends here
+//
+// That is all for a plain job. One that runs inside a longer task may get more time from its `JobHost`.
 
 export type TerminationContext = AdmissionContext & { readonly admission: Admission };
 
@@ -29,9 +28,11 @@ const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of it
 const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
 const givenBack: Reason = { code: 'maintenance', detail: 'recalled', message: 'The job goes to another node.' };
 const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
-
-/** The part of `finishMs` in which requests go on. In the rest, a handler that waits for one can end without a crash. */
-const askingShare = 0.9;
+export const drained: Reason = {
+  code: 'maintenance',
+  detail: 'drain',
+  message: 'The time for draining the node is over.',
+};
 
 /** How long the work of `ctx.waitUntil` may go on after the job's value, in ms. */
 const maxLateMs = 30_000;
@@ -44,31 +45,22 @@ const tooLate: Reason = {
 /** How long before a drain kills them jobs hear of it, in ms; at most half of their time. */
 const noticeMs = 5_000;
 
-/** How long after the end of a drain a node still waits for last snapshots, in ms. */
-export const overtimeOf = ({ kill }: Constants): number => 2 * kill;
-
 /** Owns the end of every job: exactly one `reply`, `last` or `exit`, or silence if its coordinator no longer wants it. */
 export class Termination {
   /** Attempts that have succeeded since the start of the node. */
   done = 0;
-  /** The node is about to close, and to keep the state of its actors. So messages without `finishMs` get `stopMs`, unless their state is in a log. */
-  isLenient = false;
   readonly #jobs: TerminationContext;
   readonly #stopping: Stopping;
   readonly #lateWork: LateWorkWatch;
-  /** The counters of results by key that wait for the link. A kill lets them leave, since only their receiver drops the object. */
-  readonly #unsentKeys: WeakMap<Session, Set<number>> = new WeakMap();
-  /** Messages that have left the job table, and keep their turn in the actor. */
-  readonly #detached: Set<Job> = new Set();
+  /** The counters whose messages that wait for the link survive a kill. */
+  readonly #keptOutput: WeakMap<Session, Set<number>> = new WeakMap();
   /** Jobs that were killed while they were sent ahead, and how they must stop if they have begun. */
   readonly #recalled: WeakMap<Job, { readonly reason: Reason | undefined; grace: number }> = new WeakMap();
-  /** When the drain of the node is over. */
-  #drainEnd: number | undefined;
 
   constructor(jobs: TerminationContext) {
     this.#jobs = jobs;
     this.#lateWork = new LateWorkWatch(jobs);
-    this.#stopping = new Stopping(jobs, (job) => this.#lenientMs(job));
+    this.#stopping = new Stopping(jobs);
   }
 
   /** Sends the job's value, and releases its memory. `keys`: the objects that it refers to. `goesOn`: it has late work. Each step may end the job. */
@@ -76,8 +68,7 @@ export class Termination {
     const { limiter, outlets, port, table } = this.#jobs;
     if (job.state !== 'dying') limiter.allows(job, { bytes: message.value.length });
     if (job.state !== 'dying') outlets.flush(job);
-    // The next job of a queue's key must not meet late work either.
-    const isHeld = job.repliesWhenClean || (goesOn && (job.partKind === 'queued' || job.task.ofQueue === true));
+    const isHeld = job.kind.repliesWhenClean?.(job, goesOn) === true;
     if (isHeld && job.state !== 'dying' && job.executor !== undefined)
       this.#replyWhenClean(job, job.executor, message, keys);
     else if (job.state !== 'dying' && this.sendOrEnd(job, message, this.#keepUntilSent(job, keys))) {
@@ -89,12 +80,16 @@ export class Termination {
     else if (job.state !== 'dying') this.#awaitLateWork(job);
   }
 
-  /** For a result by key, returns what to call when it has left. */
-  #keepUntilSent({ session, counter }: Job, keys: readonly string[]): (() => void) | undefined {
-    if (!keys.includes(soleMark)) return undefined;
-    const unsent = this.#unsentKeys.get(session) ?? new Set();
-    this.#unsentKeys.set(session, unsent.add(counter));
-    return () => void unsent.delete(counter);
+  /** Only the receiver of a result by key drops its object. */
+  #keepUntilSent(job: Job, keys: readonly string[]): (() => void) | undefined {
+    return keys.includes(soleMark) ? this.keepOutput(job) : undefined;
+  }
+
+  /** A kill lets the job's waiting messages leave, until the returned function is called. */
+  keepOutput({ session, counter }: Job): () => void {
+    const kept = this.#keptOutput.get(session) ?? new Set();
+    this.#keptOutput.set(session, kept.add(counter));
+    return () => void kept.delete(counter);
   }
 
   /** The job stays in the table, with its slot and its limits. So a drain waits for it, and it ends with its session. */
@@ -196,8 +191,7 @@ export class Termination {
     if (job.executor === undefined) return void this.#recalled.set(job, { reason, grace });
     jobs.backpressure.read(job);
     if (job.hasReturned) return this.returned(job);
-    if (this.#mayDetach(job, reason)) return this.#detach(job, job.executor, reason);
-    this.#cancelRequests(job);
+    if (job.kind.host?.end(job, job.executor, reason) === true) return;
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     this.#stopping.ask(job, job.executor, options, begun);
@@ -255,8 +249,7 @@ export class Termination {
         if (confirm !== 0) dying.push(gone(job));
         this.end(job, reason, grace, confirm !== 0);
       } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
-      const isWanted = this.#unsentKeys.get(session)?.has(counter) === true || this.#stillAsks(session, counter);
-      if (by === undefined && !isWanted) port.forget(session, counter);
+      if (by === undefined && this.#keptOutput.get(session)?.has(counter) !== true) port.forget(session, counter);
     }
     const ended = Promise.all(dying);
     if (confirm === 0 || this.#jobs.executors.whenClean === undefined) return ended;
@@ -295,39 +288,31 @@ export class Termination {
   }
 
   /** A drain will kill these jobs after `ms`. They hear of it just before, since a killed job can give nothing back. */
-  forewarn(ms: number, which: 'all' | 'queued'): void {
+  forewarn(ms: number, which: (job: Job) => boolean = () => true): void {
     this.#jobs.clock.after(Math.max(ms / 2, ms - noticeMs), () => {
-      for (const { executor, partKind, task } of this.#jobs.table.all)
-        if (which === 'all' || partKind === 'queued' || task.ofQueue === true) executor?.drained?.(task.id);
+      for (const { executor, task } of this.#jobs.table.all.filter(which)) executor?.drained?.(task.id);
     });
   }
 
   /** Refuses new casts, and kills the remaining jobs after `ms`. */
   drain(ms: number): void {
-    const reason: Reason = { code: 'maintenance', detail: 'drain', message: 'The time for draining the node is over.' };
-    this.#jobs.admission.draining = true;
-    this.#drainEnd = Math.min(this.#drainEnd ?? Infinity, this.#jobs.clock.now() + ms);
-    this.#jobs.actors.drain(ms);
-    this.#jobs.clock.after(ms, () => {
-      const { clock, constants, table } = this.#jobs;
-      // Their answer lets the actor start on another node, so they wait for the last snapshot that follows the end of its message.
-      const isMove = ({ entry }: Job): boolean => entry.actor?.order === 'move' || entry.actor?.order === 'vacate';
-      clock.after(overtimeOf(constants), () => {
-        this.#jobs.actors.abandon();
-        for (const job of table.all.filter(isMove)) this.end(job, reason, 0);
-      });
-      for (const job of table.all.filter((each) => !isMove(each))) {
+    const { admission, clock, extensions, table } = this.#jobs;
+    admission.draining = true;
+    for (const extension of extensions) extension.draining?.(ms);
+    clock.after(ms, () => {
+      for (const job of table.all) {
+        const { host } = job.kind;
         // The detail tells its caller that a job may have begun.
-        const isWaiting = !isHandedOver(job) && job.entry.actor === undefined;
-        this.end(job, isWaiting ? { ...reason, detail: '' } : reason, 0);
+        const isWaiting = !isHandedOver(job) && host === undefined;
+        if (host?.outlastsDrain(job) !== true) this.end(job, isWaiting ? { ...drained, detail: '' } : drained, 0);
       }
-      this.hurry();
+      for (const extension of extensions) extension.drainEnded?.();
     });
   }
 
   /** The session has ended: kills all its jobs. `since`: when the cause came about. */
   endSession(session: Session, code: SessionEndCode, by: EndedBy, since: number = this.#jobs.clock.now()): void {
-    const { admission, backpressure, executors, history, port, table } = this.#jobs;
+    const { admission, backpressure, executors, extensions, history, port, table } = this.#jobs;
     const own = table.open(session);
     own.ended = { code, by };
     history.ending(session, own.jobs.size);
@@ -335,89 +320,24 @@ export class Termination {
     port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
     for (const job of [...own.jobs.values()])
       this.end(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0);
-    for (const job of this.#detached) if (job.session === session) this.#stopAsking(job);
+    for (const extension of extensions) extension.sessionEnded?.(session);
     backpressure.drained(session);
     executors.retire(session.incarnation);
     this.#closeIfDone(session);
   }
 
-  /** Nothing of the message runs any more, so no process must end for it, however slow the log is. */
+  /** Nothing of the job runs any more, and only its output is held back. So no process must end for it. */
   returned(job: Job): void {
     job.wait?.cancel();
-    // Not at once: an actor that has lost its log is still to be told, and must start no further message.
+    // Not at once: its host may be about to learn that it must start no further job.
     job.wait = this.#jobs.clock.after(0, () => this.finish(job));
-  }
-
-  /** Whether the job may go on after it was ended for this reason. */
-  #mayDetach(job: Job, reason: Reason | undefined): boolean {
-    if (this.#drainMs(job, reason) > 0) return true;
-    if (this.#finishMs(job) === undefined) return false;
-    if (reason === undefined || this.#jobs.table.sessions.get(job.session)?.ended !== undefined) return true;
-    return reason.code === 'deadline' || reason.code === 'timeout' || reason.detail === 'guardian';
-  }
-
-  /** The message has `finishMs` to end. It leaves the table at once, so that neither a service that closes nor its next session waits for it. */
-  #detach(job: Job, executor: Executor, reason: Reason | undefined): void {
-    const { clock, limiter } = this.#jobs;
-    const { began = 0, limits } = job;
-    this.#detached.add(job);
-    const isServed = this.#jobs.table.sessions.get(job.session)?.ended === undefined && reason?.detail !== 'drain';
-    const ms = isServed ? finishingMs(job) : undefined;
-    if (ms === undefined) this.#cancelRequests(job);
-    else job.stillAsks = clock.after(askingShare * ms, () => this.#stopAsking(job));
-    this.finish(job);
-    limiter.sample(job, executor);
-    const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
-    this.#stopping.killAfter(job, Math.min(this.#drainMs(job, reason) || (this.#finishMs(job) ?? 0), wallLeft));
-    executor.abort(job.task.id, reason?.code ?? 'cancelled');
-  }
-
-  #stillAsks(session: Session, counter: number): boolean {
-    for (const job of this.#detached)
-      if (job.stillAsks && job.session === session && job.counter === counter) return true;
-    return false;
-  }
-
-  #stopAsking(job: Job): void {
-    if (job.stillAsks === undefined) return;
-    job.stillAsks.cancel();
-    job.stillAsks = undefined;
-    this.#cancelRequests(job);
-    this.#jobs.parents.over(job);
-    this.#jobs.port.release(job.task.id);
-  }
-
-  /** Other jobs do that themselves when they are aborted. */
-  #cancelRequests({ entry, task }: Job): void {
-    if (requestsMs(entry) !== undefined) this.#jobs.port.cancelRequests?.(task.id);
-  }
-
-  /** The node ends, so detached messages have no more time than other jobs. */
-  hurry(): void {
-    for (const job of this.#detached) this.#stopping.killAfter(job, 0);
-  }
-
-  /** The time that a message gets because the node is lenient. */
-  #lenientMs({ entry: { actor } }: Job): number | undefined {
-    return this.isLenient && actor?.rules.durable === false ? actor.rules.stopMs : undefined;
-  }
-
-  /** A message that was ended early to leave time for a last snapshot has the rest of the drain, since its kill would lose that snapshot. */
-  #drainMs({ entry: { actor } }: Job, reason: Reason | undefined): number {
-    const isForSnapshot = reason?.detail === 'drain' && actor !== undefined && hasSnapshots(actor.rules);
-    return isForSnapshot ? Math.max(0, (this.#drainEnd ?? 0) - this.#jobs.clock.now()) : 0;
-  }
-
-  #finishMs(job: Job): number | undefined {
-    return job.entry.actor?.rules.finishMs ?? this.#lenientMs(job);
   }
 
   /** The job has ended completely. */
   finish(job: Job): void {
-    const { actors, backpressure, executors, history, metrics, outlets, parents, polling, port, table } = this.#jobs;
+    const { backpressure, executors, history, metrics, outlets, parents, polling, port, table } = this.#jobs;
     this.stopWaiting(job);
-    if (job.isOver) this.#stopAsking(job);
-    if (job.isOver) return void (this.#detached.delete(job) && actors.leave(job));
+    if (job.isOver) return job.kind.host?.finished(job, true);
     table.delete(job);
     this.done += succeededOf(job);
     history.ended(job);
@@ -426,8 +346,8 @@ export class Termination {
     if (job.began !== undefined) polling?.ended();
     if (job.stillAsks === undefined) parents.over(job);
     backpressure.over(job);
-    if (job.entry.actor !== undefined && !this.#detached.has(job)) actors.leave(job);
-    if (job.entry.actor === undefined && job.executor !== undefined) executors.release(job.executor);
+    if (job.kind.host !== undefined) job.kind.host.finished(job, false);
+    else if (job.executor !== undefined) executors.release(job.executor);
     if (job.wasSentAhead) this.#timeWhenClean(job);
     this.#stopping.over(job);
     if (job.stillAsks === undefined) port.release(job.task.id);

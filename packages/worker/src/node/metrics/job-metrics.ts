@@ -4,7 +4,8 @@ import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
 import type { JobEntry } from '../../contract/executor.ts';
 import type { Job, Reason } from '../jobs/job.ts';
-import { isOwn, succeededOf } from '../jobs/job.ts';
+import { isOwn } from '../../contract/own-jobs.ts';
+import { succeededOf } from '../jobs/job.ts';
 import type { KillCause } from './kill-cause.ts';
 import { killCauseOf, killCauses } from './kill-cause.ts';
 

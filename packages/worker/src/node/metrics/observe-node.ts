@@ -1,6 +1,5 @@
 import type { Registry } from '@muster/metrics';
 import { ownBuild, shownName } from '@muster/rexi';
-import type { ActorPhase } from '../../actor/agent/life/actor-core.ts';
 import type { JobState } from '../jobs/job.ts';
 import type { RequestedNode } from '../requests/requested-node.ts';
 import { parkedSeconds } from './job-metrics.ts';
@@ -41,25 +40,6 @@ export function observeNode(registry: Registry, node: RequestedNode): void {
   registry.observed('muster_objects_budget_bytes', () => objects.table.stats().budget);
   registry.observed('muster_objects_refused_total', () => objects.table.stats().refused);
   registry.observed('muster_object_transfer_bytes_total', () => Object.entries(objects.transferred));
-  registry.observed('muster_actors', () => actorsByPhase(node));
-  registry.observed('muster_actor_messages_waiting', () =>
-    agent.jobs.actors.all.map(({ kind, waiting }) => [kind, waiting]),
-  );
-}
-
-/** Counts the events of a node that are rare, and that nothing else counts. */
-export function eventCounter(registry: Registry): (event: string, facts: Record<string, unknown>) => void {
-  const crashes = registry.counter('muster_actor_crashes_total');
-  const lost = registry.counter('muster_snapshots_lost_total');
-  return (event, { actor }) => {
-    if (event === 'actor-crashed') crashes.of(kindOf(actor)).add();
-    else if (event === 'snapshot-lost') lost.of(kindOf(actor)).add();
-  };
-}
-
-/** The kind of an actor by its name, `kind/key`. */
-function kindOf(actor: unknown): string {
-  return String(actor).split('/', 1).join();
 }
 
 /** Each lane has all states, since a state that is absent is not 0 to Prometheus. */
@@ -106,8 +86,4 @@ function sessionsByState({ agent, sessions }: RequestedNode): [string, number][]
     else count.unguarded += 1;
   }
   return Object.entries(count);
-}
-
-function* actorsByPhase({ agent }: RequestedNode): Generator<[string, ActorPhase, number]> {
-  for (const { kind, phase } of agent.jobs.actors.all) yield [kind, phase, 1];
 }

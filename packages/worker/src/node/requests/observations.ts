@@ -4,7 +4,7 @@ import type { ExecutorFacts, NodeEvents, OperationAnswers, PartFacts, Peer } fro
 import { mostListed } from '@muster/rexi';
 import type { Executor, ExecutorProcess, Usage } from '../../contract/executor.ts';
 import type { ChildInfo } from '../../supervisor/spec.ts';
-import { aText, fieldsOf, whole } from './question.ts';
+import { fieldsOf, whole } from './question.ts';
 import { byIncarnation, defaultLimit, limit } from './reports.ts';
 import type { RequestedNode } from './requested-node.ts';
 
@@ -16,7 +16,7 @@ const maxRate = 100_000;
 /** How long a measured usage is valid, in ms, because each measurement reads several files. */
 const usageMs = 2_000;
 /** Children of a part that are listed. */
-const maxChildren = 500;
+export const maxChildren = 500;
 
 export function events({ agent }: RequestedNode, peer: Peer, value: unknown): NodeEvents | Promise<NodeEvents> {
   const fields = { after: whole(0, Number.MAX_SAFE_INTEGER), wait: whole(0, maxWait), limit, rate: whole(1, maxRate) };
@@ -56,12 +56,6 @@ export function failureGroups({ agent, clock }: RequestedNode, value: unknown): 
   return { failures: all.slice(0, most), more: Math.max(0, all.length - most) };
 }
 
-export function actorFacts({ agent }: RequestedNode, value: unknown): OperationAnswers['node-actors'] {
-  const { limit: most = defaultLimit, kind } = fieldsOf(value, { limit, kind: aText });
-  const all = agent.jobs.actors.facts(kind);
-  return { actors: all.slice(0, most), more: Math.max(0, all.length - most) };
-}
-
 export function objectFacts({ agent, objects }: RequestedNode, value: unknown): OperationAnswers['node-objects'] {
   const { limit: most = defaultLimit } = fieldsOf(value, { limit });
   const all = objects.table.owners();
@@ -75,16 +69,8 @@ export function objectFacts({ agent, objects }: RequestedNode, value: unknown): 
 }
 
 export function partFacts({ agent, shell, lanes, clock }: RequestedNode): PartFacts[] {
-  const actors = agent.jobs.actors.facts();
   const parts = (shell.tree?.() ?? []).map((part) => partOf(part, clock.now(), (id) => lanes.watch?.trouble(id)));
-  if (actors.length === 0) return parts;
-  const children = actors.slice(0, maxChildren).map(({ kind, key, phase, restarts, cause }) => ({
-    id: `${kind}/${key}`,
-    state: phase,
-    restarts,
-    ...(cause !== undefined && { cause }),
-  }));
-  return [...parts, { id: 'actors', state: 'running', restarts: 0, children, more: actors.length - children.length }];
+  return [...parts, ...agent.jobs.extensions.flatMap((each) => each.parts ?? [])];
 }
 
 function partOf(part: ChildInfo, now: number, trouble: (id: string) => string | undefined): PartFacts {

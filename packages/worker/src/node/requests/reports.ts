@@ -1,8 +1,9 @@
 /** The reports for operators and observers. They change nothing, and every list has a maximum length. */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
-import { firstVersion, formatsWritten, mostListed, ownBuild, shownName } from '@muster/rexi';
+import { featuresOfKinds, firstVersion, formatsWritten, mostListed, ownBuild, shownName } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';
-import { isShown, type Job } from '../jobs/job.ts';
+import { isShown } from '../../contract/own-jobs.ts';
+import type { Job } from '../jobs/job.ts';
 import { traceIdOf } from '../history/history.ts';
 import { aText, fieldsOf, oneOf, whole } from './question.ts';
 import type { FieldType } from './question.ts';
@@ -64,14 +65,17 @@ export function nodeFacts({
     objects: { ...objects.table.stats() },
     holds: executors.holds ?? noHolds,
     uses: [...new Set([...executors.jobs.values()].flatMap(featureOf))],
-    ...shell.queues?.facts,
+    ...extensionFacts(agent),
   };
+}
+
+export function extensionFacts({ jobs }: RequestedNode['agent']): Partial<NodeFacts> {
+  return jobs.extensions.reduce((all, { facts }) => ({ ...all, ...facts }), {});
 }
 
 function featureOf({ name, actor, stream }: JobEntry): string | [] {
   if (actor === undefined) return stream && shownName(name) === name ? 'streams' : [];
-  if (actor.rules.isOwn !== true) return 'actors';
-  return actor.kind === 'catalog' ? 'pipelines' : actor.kind === 'runs' ? 'runs' : [];
+  return actor.rules.isOwn === true ? (featuresOfKinds.get(actor.kind) ?? []) : 'actors';
 }
 
 function versionsOf(peers: readonly Peer[]): Record<string, number> {

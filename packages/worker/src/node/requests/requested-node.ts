@@ -1,4 +1,4 @@
-import type { Clock, Constants, LogLevel, NodeFacts, Peer, QueueQuestion } from '@muster/rexi';
+import type { Clock, Constants, LogLevel, Peer } from '@muster/rexi';
 import type { Executors } from '../../contract/executor.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Labels } from '../labels.ts';
@@ -17,11 +17,6 @@ export interface Shell {
   config(): Readonly<Record<string, unknown>>;
   /** The parts of the node. Absent: they are not supervised. */
   tree?(): readonly ChildInfo[];
-  /** Absent: the node cannot have any. */
-  readonly queues?: {
-    readonly facts: Pick<NodeFacts, 'queues' | 'formerQueues'>;
-    look(question: QueueQuestion): Promise<unknown>;
-  };
   /** The log level. A change applies to the next line. */
   readonly log: { level: LogLevel };
 }

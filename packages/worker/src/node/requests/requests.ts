@@ -2,9 +2,9 @@ import { badOptions } from '@muster/base';
 import type { OperationName, Peer, Request, Response } from '@muster/rexi';
 import { ClusterError, mayAsk, mostListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
 import { drain, kill, logLevel, reload } from './orders.ts';
-import { aSwitch, aText, fieldsOf, whole } from './question.ts';
-import { actorFacts, events, executorFacts, failureGroups, objectFacts, partFacts } from './observations.ts';
-import { errorFacts, jobFacts, nodeFacts, noHolds, sessionFacts } from './reports.ts';
+import { aSwitch, aText, fieldsOf } from './question.ts';
+import { events, executorFacts, failureGroups, objectFacts, partFacts } from './observations.ts';
+import { errorFacts, extensionFacts, jobFacts, nodeFacts, noHolds, sessionFacts } from './reports.ts';
 import type { RequestedNode } from './requested-node.ts';
 import { shardOrder, storedMap } from './shard-orders.ts';
 
@@ -22,9 +22,9 @@ const codec = new ValueCodec();
 
 /**
  * The answer to each request, as a plain value or a promise of one. A coordinator sees its own jobs, and only the
- * number of others.
+ * number of others. Extensions answer the rest.
  */
-const answers: Readonly<Record<OperationName, RequestHandler>> = {
+const answers: Readonly<Partial<Record<OperationName, RequestHandler>>> = {
   ping: () => 'pong',
   stats,
   jobs: ({ agent }, { incarnation }) =>
@@ -39,10 +39,6 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   errors: ({ agent }, { incarnation }) =>
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,
-  'actors-due': ({ agent }, peer, read) => {
-    const { max = 16, standsBy = false } = fieldsOf(read(), { max: whole(1, 1_000), standsBy: aSwitch });
-    return agent.jobs.actors.due(max, { standsBy, delivers: peer.supports('actor-messages') });
-  },
   'object-forget': ({ objects, sessions }, { incarnation }, read) =>
     objects.forget(sessions.open(incarnation), fieldsOf(read(), { key: aText }).key ?? ''),
   'shard-map': (node, _peer, read) => storedMap(node, read()),
@@ -55,10 +51,7 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   'node-events': (node, peer, read) => events(node, peer, read()),
   'node-executors': (node, _peer, read) => executorFacts(node, read()),
   'node-failures': (node, _peer, read) => failureGroups(node, read()),
-  'node-actors': (node, _peer, read) => actorFacts(node, read()),
   'node-objects': (node, _peer, read) => objectFacts(node, read()),
-  'node-queue': ({ shell }, _peer, read) =>
-    shell.queues?.look({ queue: '', ...fieldsOf(read(), { queue: aText, id: aText, state: aText }) }),
   'node-tree': partFacts,
   kill: (node, peer, read) => kill(node, peer, read()),
   drain: (node, peer, read) => drain(node, peer, read()),
@@ -71,8 +64,8 @@ function circuit({ sessions }: RequestedNode, { incarnation }: Peer, read: () =>
   for (const session of sessions.all) if (session.incarnation === incarnation) session.avoids = open;
 }
 
-function stats({ agent, lanes, executors, objects, sessions, shell }: RequestedNode, { incarnation }: Peer): unknown {
-  const { formerQueues } = shell.queues?.facts ?? {};
+function stats({ agent, lanes, executors, objects, sessions }: RequestedNode, { incarnation }: Peer): unknown {
+  const { formerQueues } = extensionFacts(agent);
   const session = sessions.open(incarnation);
   const { all, streams, table } = agent.jobs;
   return {
@@ -96,7 +89,9 @@ export async function answer(node: RequestedNode, { peer, send }: Requester, req
   const { id, name } = request;
   try {
     if (!mayAsk(peer.role, name)) throw notAllowed(peer, name);
-    const made = answers[name](node, peer, () => valueOf(request));
+    const read = (): unknown => valueOf(request);
+    const extension = node.agent.jobs.extensions.find(({ requests }) => requests?.[name] !== undefined);
+    const made = extension ? extension.requests?.[name]?.(peer, read) : answers[name]?.(node, peer, read);
     const value = codec.pack(made instanceof Promise ? await made : made);
     send({ type: 'response', id, ok: true, value });
   } catch (error) {

@@ -4,6 +4,7 @@ import type { Log, LogStore, LogStoreConfig } from '@muster/log';
 import { openLogs } from '@muster/log';
 import type { Roster } from '@muster/rexi';
 import { sharedStoreOf } from '@muster/rexi';
+import { isSharedKind } from '../../log-code.ts';
 import { bringLogs } from '../archive/move-logs.ts';
 import type { Holding } from '../placement/given-logs.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
@@ -67,7 +68,7 @@ export class ActorLogs {
     this.node = node;
     this.roster = new KeptRoster(node);
     this.vanished = new VanishedLogs(node);
-    this.isShared = 'kind' in config ? ['nats', 'postgres', 'redis'].includes(config.kind) : config.reach === 'network';
+    this.isShared = 'kind' in config ? isSharedKind(config.kind) : config.reach === 'network';
     this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
     this.#config = config;
     this.#memory = memory;

@@ -9,7 +9,7 @@ import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
 import { KeyLists } from './key-lists.ts';
 import type { ActorDown } from '../../define/orders.ts';
-import type { ActorRules } from '../../define/actor-rules.ts';
+import type { ActorRules } from '../../../contract/actor-table.ts';
 import { wakes } from '../../define/actor-rules.ts';
 import { Schedule } from '../reminders/schedule.ts';
 import { withLog } from './whole-log.ts';

@@ -2,7 +2,7 @@ import type { ErrorCode } from '@muster/rexi';
 import type { ActorEnd } from '../../define/actor.ts';
 import type { Letter } from './mailbox.ts';
 import { Mailbox } from './mailbox.ts';
-import type { ActorRules } from '../../define/actor-rules.ts';
+import type { ActorRules } from '../../../contract/actor-table.ts';
 import { ClusterError } from '@muster/rexi';
 
 /** The state of an actor. */

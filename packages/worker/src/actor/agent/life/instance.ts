@@ -6,11 +6,11 @@ import { jobOver, packRefusal } from '../../../wire/refusal.ts';
 import { lineCodec } from '../../../log/line-codec.ts';
 import type { Running } from '../../../supervisor/spec.ts';
 import type { ActorEnd } from '../../define/actor.ts';
-import { Crash } from './crash.ts';
+import { Crash } from '../../../contract/crash.ts';
 import type { ActorExit } from '../../define/orders.ts';
 import { overdue, trapOf } from '../../define/orders.ts';
 import { maxPackingMs, ProcessTime } from './process-time.ts';
-import type { ActorRules } from '../../define/actor-rules.ts';
+import type { ActorRules } from '../../../contract/actor-table.ts';
 
 export interface InstanceOptions {
   readonly executors: Executors;

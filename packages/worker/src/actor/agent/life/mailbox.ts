@@ -1,4 +1,4 @@
-import type { Overflow } from '../../define/actor-rules.ts';
+import type { Overflow } from '../../../contract/actor-table.ts';
 
 /** What a mailbox needs to know about a message. */
 export interface Letter {

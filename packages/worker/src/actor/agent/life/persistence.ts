@@ -15,7 +15,7 @@ import type { Message, Turn } from './message.ts';
 import type { ActorDown } from '../../define/orders.ts';
 import { homeOf, remindOf } from '../../define/orders.ts';
 import { mayBeEndless } from './overstay.ts';
-import type { ActorRules } from '../../define/actor-rules.ts';
+import type { ActorRules } from '../../../contract/actor-table.ts';
 
 interface PersistenceOptions extends ActorsOptions {
   readonly kind: string;

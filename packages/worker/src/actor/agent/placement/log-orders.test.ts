@@ -5,7 +5,7 @@ import type { Job } from '../../../node/jobs/job.ts';
 import type { Session } from '../../../node/sessions.ts';
 import { NodeDisk } from '../../../testing/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
-import type { LogOrder } from '../../define/actor-order.ts';
+import type { LogOrder } from '../../../contract/actor-order.ts';
 import { LogOrders } from './log-orders.ts';
 
 const codec = new ValueCodec();

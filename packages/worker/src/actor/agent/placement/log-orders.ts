@@ -4,7 +4,7 @@ import { digestOfRoster, isRoster, ValueCodec } from '@muster/rexi';
 import type { JobView, SessionView } from '../../../contract/views.ts';
 import type { ActorLogs } from '../journal/actor-logs.ts';
 import { restored } from '../journal/actor-logs.ts';
-import type { LogOrder } from '../../define/actor-order.ts';
+import type { LogOrder } from '../../../contract/actor-order.ts';
 import { Carriers } from './carriers.ts';
 import type { GivenLogs, LogPart } from './given-logs.ts';
 import { Introductions } from './introductions.ts';

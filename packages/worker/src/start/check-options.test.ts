@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it, vi } from 'vitest';
 import { checkOptions, listenWarning, withAbsoluteFiles } from './check-options.ts';
-import type { NodeOptions } from './options.ts';
+import type { NodeOptions } from './extensions.ts';
 
 const options: NodeOptions = {
   id: 'a',

@@ -1,11 +1,11 @@
 /**
  * An executor: the process in which jobs run. It speaks with its agent over fd 3. Its watchdog comes first: if that is a worker
- * thread, it starts while this one loads what else there is.
+ * thread, it starts while this one loads what else there is. Agents of all releases start it as executor/main.js, so the build gives it that name.
  */
 import { existsSync } from 'node:fs';
 import { loadAddon } from '../native/load-addon.ts';
-import { useCompiled } from './compile-cache.ts';
-import { ignoreSignals } from './ignore-signals.ts';
+import { useCompiled } from '../executor/compile-cache.ts';
+import { ignoreSignals } from '../executor/ignore-signals.ts';
 import { startWatchdog } from '../watchdog/watchdog.ts';
 
 ignoreSignals();
@@ -24,5 +24,5 @@ try {
 Object.defineProperty(globalThis, Symbol.for('muster.project'), { value: project });
 const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
-const { serve } = await import('./serve.ts');
-serve(watchdog, { scratch, project, isTemporary: (workIn ?? scratch) === scratch });
+const [{ serve }, { loadModule }] = await Promise.all([import('../executor/serve.ts'), import('./load-module.ts')]);
+serve(watchdog, { scratch, project, isTemporary: (workIn ?? scratch) === scratch }, loadModule);

@@ -1,20 +1,16 @@
 import { messageOf, warnOfUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
-import { ClusterError, looksLikeRoleKey, temporaryDataMark } from '@muster/rexi';
+import { looksLikeRoleKey, temporaryDataMark } from '@muster/rexi';
 import { mkdir, rmdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { logKinds } from '../actor/agent/journal/log-code.ts';
+import { logKinds } from '../actor/log-code.ts';
 import { checkLimits } from '../contract/limits.ts';
-import { flawOf } from './labels.ts';
-import type { NodeOptions } from './options.ts';
+import { flawOf } from '../node/labels.ts';
+import { bad, secretBytes } from '../node/options.ts';
+import type { NodeOptions } from './extensions.ts';
 
 const minSecret = 16;
-
-/** An invalid option. `detail` is its name, so that a command line can use its own spelling. */
-function bad(option: keyof NodeOptions, message: string, cause?: unknown): ClusterError {
-  return new ClusterError('bad_options', message, { detail: option, ...(cause === undefined ? {} : { cause }) });
-}
 
 /**
  * Checks the options without touching a file.
@@ -201,11 +197,6 @@ export async function prepareFiles({ jobs, dataDir, pool, seams, isTemporary }: 
   await (isTemporary ? mkdir(mark) : rmdir(mark)).catch(() => {});
 }
 
-/** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */
-export function secretBytes(secret: NodeOptions['secret']): Uint8Array {
-  return typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
-}
-
 /** @throws ClusterError `bad_options` if the jobs module or the jobs' directory is not there */
 export async function findJobFiles(jobs: string | undefined, directory: string | undefined): Promise<void> {
   if (jobs !== undefined) await findJobs(jobs);
@@ -230,12 +221,6 @@ export function listenWarning({ listen, advertise = [] }: NodeOptions): string |
   const host = URL.canParse(listen) ? new URL(listen).hostname : '';
   if (advertise.length > 0 || !['0.0.0.0', '[::]'].includes(host)) return undefined;
   return `The node listens on all addresses but advertises none, so links to any other name than ${host} are refused. Add --advertise HOST:PORT, as clients dial it.`;
-}
-
-/** Turns an error of the part that uses an option into an error of that option. */
-export function ofOption(option: keyof NodeOptions, error: unknown): unknown {
-  const isOption = error instanceof ClusterError && error.code === 'bad_options';
-  return isOption ? bad(option, error.message, error) : error;
 }
 
 /** Whether the text is `host:port`. A URL would allow a missing port. */

@@ -15,6 +15,9 @@ const clients = new Map<string, () => Promise<{ loadClient(user: string): Promis
 
 export const logKinds: readonly string[] = ['memory', ...loaders.keys()];
 
+/** Whether a kind of log store is a server, which several nodes can use. */
+export const isSharedKind = (kind: string): boolean => clients.has(kind);
+
 /**
  * Loads the code of a kind of log store. A node may first need it when a neighbour drains for an upgrade, and then another build is
  * installed. If this fails, opening the store says why.

@@ -1,0 +1,59 @@
+import type { PostgresOptions } from '@muster/backends/postgres';
+import { wallClock } from '@muster/base';
+import type { Entropy } from '@muster/rexi';
+import { StoreError } from '@muster/store';
+import { join } from 'node:path';
+import type { Log } from '../../log/log.ts';
+import { type BaseNodeOptions, ofOption, secretBytes } from '../../node/options.ts';
+import type { StorageOptions } from '../options.ts';
+import type { ActorsHost, ActorsOptions } from './actors-options.ts';
+import { Actors } from './actors.ts';
+import { ActorLogs } from './journal/actor-logs.ts';
+import { fileMemory } from './journal/store-memory.ts';
+import { FileCopies } from './snapshots/copies.ts';
+import { LogSnapshots } from './snapshots/log-snapshots.ts';
+import type { Snapshots } from './snapshots/snapshots.ts';
+import { StoreSnapshots } from './snapshots/store-snapshots.ts';
+
+type Options = BaseNodeOptions & StorageOptions;
+
+/** Makes the actors of a node, with the stores that its options name. @throws ClusterError `bad_options` */
+export async function openActors(node: Options, host: ActorsHost, entropy: Entropy, log: Log): Promise<Actors> {
+  const { id, dataDir, logs: config = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = node;
+  const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy });
+  const options = { ...host, wallClock, logs, snapshots: await openSnapshots(node, logs, log) };
+  return (await actorsOfCopy(node, options, entropy)) ?? new Actors(options);
+}
+
+/** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
+async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<Snapshots> {
+  const { id, dataDir, snapshots, snapshotsInLogs } = node;
+  if (typeof snapshots === 'string') return new FileCopies(snapshots);
+  if (snapshots === undefined) {
+    const files = new FileCopies(join(dataDir, 'snapshots'), `node ${id}`);
+    return snapshotsInLogs ? new LogSnapshots(() => logs.store(), files) : files;
+  }
+  const store = new StoreSnapshots(snapshots);
+  await store.open().catch((error: unknown) => {
+    if (!(error instanceof StoreError)) throw ofOption('snapshots', error);
+    log.write('warn', 'the store of snapshots cannot be reached', { why: error.message });
+  });
+  return store;
+}
+
+/** Makes the actors of a node whose log store another copy of its service may use. Undefined: none can. */
+async function actorsOfCopy(node: Options, options: ActorsOptions, entropy: Entropy): Promise<Actors | undefined> {
+  const { peers, logs, secret } = node;
+  const isLocal = peers instanceof Promise;
+  if (logs === undefined || peers === undefined) return undefined;
+  const isListed = !isLocal && peers !== 'none' && peers.length > 0;
+  // A real node's directory is its own.
+  if (logs.kind === 'memory' || (logs.kind === 'lmdb' && !isLocal)) return undefined;
+  const { CopyActors } = await import('./copies/copy-actors.ts');
+  const { createHmac } = await import('node:crypto');
+  const address = Buffer.from(entropy.bytes(12)).toString('hex');
+  // Each local cluster has a secret of its own. Nodes with a list of peers are one copy, also while their list or secret changes.
+  const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
+  const database = logs.kind === 'postgres' ? (logs as unknown as PostgresOptions) : undefined;
+  return new CopyActors({ ...options, copy: isListed ? 'listed' : copy, address, database, isContested: !isListed });
+}

@@ -1,0 +1,46 @@
+import { ClusterError } from '@muster/rexi';
+import type { HostedTask } from '../executor/host.ts';
+import { TaskContext } from '../executor/tasks/task-context.ts';
+import type { RunMessage } from '../wire/messages.ts';
+import type { MessageContext } from './define/actor.ts';
+import type { ActorTask } from './executor/actor-task.ts';
+
+/** Adds what handlers of actors can do to the context of a job. Other jobs get an error that says so. */
+export class RecordingContext extends TaskContext implements MessageContext<unknown> {
+  readonly #task: HostedTask;
+
+  constructor(task: HostedTask, message: RunMessage, part?: unknown) {
+    super(task, message, part);
+    this.#task = task;
+  }
+
+  get record(): MessageContext<unknown>['record'] {
+    return (...events) => this.#actorThatCan('record events').record(this.#task, events);
+  }
+
+  get saved(): MessageContext<unknown>['saved'] {
+    return async () => this.#actorThatCan('wait for a log').saved(this.#task);
+  }
+
+  get remind(): MessageContext<unknown>['remind'] {
+    return (name, when, message) => this.#actorThatCan('set reminders').remind(this.#task, name, when, message);
+  }
+
+  get send(): MessageContext<unknown>['send'] {
+    return (to, handler, args) => this.#actorThatCan('use ctx.send').send(this.#task, to, handler, args);
+  }
+
+  get cancelReminder(): MessageContext<unknown>['cancelReminder'] {
+    return (name) => this.#actorThatCan('cancel reminders').cancelReminder(this.#task, name);
+  }
+
+  get delete(): MessageContext<unknown>['delete'] {
+    return () => this.#actorThatCan('delete an actor').delete(this.#task);
+  }
+
+  #actorThatCan(what: string): ActorTask {
+    const { resident, job } = this.#task;
+    if (resident !== undefined) return resident as ActorTask;
+    throw new ClusterError('bad_options', `The job "${job.name}" cannot ${what}; only messages of durable actors can.`);
+  }
+}

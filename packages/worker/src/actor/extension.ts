@@ -1,0 +1,192 @@
+import type { Registry } from '@muster/metrics';
+import type { JobManner, PartFacts, Peer } from '@muster/rexi';
+import { ClusterError, movingMark } from '@muster/rexi';
+import type { JobEntry } from '../contract/executor.ts';
+import type { Log } from '../log/log.ts';
+import { overtimeOf } from '../node/drain.ts';
+import type { Extension, KeptState } from '../node/extension.ts';
+import type { Job, JobKind } from '../node/jobs/job.ts';
+import type { Jobs } from '../node/jobs/jobs.ts';
+import { drained } from '../node/jobs/termination.ts';
+import { type EventTexts, recordEvent } from '../node/record.ts';
+import { maxChildren } from '../node/requests/observations.ts';
+import { aSwitch, aText, fieldsOf, whole } from '../node/requests/question.ts';
+import { defaultLimit, limit } from '../node/requests/reports.ts';
+import type { Session } from '../node/sessions.ts';
+import type { ActorsHost } from './agent/actors-options.ts';
+import type { Actors } from './agent/actors.ts';
+import { orderEntry } from './define/orders.ts';
+import { type LazyActors, Messages } from './messages.ts';
+
+const logged: EventTexts = new Map([
+  ['actor-up', ['debug', 'an actor has started']],
+  ['actor-crashed', ['warn', 'an actor has crashed']],
+  ['actor-gave-up', ['error', 'an actor has crashed too often, and is not restarted']],
+  ['actor-over', ['debug', 'an actor has ended']],
+  ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],
+  ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],
+  ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
+  ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
+  ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
+  ['actor-said', ['warn', 'an actor reported a problem']],
+  ['queue-said', ['warn', 'a queue reported a problem']],
+  ['queued-job-failed', ['error', 'a background job has failed for good']],
+]);
+
+interface Around {
+  readonly jobs: Jobs;
+  readonly log: Log;
+  readonly metrics: Registry;
+}
+
+/** Gives a node actors. Their code, in agent/, is loaded when the jobs module or a request needs it. */
+export class ActorExtension implements Extension, LazyActors {
+  loaded: Actors | undefined;
+  readonly messages: Messages;
+  readonly #jobs: Jobs;
+  readonly #kind: JobKind;
+  readonly #open: () => Actors | Promise<Actors>;
+  #loading: Promise<Actors> | undefined;
+
+  readonly requests: NonNullable<Extension['requests']> = {
+    'actors-due': (peer, read) => {
+      const { max = 16, standsBy = false } = fieldsOf(read(), { max: whole(1, 1_000), standsBy: aSwitch });
+      return this.#use((actors) => actors.due(max, { standsBy, delivers: peer.supports('actor-messages') }));
+    },
+    'node-actors': (_peer, read) => {
+      const { limit: most = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });
+      const all = this.loaded?.facts(kind) ?? [];
+      return { actors: all.slice(0, most), more: Math.max(0, all.length - most) };
+    },
+  };
+
+  readonly state: KeptState = {
+    name: 'actors',
+    // The node may hold the logs of a kind that its module no longer has.
+    handOver: (drain) => this.#use((actors) => actors.handOver(drain)),
+    isOwed: () => this.loaded?.owesSnapshots === true,
+    save: () => this.#use((actors) => actors.close()),
+    close: () => {
+      if (!this.messages.isLenient) this.messages.hurry();
+      return this.loaded?.shutDown() ?? this.#ifLoading((actors) => actors.shutDown());
+    },
+    abandon: () => this.loaded?.abandon(),
+  };
+
+  constructor({ jobs, log, metrics }: Around, open: (host: ActorsHost) => Actors | Promise<Actors>) {
+    const { clock, executors, port } = (this.#jobs = jobs);
+    this.messages = new Messages(jobs, this);
+    this.#kind = { host: this.messages };
+    const counters = new Map([
+      ['actor-crashed', metrics.counter('muster_actor_crashes_total')],
+      ['snapshot-lost', metrics.counter('muster_snapshots_lost_total')],
+    ]);
+    metrics.observed('muster_actors', () => (this.loaded?.all ?? []).map(({ kind, phase }) => [kind, phase, 1]));
+    metrics.observed('muster_actor_messages_waiting', () =>
+      (this.loaded?.all ?? []).map(({ kind, waiting }) => [kind, waiting]),
+    );
+    const host: ActorsHost = {
+      clock,
+      executors,
+      sessions: () => port.sessions(),
+      nextTask: () => jobs.admission.nextTask(),
+      // Actors only hand back the jobs that `Messages` gave them.
+      answer: (job, down) => this.messages.answer(job as Job, down),
+      fail: (job, { code, detail = '', text: message }) =>
+        void ((job as Job).isOver || jobs.termination.end(job as Job, { code, detail, message })),
+      note: (event, facts) => {
+        port.note(event, facts);
+        counters.get(event)?.of(String(facts['actor']).split('/', 1).join()).add();
+        recordEvent(log, event, facts, logged);
+      },
+    };
+    this.#open = () => open(host);
+  }
+
+  /** Whether the jobs module has actors. Queues are some. */
+  get isNeeded(): boolean {
+    return [...this.#jobs.executors.jobs.values()].some(({ actor }) => actor !== undefined);
+  }
+
+  /** @throws ClusterError `bad_options` for a store that cannot be used; `unavailable` if the code cannot be loaded */
+  load(): Promise<Actors> {
+    return (this.#loading ??= this.#load());
+  }
+
+  async #load(): Promise<Actors> {
+    try {
+      const opened = this.#open();
+      return (this.loaded = opened instanceof Promise ? await opened : opened);
+    } catch (cause) {
+      if (cause instanceof ClusterError) throw cause;
+      throw new ClusterError('unavailable', `The code of actors cannot be loaded; restart the node. ${String(cause)}`, {
+        cause,
+      });
+    }
+  }
+
+  #use<T>(work: (actors: Actors) => Promise<T>): Promise<T> {
+    return this.loaded === undefined ? this.load().then(work) : work(this.loaded);
+  }
+
+  async #ifLoading(work: (actors: Actors) => Promise<void>): Promise<void> {
+    await this.#loading?.then(work, () => undefined);
+  }
+
+  kindOf(entry: JobEntry | undefined): JobKind | undefined {
+    return entry?.actor === undefined ? undefined : this.#kind;
+  }
+
+  entryOf(job: string): JobEntry | undefined {
+    return orderEntry(job, this.#jobs.executors.jobs.values());
+  }
+
+  sessionEnded(session: Session): void {
+    this.messages.sessionEnded(session);
+  }
+
+  /** Tells coordinators that can move snapshots which kinds have any. */
+  announced(reader: Pick<Peer, 'supports'>): JobManner[] {
+    const kinds = reader.supports('moving-snapshots') ? (this.loaded?.movingKinds ?? []) : [];
+    const manner = { stream: true, idempotent: false, resumable: false, ranged: false };
+    return kinds.map((kind) => ({ name: kind + movingMark, ...manner }));
+  }
+
+  get parts(): PartFacts[] {
+    const actors = this.loaded?.facts() ?? [];
+    if (actors.length === 0) return [];
+    const children = actors.slice(0, maxChildren).map(({ kind, key, phase, restarts, cause }) => ({
+      id: `${kind}/${key}`,
+      state: phase,
+      restarts,
+      ...(cause !== undefined && { cause }),
+    }));
+    return [{ id: 'actors', state: 'running', restarts: 0, children, more: actors.length - children.length }];
+  }
+
+  async prepare(): Promise<void> {
+    if (this.isNeeded) await this.load();
+  }
+
+  reloaded(): void {
+    this.loaded?.renew();
+  }
+
+  draining(ms: number): void {
+    this.messages.drainEnd = Math.min(this.messages.drainEnd ?? Infinity, this.#jobs.clock.now() + ms);
+    this.loaded?.drain(ms);
+  }
+
+  drainEnded(): void {
+    const { clock, constants, table, termination } = this.#jobs;
+    clock.after(overtimeOf(constants), () => {
+      this.state.abandon();
+      for (const job of table.all) if (this.messages.outlastsDrain(job)) termination.end(job, drained, 0);
+    });
+    this.messages.hurry();
+  }
+
+  closed(): Promise<void> {
+    return this.#ifLoading((actors) => actors.closeStores());
+  }
+}

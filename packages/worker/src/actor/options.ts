@@ -1,0 +1,21 @@
+import type { LogStoreConfig } from '@muster/log';
+import type { SnapshotStore } from './agent/snapshots/store-snapshots.ts';
+
+/** The options of a node that say where the state of its actors is. */
+export interface StorageOptions {
+  /**
+   * The store for actors' snapshots: a directory, or a store such as `{ kind: 'redis', url: 'redis://…' }`. If nodes
+   * share it, an actor keeps its state when its node is lost. Default: `snapshots` in the node's directory.
+   */
+  readonly snapshots?: string | SnapshotStore;
+  /**
+   * Keeps snapshots in the server of `logs`, and so in its exports. The node brings its files there. Nodes before 0.4.0 cannot read them.
+   * Default: false.
+   */
+  readonly snapshotsInLogs?: boolean;
+  /**
+   * Where the state of durable actors is: a log store, as `{ kind: 'nats', servers: ['nats://…'] }`. If all nodes share it, an actor goes on
+   * at another node when its own is lost. Default: LMDB in `logs` in the node's own directory.
+   */
+  readonly logs?: LogStoreConfig;
+}

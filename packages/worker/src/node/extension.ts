@@ -1,0 +1,49 @@
+import type { Cast, JobManner, NodeFacts, OperationName, PartFacts, Peer } from '@muster/rexi';
+import type { JobEntry } from '../contract/executor.ts';
+import type { HandOver } from '../contract/hand-over.ts';
+import type { JobKind } from './jobs/job.ts';
+import type { Session } from './sessions.ts';
+
+/** A feature that stands on the jobs of a node. The node works without any; start/extensions.ts lists them. */
+export interface Extension {
+  /** Undefined: the job is none of its own. `entry` is undefined for a job that the node does not have. */
+  kindOf(entry: JobEntry | undefined, part: Uint8Array, cast?: Cast): JobKind | undefined;
+  /** A job that it answers itself, and that no jobs module declares. */
+  entryOf?(job: string): JobEntry | undefined;
+  sessionEnded?(session: Session): void;
+
+  /** What a coordinator is told beside the jobs of the module. */
+  announced?(reader: Pick<Peer, 'supports'>): readonly JobManner[];
+  /** `read` returns the value of the request. */
+  readonly requests?: Partial<Record<OperationName, (peer: Peer, read: () => unknown) => unknown>>;
+  readonly facts?: Partial<NodeFacts> | undefined;
+  readonly parts?: readonly PartFacts[];
+  /** For the node's health. */
+  readonly warnings?: readonly string[];
+
+  /** Loads what the jobs module needs, before coordinators hear of its jobs. */
+  prepare?(): Promise<unknown>;
+  listening?(address: string): void;
+  reloaded?(): Promise<void> | void;
+
+  // A drain, in order. The agent takes casts until the promise of `willDrain` has resolved.
+  willDrain?(ms: number): Promise<unknown> | undefined;
+  draining?(ms: number): void;
+  drainEnded?(): void;
+
+  // The end of the node, in order: while it still serves; while its jobs are killed; when its agent has closed.
+  willClose?(): Promise<void> | undefined;
+  readonly state?: KeptState;
+  closed?(): Promise<void>;
+}
+
+/** What an extension must save or hand over before its node ends. */
+export interface KeptState extends HandOver {
+  /** Whether another node would go on with outdated state. The node keeps its links meanwhile. */
+  isOwed(): boolean;
+  save(): Promise<unknown>;
+  /** The same when the node closes, so that nothing will be handed over any more. */
+  close(): Promise<unknown>;
+  /** The node waits no longer. */
+  abandon(): void;
+}

@@ -1,0 +1,47 @@
+import { wallClock } from '@muster/base';
+import { memoryLogs } from '@muster/log';
+import { Registry } from '@muster/metrics';
+import type { ActorsOptions } from '../actor/agent/actors-options.ts';
+import { Actors } from '../actor/agent/actors.ts';
+import { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
+import { memorySnapshots, type Snapshots } from '../actor/agent/snapshots/snapshots.ts';
+import { ActorExtension } from '../actor/extension.ts';
+import { noLog } from '../log/log.ts';
+import { Agent as BaseAgent, type AgentOptions as BaseAgentOptions } from '../node/agent.ts';
+import type { Jobs } from '../node/jobs/jobs.ts';
+import { queueKinds } from '../queue/kinds.ts';
+
+interface ExtensionOptions extends Pick<BaseAgentOptions, 'log' | 'metrics'> {
+  /** The store for actors' snapshots. Default: memory. */
+  readonly snapshots?: Snapshots;
+  /** Where the state of durable actors is. Default: in memory. */
+  readonly logs?: ActorLogs;
+  /** Makes the node's actors. Default: plain `Actors`. */
+  readonly actors?: ((options: ActorsOptions) => Actors) | undefined;
+  /** Milliseconds since the epoch. Default: the machine's. */
+  readonly wallClock?: () => number;
+}
+
+export interface AgentOptions extends BaseAgentOptions, ExtensionOptions {}
+
+/** An agent outside a node, as in tests and simulation. It runs actors and queued jobs, and has no runner. */
+export class Agent extends BaseAgent {
+  declare readonly jobs: Jobs & { readonly actors: Actors };
+
+  constructor(options: AgentOptions) {
+    const { metrics = new Registry() } = options;
+    super({ ...options, metrics });
+    withExtensions(this.jobs, { ...options, metrics });
+  }
+}
+
+export function withExtensions(jobs: Jobs, options: ExtensionOptions): Agent['jobs'] {
+  const { log = noLog, metrics = new Registry(), actors = (given) => new Actors(given) } = options;
+  const { snapshots = memorySnapshots(), logs = new ActorLogs('', memoryLogs()) } = options;
+  const extension = new ActorExtension({ jobs, log, metrics }, (host) =>
+    actors({ ...host, snapshots, logs, wallClock: options.wallClock ?? wallClock }),
+  );
+  void extension.load();
+  jobs.extensions.push(extension, { kindOf: queueKinds() });
+  return Object.assign(jobs, { actors: extension.loaded as Actors });
+}

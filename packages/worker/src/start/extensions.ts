@@ -1,0 +1,42 @@
+/** The features that stand on the jobs of a node. Nothing below this folder knows which there are. */
+import { ClusterError } from '@muster/rexi';
+import { ActorExtension } from '../actor/extension.ts';
+import { isSharedKind, loadLogCode } from '../actor/log-code.ts';
+import type { StorageOptions } from '../actor/options.ts';
+import type { BaseNodeOptions } from '../node/options.ts';
+import type { NodeParts } from '../node/tree.ts';
+import { QueueExtension } from '../queue/extension.ts';
+
+export interface NodeOptions extends BaseNodeOptions, StorageOptions {}
+
+type Extensions = readonly [ActorExtension, QueueExtension];
+
+/** Other things are more urgent at the start of a node. */
+const lateCodeMs = 1_000;
+
+/** @throws ClusterError `bad_options` if the stores of actors cannot be used */
+export async function extend(options: NodeOptions, node: NodeParts): Promise<Extensions> {
+  const { logs, snapshots, snapshotsInLogs } = options;
+  if (snapshotsInLogs && (snapshots !== undefined || !isSharedKind(logs?.kind ?? ''))) {
+    const text =
+      'Snapshots can be in the logs only if "logs" is PostgreSQL, Redis or NATS, and "snapshots" is not given.';
+    throw new ClusterError('bad_options', text, { detail: 'snapshots' });
+  }
+  const actors = new ActorExtension(node, async (host) =>
+    (await import('../actor/agent/open.ts')).openActors(options, host, node.entropy, node.log),
+  );
+  // A mistake in the options of such a store must stop the start.
+  if (typeof snapshots === 'object') await actors.load();
+  return [actors, new QueueExtension(options, node, actors)];
+}
+
+/**
+ * Loads the rest of their code soon after the start. A reload may bring the first actor, or a neighbour's drain a log, when another build is
+ * installed. Neither is worth the memory in a service whose node keeps no state.
+ */
+export function loadLater(options: NodeOptions, { clock }: NodeParts['jobs'], [, queues]: Extensions): void {
+  if (options.embedding !== undefined && options.isTemporary === true) return;
+  const loadLogs = (): void => loadLogCode(options.logs?.kind ?? 'lmdb');
+  // If that fails, the first use says why.
+  clock.after(lateCodeMs, () => void queues.loadAnyway(lateCodeMs).then(loadLogs, loadLogs));
+}
