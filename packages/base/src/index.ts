@@ -34,6 +34,19 @@ export type { Clock, Entropy, Keys, Timer } from './seams.ts';
 export { SerialMap } from './serial-map.ts';
 export { Slots } from './slots.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
+export {
+  activeContext,
+  carrierOf,
+  hasTracer,
+  isUntraced,
+  queueAttributes,
+  remoteContext,
+  rpcAttributes,
+  Span,
+  untraced,
+  untracedServer,
+} from './tracing.ts';
+export type { Carrier, TraceContext } from './tracing.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { asBuffer, orUndefined, survivesJson } from './values.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';

@@ -12,7 +12,7 @@ import {
   type SpacedWarnings,
   type Timer,
 } from '@muster/base';
-import { callWithRetry, isPassing } from '@muster/own-actor';
+import { callWithRetry, isPassing, untracedActor } from '@muster/own-actor';
 import { Catalog } from './catalog/catalog.ts';
 import { CatalogServer } from './catalog/catalog-server.ts';
 import { isRefused } from './catalog/ops.ts';
@@ -150,7 +150,7 @@ export class CatalogLink {
   }
 
   private constructor(catalog: CatalogHandle, clock: Clock) {
-    this.#catalog = catalog;
+    this.#catalog = untracedActor(catalog);
     this.clock = clock;
     this.drained = Reflect.get(catalog, Symbol.for('muster.drained')) as AbortSignal | undefined;
   }

@@ -8,3 +8,4 @@
 export { ownActor } from './declaration.ts';
 export { LogCheck } from './log-check.ts';
 export { callWithRetry, isPassing, isRetryable } from './retry.ts';
+export { untracedActor } from './untraced.ts';

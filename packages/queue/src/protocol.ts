@@ -1,4 +1,5 @@
 // What clients and runners say to the actor of a queue. Builds of different ages speak it, so fields are only ever added.
+import type { Carrier } from '@muster/base';
 import type { Queued } from '@muster/rexi';
 import type { QueueErrorCode } from './errors.ts';
 
@@ -61,6 +62,8 @@ export interface NewJob {
   readonly unique?: Unique | undefined;
   /** What differs from the queue's declaration. */
   readonly retrying?: Retrying | undefined;
+  /** The span that has added it. */
+  readonly carrier?: Carrier | undefined;
 }
 
 /** A sender has one message under way, and numbers them. The queue answers a repetition as before. */
@@ -284,6 +287,7 @@ export interface Start extends Omit<Queued, 'queue'> {
   readonly alone: boolean;
   /** True: it is among the `waiting` from the outset. False: only if it finds no executor soon. */
   readonly asks?: boolean | undefined;
+  readonly carrier?: Carrier | undefined;
 }
 
 export interface WorkAnswer {

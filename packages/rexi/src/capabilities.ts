@@ -32,7 +32,8 @@ export const capabilities: Readonly<
     | 'service-objects'
     | 'moving-snapshots'
     | 'recalls'
-    | 'sole-keys',
+    | 'sole-keys'
+    | 'spans',
     string
   >
 > = {
@@ -64,6 +65,7 @@ export const capabilities: Readonly<
   'moving-snapshots': 'Gives, takes or carries snapshots of actors: `$snapshot` (section 4.5).',
   recalls: 'Gives back functions that have not begun, so that a new node can run them: `recall`.',
   'sole-keys': 'Reads the mark of a key that only its reply has (section 4.1).',
+  spans: 'Passes the spans and the baggage of a tracer on to jobs: `traced` in `cast` (section 4.4).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -43,4 +43,5 @@ export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
 export { excess, largeLimits, valueLimits } from './value/limits.ts';
 export * from './verbs.ts';
+export { verdictOf } from './verdict.ts';
 export { droppedResult, isQueuedPart, queuedOf } from './parts/queued-part.ts';

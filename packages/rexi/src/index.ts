@@ -33,7 +33,7 @@ export type { Chance, Failpoint } from './failpoint/points.ts';
 export { ClusterError, codes, JobError, ProtocolError } from '@muster/base';
 export type { ErrorCode, ErrorContext, Rule, Rules } from '@muster/base';
 export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from '@muster/base';
-export { isReservedName, rowsName, shownJobs, shownName, valueExpected } from './job-name.ts';
+export { isOwnName, isReservedName, rowsName, shownJobs, shownName, valueExpected } from './job-name.ts';
 export type { ReservedName } from './job-name.ts';
 export { verbsOf } from './verbs.ts';
 export type { Caller } from './verbs.ts';
@@ -51,7 +51,17 @@ export type { RowSource } from './row-reader.ts';
 export { jobWaits, onJobWaits } from './nested/job-waits.ts';
 export type { JobWaits } from './nested/job-waits.ts';
 export { errorHook, gatheredCodec } from './nested/error-hook.ts';
-export { castTrace, isCorrelationId, isTraceparent, isTracestate, traceOf } from './trace.ts';
+export {
+  castTrace,
+  castTraced,
+  isCarrier,
+  isCorrelationId,
+  isTraceparent,
+  isTracestate,
+  spanIn,
+  traceOf,
+  traceOfPart,
+} from './trace.ts';
 export type { Trace } from './trace.ts';
 export { CloseCode } from './close-code.ts';
 export { constants, defaults, surelyDeadAfter } from './constants.ts';

@@ -17,6 +17,11 @@ export function shownName(name: string): string {
   return name.endsWith(mark) ? name.slice(0, -mark.length) : name;
 }
 
+/** Whether Muster has made up this name: for an order to an actor, or a question about a checkpoint. */
+export function isOwnName(name: string): boolean {
+  return name.includes('.$') || shownName(name).endsWith('?');
+}
+
 /** The names that people are shown. */
 export function shownJobs(names: Iterable<string>): string[] {
   return [...names].filter((name) => !name.endsWith(mark));

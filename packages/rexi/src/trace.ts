@@ -1,5 +1,5 @@
-import type { Trace } from '@muster/base';
-import type { CastTrace } from './message/message.ts';
+import type { Carrier, Trace } from '@muster/base';
+import type { Cast, CastTrace } from './message/message.ts';
 
 export type { Trace };
 
@@ -47,6 +47,31 @@ export function isCorrelationId(value: unknown): value is string {
   return typeof value === 'string' && correlation.test(value);
 }
 
+/** The bytes of baggage that the standard asks everybody to pass on. */
+const maxBaggage = 8_192;
+
+/** Jobs and rows of a database supply carriers, so they may be anything. */
+export function isCarrier(value: unknown): value is Carrier {
+  const { traceparent: parent, tracestate = '', baggage = '' } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  return isTraceparent(parent) && typeof tracestate === 'string' && typeof baggage === 'string';
+}
+
+export function spanIn(carrier: Carrier): string {
+  return carrier.traceparent.slice(36, 52);
+}
+
+/** `ids`: the span of each part of the cast. */
+export function castTraced({ baggage = '' }: Carrier, ids: readonly string[]): NonNullable<Cast['traced']> {
+  return { spans: Buffer.from(ids.join(''), 'hex'), baggage: Buffer.byteLength(baggage) > maxBaggage ? '' : baggage };
+}
+
+/** The trace of one part, as its node tells it to the job. */
+export function traceOfPart({ trace, traced, parts }: Cast, part: Cast['parts'][number]): Trace | undefined {
+  const at = traced === undefined ? 0 : 8 * parts.indexOf(part);
+  const span = traced && hex(traced.spans.subarray(at, at + 8));
+  return trace && traceOf(trace, part.counter, span?.length === 16 ? span : undefined);
+}
+
 /** The flags that version 00 defines: sampled, and random trace id. */
 const knownFlags = 0b11;
 
@@ -64,16 +89,17 @@ export function castTrace(
     id: id === '' ? Buffer.alloc(16) : Buffer.from(id, 'hex'),
     span,
     flags: Number.parseInt(flags || '0', 16) & knownFlags,
-    state: shortened(trace.tracestate ?? ''),
+    // Some tracers have entries that break the standard. The job's requests would be refused for them.
+    state: isTracestate(trace.tracestate) ? shortened(trace.tracestate) : '',
     correlation: trace.correlationId ?? '',
   };
 }
 
-/** The trace of one cast: the same trace id with its own span, a child of the caller's. */
-export function traceOf({ id, span, flags, state, correlation }: CastTrace, counter: number): Trace {
+/** The trace of one cast: the same trace id with its own span, a child of the caller's. `made`: that span, if a tracer has made it. */
+export function traceOf({ id, span, flags, state, correlation }: CastTrace, counter: number, made?: string): Trace {
   const parent = id.some((byte) => byte !== 0);
   return {
-    ...(parent && { traceparent: `00-${hex(id)}-${spanOf(span, counter)}-${hex(Buffer.of(flags))}` }),
+    ...(parent && { traceparent: `00-${hex(id)}-${made ?? spanOf(span, counter)}-${hex(Buffer.of(flags))}` }),
     ...(parent && state !== '' && { tracestate: state }),
     ...(correlation !== '' && { correlationId: correlation }),
   };

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
-import { onAbort, systemEntropy } from '@muster/base';
+import { onAbort, systemEntropy, untraced } from '@muster/base';
 import type { Client, ClientConfig, QueryArrayResult } from 'pg';
 import { BackendError } from '../backend-error.ts';
 import { connectionStringOf } from './address.ts';
@@ -67,7 +67,7 @@ export class PostgresSocket {
     try {
       return await new Promise<Row[]>((resolve, fail) => {
         this.#running = { request, fail };
-        this.#send(request).then(resolve, fail);
+        untraced(() => this.#send(request)).then(resolve, fail);
       });
     } catch (error) {
       // After most errors, nobody knows what state the connection is in.

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { onAbort, withoutSecrets, type Clock, type Timer } from '@muster/base';
+import { onAbort, untraced, withoutSecrets, type Clock, type Timer } from '@muster/base';
 import type * as Redis from '@redis/client';
 import { BackendError } from '../backend-error.ts';
 import { reasonOf } from '../reason.ts';
@@ -241,7 +241,7 @@ export class RedisSocket {
     this.#sent += 1;
     this.#unanswered += 1;
     this.#timer ??= this.#watch(this.#options.timeout);
-    return start().then(
+    return untraced(start).then(
       (reply) => (this.#settled(true), reply),
       (cause: unknown) => {
         const error = this.#translated(cause);

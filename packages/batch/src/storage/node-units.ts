@@ -1,3 +1,4 @@
+import { untracedActor } from '@muster/own-actor';
 import { anything, aText, checkOptions, ClusterError, shown } from '@muster/base';
 import { isObjectRef, StoreError, type ObjectRef, type Reply } from '@muster/store';
 import type { BlockStore, NamedBlock } from './block-store.ts';
@@ -54,7 +55,7 @@ export function nodeUnits(place: UnitPlace, nodes: readonly string[], options: N
 
 function unitOf({ cluster, store }: UnitPlace, name: string, node: string): BlockStore {
   // An actor lives once, so each node has one of its own name.
-  const unit = cluster.actor('unit', `${name}-${node}`, { node });
+  const unit = untracedActor(cluster.actor('unit', `${name}-${node}`, { node }));
   const ask = async <T>(handler: string, args: readonly unknown[]): Promise<Reply<T>[]> => {
     const replies = (await unit.call(handler, args, { timeout })) as UnitReply<T>[];
     return replies.map((reply) =>

@@ -196,14 +196,17 @@ export class ClusterActors {
   }
 
   /** Resolves when a durable message has taken effect at its receiver, now or earlier. */
-  async deliver({ from, to }: Delivery, { number, handler, message }: Delivery['messages'][number]): Promise<void> {
+  async deliver(
+    { from, to }: Delivery,
+    { number, handler, message, carrier }: Delivery['messages'][number],
+  ): Promise<void> {
     const { nodes, codec, value } = this.#options;
     const name = { kind: to.slice(0, to.indexOf('/')), key: to.slice(to.indexOf('/') + 1) };
     // An older node would remember only the key, and only for a day.
     for (const node of nodes().all) expectLives(node, name.kind, 'receive messages of', 'actor-messages');
     const idempotencyKey = `${from} ${number}`;
     const target = withKey(this.#followingTarget(name), name, { idempotencyKey, serial: [from, number] }, codec());
-    const args = new ChildArgs(message, false, undefined);
+    const args = new ChildArgs(message, false, undefined, carrier);
     await value(`${name.kind}.${handler}`, args, { idempotencyKey }, { ...target, isBackground: true });
   }
 

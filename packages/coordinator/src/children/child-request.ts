@@ -59,10 +59,15 @@ export class ChildRequest {
         await ready;
         this.#cancelling.signal.throwIfAborted();
       }
-      const args = new ChildArgs(packed, kin !== undefined, (node, counters) => {
-        this.casts.push({ node, counters });
-        kin?.add(node, counters);
-      });
+      const args = new ChildArgs(
+        packed,
+        kin !== undefined,
+        (node, counters) => {
+          this.casts.push({ node, counters });
+          kin?.add(node, counters);
+        },
+        begin.carrier,
+      );
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {
         this.#stream = made as Rows;

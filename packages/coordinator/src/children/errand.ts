@@ -1,6 +1,6 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, type Carrier } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
-import { droppedResult, rowsName } from '@muster/rexi';
+import { castTrace, castTraced, droppedResult, isCarrier, rowsName, spanIn } from '@muster/rexi';
 import { rostersOf } from '../actor/placement/log-keepers.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
@@ -20,6 +20,8 @@ export interface ErrandSpec {
   readonly timeout: number | undefined;
   /** Bytes of all rows of a generator. With more, it runs to its end, and its rows are dropped. */
   readonly maxBytes: number;
+  /** The span below which it runs. */
+  readonly carrier?: Carrier | undefined;
 }
 
 /** The value of a generator is the list of its rows. Objects that it owns are released afterwards. `unsent`: no node has got the job. */
@@ -112,8 +114,8 @@ export class Errand extends Ancestor implements CastHandler {
   }
 
   #cast(job: string): void {
-    const { guardian, codec, clock } = this.#incarnation;
-    const { args, part, timeout = Infinity } = this.#spec;
+    const { guardian, codec, clock, entropy } = this.#incarnation;
+    const { args, part, timeout = Infinity, carrier } = this.#spec;
     const node = this.#incarnation.node(this.#spec.node);
     const unsent = (error: unknown): void => this.#end({ is: 'unsent', error: asClusterError(error, job) });
     if (this.#isEnding) return;
@@ -122,6 +124,8 @@ export class Errand extends Ancestor implements CastHandler {
     if (!guardian.has(1)) return void guardian.reserve(1).then(() => this.#cast(job), unsent);
     try {
       const cast = { job, args, priority: 128, deadline: clock.now() + timeout };
+      if (carrier !== undefined && isCarrier(carrier))
+        Object.assign(cast, { trace: castTrace(carrier, entropy), traced: castTraced(carrier, [spanIn(carrier)]) });
       const [counter = 0] = node.session.cast(cast, [{ shard: codec.pack(part), handler: this }]);
       this.#job = { node, session: node.session.number, counter };
     } catch (error) {

@@ -238,9 +238,10 @@ class Call implements OpenRequest, CastHandler {
 
 /** Whether the request needs nothing but one small cast, as long as all goes well. */
 function isPlain(spec: RequestSpec<unknown>): boolean {
-  const { hedge, retry, trace, explain, after, isOrder, escorts, messageTimeout, args } = spec;
+  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, messageTimeout, args } = spec;
   const hasExtras =
-    (hedge ?? retry ?? trace ?? explain ?? after ?? isOrder ?? escorts) !== undefined || messageTimeout !== Infinity;
+    (hedge ?? retry ?? trace ?? parent ?? explain ?? after ?? isOrder ?? escorts) !== undefined ||
+    messageTimeout !== Infinity;
   return !hasExtras && args.length <= maxArgs && !staysInOrder(spec);
 }
 

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import type { BatchReply, MapPort, Settled } from '@muster/rexi';
 import { batchPart, keyOfItem, MapStream, noticesOf, withConversion } from '@muster/rexi';
 import { repeatable } from '@muster/store';
@@ -29,7 +29,7 @@ export function mapItems(
   const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
   /** The options of the latest call. V8 gives each such copy a shape of its own, which makes every read of it slow. */
   let given: Omit<MapOptions, 'key'> | undefined;
-  const call = (
+  const callNow = (
     args: unknown,
     index: number,
     signal: AbortSignal,
@@ -54,6 +54,9 @@ export function mapItems(
       return Promise.reject(asClusterError(error, job));
     }
   };
+  // Most calls begin when another one is answered, and belong to the map's caller all the same.
+  const context = hasTracer() ? new CallerContext() : undefined;
+  const call: typeof callNow = context === undefined ? callNow : (...all) => context.run(() => callNow(...all));
   const port: MapPort = {
     clock,
     concurrency: () => window.running,

@@ -69,7 +69,7 @@ export interface AttemptOptions<P extends TriedPart> {
   /** The printable reference of a counter. */
   readonly ref: (counter: number) => string;
   /** The trace of the cast of a counter. */
-  readonly trace: (counter: number) => Trace | undefined;
+  readonly trace: (counter: number, part: P) => Trace | undefined;
   readonly areAllUp: () => boolean;
   readonly events: AttemptEvents<P>;
   readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
@@ -136,7 +136,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   /** The source of its progress and log values. */
   get origin(): NoticeSource {
     const { ref, trace } = this.#options;
-    return { ref: ref(this.counter), node: this.node.name, trace: trace(this.counter) };
+    return { ref: ref(this.counter), node: this.node.name, trace: trace(this.counter, this.part) };
   }
 
   /** Everything has arrived and was read. */

@@ -1,13 +1,15 @@
-import type { ErrorCode, ErrorContext } from '@muster/base';
+import type { Carrier, ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, fitting } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
 import {
   backoff,
   castTrace,
+  castTraced,
   chance,
   replicatedPart,
   shardMoved,
   shardMoving,
+  spanIn,
   traceOf,
   verdictOf,
   warningIn,
@@ -25,10 +27,11 @@ import type { PlanEffect } from './attempt-plan.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
 import { positionOf, rowAt, valueAfter } from './bookmark.ts';
-import { asClusterError, lacksConnection } from './exit-error.ts';
+import { asClusterError, givesRows, lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
 import type { GatherStats, RequestSpec } from './request-spec.ts';
+import type { RequestSpans } from './spans.ts';
 
 /** What the parts of a request learn about their attempts. */
 export interface AttemptsEvents {
@@ -53,6 +56,7 @@ type AttemptsSpec = Omit<RequestSpec<never>, 'merge' | 'replyFormat' | 'partBuff
 export interface AttemptsOwner {
   readonly spec: AttemptsSpec;
   readonly stats: GatherStats;
+  readonly spans?: RequestSpans | undefined;
   /** Ends the request with a new error. */
   fail(code: ErrorCode, message: string, context?: ErrorContext): void;
   /** Ends the request with this error. */
@@ -97,6 +101,8 @@ export class Attempts {
   /** Attempts to kill at the end of this step, in one message per node. */
   readonly #toKill: PartAttempt[] = [];
   readonly #trace: CastTrace | undefined;
+  readonly #spans: RequestSpans | undefined;
+  readonly #carrier: Carrier | undefined;
   /** Whether a node may have got the arguments. */
   #hasCast = false;
   #over = false;
@@ -108,7 +114,10 @@ export class Attempts {
     this.options = options;
     this.#incarnation = options.incarnation;
     this.#spec = options.request.spec;
-    this.#trace = castTrace(this.#spec.trace, options.incarnation.entropy);
+    const { trace, parent } = this.#spec;
+    this.#spans = options.request.spans;
+    this.#carrier = this.#spans?.carrier ?? parent?.carrier;
+    this.#trace = castTrace(this.#carrier ? { ...trace, ...this.#carrier } : trace, options.incarnation.entropy);
     this.castAs = this.#spec.job;
     this.#record = options.record;
     this.#pendingCasts = new PendingCasts(options.incarnation.guardian, (node, casts) => this.#castAt(node, casts));
@@ -133,6 +142,7 @@ export class Attempts {
   /** Releases the timers and the reservation of a part that is over. */
   finish(part: Part): void {
     part.over = true;
+    this.#spans?.over(part);
     part.hedge?.cancel();
     part.reservation?.end();
   }
@@ -344,6 +354,14 @@ export class Attempts {
       return;
     }
     const now = this.#incarnation.clock.now();
+    const carrier = this.#carrier;
+    if (carrier !== undefined) for (const { part } of casts) part.span ??= this.#spans?.begin(part) ?? spanIn(carrier);
+    const tracedOf = (some: typeof parts) =>
+      carrier &&
+      castTraced(
+        carrier,
+        some.map(({ handler }) => handler.part.span ?? ''),
+      );
     const parts = casts.map(({ part, ordinal }) => ({
       shard: writes ? this.#valueOfWrite(part) : this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
@@ -358,13 +376,14 @@ export class Attempts {
       ofQueue,
       ofMap,
       trace: this.#trace,
+      traced: tracedOf(parts),
       priority,
       deadline,
     };
     const room = roomForParts(spec, node.session, this.#incarnation.constants.message);
     for (let at = 0; at < parts.length;) {
       const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));
-      const counters = node.session.cast(spec, some);
+      const counters = node.session.cast(carrier ? { ...spec, traced: tracedOf(some) } : spec, some);
       this.#hasCast = true;
       some.forEach(({ handler }, i) => this.#sent(handler, name, counters[i] ?? 0));
       this.#spec.onCast?.(node, counters);
@@ -407,6 +426,7 @@ export class Attempts {
     this.#record?.asked(attempt, this.#asked(attempt.part, node, counter));
     if (this.#spec.isOrder !== true) this.#incarnation.metrics.asked(this.#spec.job, this.#reasonFor(attempt));
     attempt.part.add(attempt);
+    this.#spans?.sent(attempt);
     const { failures } = attempt.part;
     const { session } = attempt.node;
     if (failures !== undefined && session.supports('attempt-facts'))
@@ -446,7 +466,7 @@ export class Attempts {
       areAllUp: () => incarnation.nodes.every(({ state }) => state === 'up' || state === 'resting'),
       clock,
       ref: (counter) => incarnation.ref(counter),
-      trace: (counter) => trace && traceOf(trace, counter),
+      trace: (counter, { span }) => trace && traceOf(trace, counter, span),
       events: {
         ready: (attempt) => this.#ready(attempt.part, attempt),
         changed: (attempt) => this.#changed(attempt.part, attempt),
@@ -469,6 +489,7 @@ export class Attempts {
     if (this.#spec.stream !== undefined && this.#spec.stream !== isStream) return this.refuse(isStream);
     attempt.node.circuit.worked();
     this.#record?.ready(attempt);
+    if (part.plan.chosen === undefined) this.#spans?.answered(attempt);
     this.#recordAnswer(attempt, isStream);
     this.perform(part, part.plan.ready(attempt.ordinal));
   }
@@ -514,6 +535,7 @@ export class Attempts {
     if (error.detail === shardMoved || error.detail === shardMoving) void part.spec.maps?.look();
     else attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
     this.#record?.ended(attempt, error.code);
+    if (!givesRows(error)) this.#spans?.failed(attempt, error);
     this.options.events.lost(part, attempt);
     // The next attempt gets its own time.
     if (this.#spec.hedge !== undefined) part.hedge?.cancel();

@@ -53,6 +53,8 @@ export class Part {
   attempt: PartAttempt | undefined;
   /** The shard map whose replicas it has asked. */
   map: PartSpec['map'];
+  /** The id of the span below which its jobs run, if a tracer has made one. */
+  span: string | undefined;
   /** The part is over. */
   over = false;
   /** Starts the next attempt when it is due. */

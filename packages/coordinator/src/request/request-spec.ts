@@ -1,6 +1,6 @@
-import type { Trace } from '@muster/base';
-import { CallerContext, ClusterError } from '@muster/base';
-import { maxCounter, withConversion } from '@muster/rexi';
+import type { Carrier, Trace } from '@muster/base';
+import { CallerContext, ClusterError, hasTracer } from '@muster/base';
+import { isOwnName, maxCounter, withConversion } from '@muster/rexi';
 import { Escort, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
@@ -11,6 +11,7 @@ import type { JobTimes } from '../limits/hedging.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { RowOrder } from './row-order.ts';
+import { activeParent, remoteParent, type TraceParent } from './trace-parent.ts';
 
 /** Builds what the caller gets per part, instead of bare rows: values and missing parts. */
 export interface ReplyFormat<T> {
@@ -47,6 +48,8 @@ export interface RequestSpec<T> {
   readonly signal?: AbortSignal | undefined;
   /** The caller's trace. */
   readonly trace?: Trace | undefined;
+  /** Absent: no tracer has to do with it. */
+  readonly parent?: TraceParent | undefined;
   readonly priority: number;
   /** True: rows of a generator. False: one value per part. Absent: the nodes decide by what the job is. */
   readonly stream?: boolean | undefined;
@@ -134,8 +137,10 @@ export class ChildArgs {
   readonly packed: Uint8Array;
   readonly ofQueue: boolean;
   readonly onCast: RequestSpec<never>['onCast'];
+  readonly carrier: Carrier | undefined;
 
-  constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast']) {
+  constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast'], carrier?: Carrier) {
+    this.carrier = carrier;
     this.packed = packed;
     this.ofQueue = ofQueue;
     this.onCast = onCast;
@@ -147,7 +152,7 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
   readonly [
     Name in Exclude<
       keyof RequestSpec<T>,
-      'job' | 'args' | 'escorts' | 'isChild' | 'ofQueue' | 'onCast' | keyof RequestOptions
+      'job' | 'args' | 'escorts' | 'isChild' | 'ofQueue' | 'onCast' | 'parent' | keyof RequestOptions
     >
   ]?: RequestSpec<T>[Name] | undefined;
 };
@@ -192,6 +197,8 @@ export function specOf<T>(
     const { hasOneNode } = coordinator.seams;
     const repeatsCrash = hasOneNode === true && incarnation.members.jobs.declares(job, 'idempotent');
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
+    const isOwn = overrides.isOrder === true || (hasTracer() && isOwnName(job));
+    const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
     return {
       job,
       args: packed,
@@ -205,7 +212,9 @@ export function specOf<T>(
       onWarning: coordinator.warnOfJob,
       explain: coordinator.explainer(explain),
       signal,
-      trace,
+      trace:
+        parent?.carrier === undefined || trace?.traceparent !== undefined ? trace : withSpan(trace, parent.carrier),
+      parent,
       retry: runsOnce ? { down: 0, ...retry } : repeatsCrash ? { executor_lost: 1, ...retry } : retry,
       exclusive: exclusive || isHeld,
       priority,
@@ -239,6 +248,10 @@ export function specOf<T>(
     if (packed !== undefined) takeBack(packed);
     throw error;
   }
+}
+
+function withSpan(trace: Trace | undefined, { traceparent, tracestate }: Carrier): Trace {
+  return { ...trace, traceparent, ...(tracestate && { tracestate }) };
 }
 
 /** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */

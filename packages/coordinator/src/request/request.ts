@@ -19,6 +19,7 @@ import { Parts } from './parts.ts';
 import type { GatherStats, RequestOverrides, RequestSpec } from './request-spec.ts';
 import { specOf } from './request-spec.ts';
 import { fingerprintOf } from './row-order.ts';
+import { RequestSpans } from './spans.ts';
 
 /** How far a plain call has come: it has its place; its node is up and has the job; its cast has left. */
 export type CallProgress = { readonly is: 'admitted' | 'ready' } | ({ readonly is: 'sent' } & SentCast);
@@ -58,6 +59,7 @@ export function startRequest<T>(
 export class Request<T> implements OpenRequest, PartsOwner<T> {
   readonly spec: RequestSpec<T>;
   readonly stats: GatherStats;
+  readonly spans: RequestSpans | undefined;
   /** The attempt that was running when it took over a call. */
   readonly inherited: CastHandler | undefined;
   /** Whether all parts have answered, and none had a row to deliver. */
@@ -87,6 +89,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     const { clock } = incarnation;
     this.spec = spec;
     this.stats = { parts: spec.parts.length, delivered: 0, received: 0, replaced: 0, cancelled: 0 };
+    this.spans = spec.parent?.context && new RequestSpans(spec.job, spec.single, spec.parent.context, clock);
     this.#incarnation = incarnation;
     this.#admitted = takeover?.call ?? this;
     this.#ownsArgs = takeover === undefined && spec.isChild !== true;
@@ -291,6 +294,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       escort.close();
     });
     this.#parts.end(failure);
+    this.spans?.end(isReplaced ? undefined : error);
     if (this.#ownsArgs && !isReplaced) largeMemory.release(this.spec.args);
     const record = this.#record;
     record?.over(error?.code ?? 'done');

@@ -12,6 +12,7 @@ export interface CastSpec {
   readonly ofQueue?: boolean | undefined;
   readonly ofMap?: number | undefined;
   readonly trace?: CastTrace | undefined;
+  readonly traced?: Cast['traced'] | undefined;
   readonly priority: number;
   /** On the coordinator's clock. Infinity: none. */
   readonly deadline: number;
@@ -30,7 +31,7 @@ export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
   return job.includes('.');
 }
 
-/** Bytes of a cast beside its arguments and parts, at most. */
+/** Bytes of a cast beside its arguments and parts, at most, unless it is `traced`. */
 const castBytes = 2_048;
 
 /** A session, as far as it decides on the form of a cast. */
@@ -49,7 +50,10 @@ export function argsFollow(spec: CastSpec, session: Receiver, message: number): 
 
 /** Bytes that the parts of one cast may have together. */
 export function roomForParts(spec: CastSpec, session: Receiver, message: number): number {
-  return message - castBytes - (argsFollow(spec, session, session.channel?.largest ?? message) ? 0 : spec.args.length);
+  const args = argsFollow(spec, session, session.channel?.largest ?? message) ? 0 : spec.args.length;
+  return (
+    message - castBytes - args - (spec.traced === undefined ? 0 : spec.traced.spans.length + spec.traced.baggage.length)
+  );
 }
 
 /** Bytes that a part takes in a cast. */
@@ -59,11 +63,12 @@ export function partBytes({ shard }: { readonly shard: Uint8Array }): number {
 
 /** Builds the cast message. `now`: when its first byte is written to the socket. `follow`: without its arguments. */
 export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, follow = false): Cast {
-  const { job, inlineUpTo, trace, priority, deadline, ofMap } = spec;
+  const { job, inlineUpTo, trace, priority, deadline, ofMap, traced } = spec;
   const timeLeft = deadline === Infinity ? 0 : Math.min(maxTimeLeft, Math.max(1, Math.ceil(deadline - now)));
   const args = follow ? nothing : spec.args;
   const plain: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
   if (ofMap !== undefined) Object.assign(plain, { ofMap }); // V8 is slow to add a field to a copy.
+  if (traced !== undefined) Object.assign(plain, { traced });
   const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }

@@ -1,3 +1,4 @@
+import { untracedActor } from '@muster/own-actor';
 import {
   aFunction,
   anInteger,
@@ -332,7 +333,7 @@ export class Engine extends Run {
   }
 
   async #list(entry: ListedRun): Promise<void> {
-    await this.#soon(this.#cluster.actor(runsKind, listKey).call('list', entry, { timeout: Infinity }));
+    await this.#soon(untracedActor(this.#cluster.actor(runsKind, listKey)).call('list', entry, { timeout: Infinity }));
   }
 
   /** The list of runs may be on a node that is away, and no run waits long for that. */

@@ -1,5 +1,5 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
-import { callWithRetry, isPassing } from '@muster/own-actor';
+import { callWithRetry, isPassing, untracedActor } from '@muster/own-actor';
 import type { NodeInfo } from '@muster/coordinator';
 import { defaults, valueLimits, withConversion } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
@@ -55,7 +55,7 @@ export class OwnerClient implements DocumentPort {
 
   constructor(cluster: WithActors, run: string, clock: Clock = systemClock) {
     this.#cluster = cluster;
-    this.#actor = cluster.actor(runsKind, run);
+    this.#actor = untracedActor(cluster.actor(runsKind, run));
     this.#clock = clock;
   }
 

@@ -1,6 +1,6 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
 import { ClusterError, onAbort, pause, type Clock, type Timer } from '@muster/base';
-import { isPassing } from '@muster/own-actor';
+import { isPassing, untracedActor } from '@muster/own-actor';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';
@@ -119,7 +119,11 @@ export class Ownership {
 
   #ask(signal: AbortSignal): Promise<unknown> {
     const { cluster, run } = this.#options;
-    return cluster.actor(runsKind, run).call('note', { ...this.#title, events: [] }, { signal, timeout: Infinity });
+    return untracedActor(cluster.actor(runsKind, run)).call(
+      'note',
+      { ...this.#title, events: [] },
+      { signal, timeout: Infinity },
+    );
   }
 
   /** An owner that is cut off from its log answers nothing, and ends only after the `timeout` of that store, which may be long. */

@@ -1,4 +1,4 @@
-import { ClusterError, isLoopback } from '@muster/base';
+import { ClusterError, isLoopback, untracedServer } from '@muster/base';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 
@@ -56,7 +56,7 @@ export async function servePages({ port, host = '127.0.0.1', option, answer }: P
     },
     (request, response) => respond(request, response, isLocal, answer),
   );
-  makeRoom(server);
+  makeRoom(untracedServer(server));
   const { family, address, port: bound } = await listen(server, { port, host, option });
   const authority = `${family === 'IPv6' ? `[${address}]` : address}:${bound}`;
   isLocal = isLoopback(authority);

@@ -1,4 +1,4 @@
-import { systemClock as clock, systemEntropy, within } from '@muster/base';
+import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
 import type { Cluster, ConnectOptions, ErrandEnd } from '@muster/coordinator';
 import { connect, Errands, LogKeepers } from '@muster/coordinator';
 import { glanceAt, queuesAt } from '@muster/queue/client';
@@ -198,7 +198,7 @@ export class NodeRunner {
     const cluster = this.#cluster;
     if (cluster === undefined || this.#finished !== undefined) return;
     this.#renames.carry((queue, handler, message) =>
-      cluster.actor(queue, actorKey).call(handler, message, { timeout: 10_000 }),
+      untraced(() => cluster.actor(queue, actorKey).call(handler, message, { timeout: 10_000 })),
     );
   }
 
@@ -268,9 +268,9 @@ export class NodeRunner {
       call: (handler, message, timeout) =>
         this.#isRedialling
           ? Promise.reject(new Error('The peers have not answered yet.'))
-          : (actor
-              .call(handler, message, { timeout })
-              .then(handler === workHandler ? noteInbox : undefined) as Promise<never>),
+          : (untraced(() => actor.call(handler, message, { timeout })).then(
+              handler === workHandler ? noteInbox : undefined,
+            ) as Promise<never>),
       run: (start, args, events) =>
         errands.run(
           {
@@ -280,6 +280,7 @@ export class NodeRunner {
             part: queuedPart(queue, start),
             timeout: start.timeout,
             maxBytes: maxValueBytes,
+            carrier: start.carrier,
           },
           { progress: (value) => events.progress(value), ended: (end) => events.ended(this.#outcomeOf(end)) },
         ),

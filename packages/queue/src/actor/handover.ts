@@ -54,7 +54,7 @@ export class Handover {
 
   /** Undefined: the store of its arguments is away. */
   async #moved(job: Job): Promise<InboxJob | undefined> {
-    const { id, name, key, priority, retrying, unique, runAt, life } = job;
+    const { id, name, key, priority, retrying, unique, runAt, life, carrier } = job;
     const args = await this.#values.read(valueOf(job.args));
     if ('refused' in args)
       return args.refused === 'lost'
@@ -70,6 +70,7 @@ export class Handover {
       priority,
       retrying,
       at,
+      ...(carrier && { carrier }),
       problem,
       wasReported: problem !== undefined,
       ...(unique !== undefined && { unique: { name: unique, second: 'after' } }),

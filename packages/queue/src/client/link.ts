@@ -1,5 +1,5 @@
-import { ClusterError, pause, type Clock, type Entropy, type ErrorCode } from '@muster/base';
-import { callWithRetry, isRetryable } from '@muster/own-actor';
+import { ClusterError, pause, type Carrier, type Clock, type Entropy, type ErrorCode } from '@muster/base';
+import { callWithRetry, isRetryable, untracedActor } from '@muster/own-actor';
 import { QueueError } from '../errors.ts';
 import { actorKey, type Handlers, type Refusal } from '../protocol.ts';
 
@@ -13,6 +13,8 @@ export interface QueueHost {
   readonly clock: Clock;
   readonly entropy: Entropy;
   actor(kind: string, key: string): { call(handler: string, args: unknown, options: CallOptions): Promise<unknown> };
+  /** The span of the job that has this handle, for a process without a tracer. */
+  carrier?(): Carrier | undefined;
   /** References in the value are bound to this cluster. */
   unpack(bytes: Uint8Array): unknown;
 }
@@ -46,7 +48,7 @@ export class Link {
     this.host = host;
     this.name = name;
     this.timeout = timeout;
-    this.#actor = host.actor(name, actorKey);
+    this.#actor = untracedActor(host.actor(name, actorKey));
   }
 
   /** @throws QueueError; ClusterError `cancelled`, `closed` */

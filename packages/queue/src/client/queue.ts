@@ -1,14 +1,20 @@
 import {
+  activeContext,
   anInteger,
   aSwitch,
   aText,
+  carrierOf,
   checkOptions,
   ClusterError,
+  messageOf,
   oneOf,
   pause,
+  queueAttributes,
   shown,
+  Span,
   type Rule,
   type Rules,
+  type TraceContext,
 } from '@muster/base';
 import { isReservedName } from '@muster/rexi';
 import { types } from 'node:util';
@@ -177,11 +183,32 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   /** Adds a job by its name. `queue.jobs.thumbnail.add(…)` does the same, with types. */
   async add(job: string, args?: unknown, options: AddOptions = {}): Promise<Added> {
     const made = this.#newJob(job, args, options);
-    const { transaction } = options;
-    const id = await (transaction ? insertJob(transaction, this.name, made, this.#schema) : this.#sender.add(made));
+    const parent = activeContext();
+    const carrier = parent ? undefined : this.#link.host.carrier?.();
+    const id = await (parent
+      ? this.#sendInSpan(made, options, parent)
+      : this.#send(carrier ? { ...made, carrier } : made, options));
     const result = (wait?: WaitOptions): Promise<unknown> => this.result(id, wait);
     // The rest is plain data, which a job or a request handler can return.
     return Object.defineProperty({ id, isNew: id === made.id }, 'result', { value: result }) as Added;
+  }
+
+  #send(job: NewJob, { transaction }: AddOptions): Promise<string> {
+    return transaction ? insertJob(transaction, this.name, job, this.#schema) : this.#sender.add(job);
+  }
+
+  async #sendInSpan(job: NewJob, options: AddOptions, parent: TraceContext): Promise<string> {
+    const span = new Span(`send ${this.name}`, 'producer', parent, queueAttributes('send', this.name, job.job, job.id));
+    try {
+      const id = await span.run(() => this.#send({ ...job, carrier: carrierOf(span.context) }, options));
+      span.set({ 'messaging.message.id': id });
+      return id;
+    } catch (error) {
+      span.fail((error as QueueError).code, messageOf(error), error);
+      throw error;
+    } finally {
+      span.end();
+    }
   }
 
   #newJob(job: string, args: unknown, options: AddOptions): NewJob {

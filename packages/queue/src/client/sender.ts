@@ -62,7 +62,7 @@ export class Sender {
     const taken: Waiting[] = [];
     for (let bytes = 0; taken.length < maxJobs; this.#next += 1) {
       const one = this.#waiting[this.#next];
-      bytes += one?.job.args.length ?? 0;
+      bytes += (one?.job.args.length ?? 0) + (one?.job.carrier?.baggage?.length ?? 0);
       if (one === undefined || (taken.length > 0 && bytes > messageBytes)) break;
       taken.push(one);
     }

@@ -2,7 +2,7 @@ import { BackendError } from '@muster/backends';
 import { bytesOf, PostgresConnection, reading, sqlOf, writing } from '@muster/backends/postgres';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
 import { checkOptions, systemEntropy } from '@muster/base';
-import { ValueCodec } from '@muster/rexi';
+import { isCarrier, ValueCodec } from '@muster/rexi';
 import { aName, fieldsOf, jobRules, milliseconds } from '../job-options.ts';
 import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
 import type { InboxJob } from '../state/queue-owner.ts';
@@ -125,13 +125,13 @@ function jobOf([given, name, options, packed, age]: Row): InboxJob {
   const isPacked = args.length > 0 && args.length <= maxValueBytes && !isStored(kept(args.subarray(0, 1)));
   try {
     if (!isPacked) throw new Error('its arguments are no packed value');
-    const { key, priority, unique, retrying, delay, at } = codec.unpack(bytesOf(options)) as NewJob;
+    const { key, priority, unique, retrying, delay, at, carrier } = codec.unpack(bytesOf(options)) as NewJob;
     const { attempts, crashes, backoff, timeout } = retrying ?? {};
     const known = { key, priority, unique, delay, at, attempts, crashes, backoff, timeout };
     checkOptions(known, rules, { of: 'add' });
     // The delay has begun with the insert.
     const left = delay && Math.max(0, Math.ceil(delay - Math.max(0, Number(age))));
-    return { id, job, args, delay: left, at, ...fieldsOf(known, 'add') };
+    return { id, job, args, delay: left, at, ...fieldsOf(known, 'add'), ...(isCarrier(carrier) && { carrier }) };
   } catch (error) {
     const problem = `Its row in the inbox cannot be read: ${(error as Error).message}`;
     return { id, job, args: isPacked ? args : packValue(undefined, 'args'), problem };

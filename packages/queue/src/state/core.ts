@@ -128,8 +128,9 @@ export class Core {
       this.record(['remove', [other.id]]);
     }
     const id = isBehind ? job.id : other.id;
-    const { key, priority = defaultPriority, args, retrying, at = 0, delay = 0 } = job;
-    this.record(['add', id, job.job, key, priority, addedAt, Math.max(at, now + delay), args, retrying, name]);
+    const { key, priority = defaultPriority, args, retrying, at = 0, delay = 0, carrier } = job;
+    const fact = ['add', id, job.job, key, priority, addedAt, Math.max(at, now + delay), args, retrying, name] as const;
+    this.record(carrier === undefined ? fact : [...fact, carrier]);
     if (name !== undefined && ms > 0) this.record(['reserve', name, id, now + ms]);
     this.#lineUp(table.open.get(id) as Job, now);
     this.onChange(id);

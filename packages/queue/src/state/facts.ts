@@ -1,5 +1,6 @@
 // What the log of a queue holds: what has happened, never why. So a later life replays it alike, whatever its declaration says.
 // Stored for good: a kind keeps its fields, and is never reused. Earlier builds ignore the optional fields.
+import type { Carrier } from '@muster/base';
 import type { AddAnswer, AttemptError, Outcome, Retrying, ScheduleSpec } from '../protocol.ts';
 
 /** A packed value, or the key of a stored one. */
@@ -21,6 +22,7 @@ export type Fact =
       args: Value,
       retrying: Retrying | undefined,
       unique: string | undefined,
+      carrier?: Carrier | undefined,
     ]
   /** Until then, jobs of this unique name are dropped. */
   | readonly [kind: 'reserve', unique: string, id: string, until: number]

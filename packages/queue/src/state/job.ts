@@ -1,3 +1,4 @@
+import type { Carrier } from '@muster/base';
 import type { Attempt, AttemptError, Retrying } from '../protocol.ts';
 import type { Finished, Value } from './facts.ts';
 
@@ -49,6 +50,7 @@ export interface Job {
   readonly args: Kept;
   readonly retrying: Retrying | undefined;
   readonly unique: string | undefined;
+  readonly carrier?: Carrier | undefined;
   /** Rises along each map of the table. */
   serial: number;
   life: Life | undefined;
@@ -58,7 +60,8 @@ export interface Job {
   delayedAt: number;
 }
 
-export const bytesOf = ({ args, life }: Job): number => args.length + (life?.result?.length ?? 0);
+export const bytesOf = ({ args, carrier, life }: Job): number =>
+  args.length + (carrier?.baggage?.length ?? 0) + (life?.result?.length ?? 0);
 
 /** Whether a time gives it its place: that of a delay or a retry. Other jobs stay due, and keep their order, even if the clock is set back. */
 export const isTimed = ({ runAt, addedAt }: Job): boolean => runAt !== addedAt;

@@ -229,7 +229,7 @@ export class Runners {
   }
 
   #startOf(job: Job, { hasGate, message }: Asking): Start {
-    const { id, name, key, addedAt, args, retrying } = job;
+    const { id, name, key, addedAt, args, retrying, carrier } = job;
     const { run, failures, crashes } = lifeOf(job);
     const { settings } = this.#core;
     const renamed = settings.renamedJobs.get(name);
@@ -246,6 +246,7 @@ export class Runners {
       timeout: timeout === Infinity ? undefined : timeout,
       alone: crashes > 0,
       asks: hasGate ? run?.gate === 'closed' : undefined,
+      ...(carrier && { carrier }),
     };
   }
 

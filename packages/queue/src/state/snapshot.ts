@@ -1,3 +1,4 @@
+import type { Carrier } from '@muster/base';
 import type { Retrying } from '../protocol.ts';
 import type { Fact, Value } from './facts.ts';
 import { isStored, kept, valueOf, type Job, type Life } from './job.ts';
@@ -18,6 +19,7 @@ type Row = readonly [
   unique: string | undefined,
   serial: number,
   life: StoredLife | undefined,
+  carrier?: Carrier | undefined,
 ];
 
 /** Some jobs. Their arguments share one binary, since a million Buffers would take seconds and much memory. */
@@ -77,9 +79,9 @@ function* piecesOf(table: Table): Generator<Piece> {
   yield { rows, bytes: Buffer.from(text, 'latin1') };
 }
 
-function rowOf({ id, name, key, priority, addedAt, runAt, args, retrying, unique, serial, life }: Job): Row {
+function rowOf({ id, name, key, priority, addedAt, runAt, args, retrying, unique, serial, life, carrier }: Job): Row {
   const stored = life && { ...life, result: life.result === undefined ? undefined : valueOf(life.result) };
-  return [
+  const row = [
     id,
     name,
     key,
@@ -91,7 +93,8 @@ function rowOf({ id, name, key, priority, addedAt, runAt, args, retrying, unique
     unique,
     serial,
     stored,
-  ];
+  ] as const;
+  return carrier === undefined ? row : [...row, carrier];
 }
 
 /** Fills an empty table. @throws ClusterError `version_mismatch` */
@@ -107,9 +110,9 @@ export function restoreInto(table: Table, snapshot: Snapshot): void {
 function restorePiece(table: Table, { rows, bytes }: Piece): void {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   let at = 0;
-  for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, life] of rows) {
+  for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, life, carrier] of rows) {
     const args = typeof size === 'string' ? size : buffer.toString('latin1', at, (at += size));
-    const job = table.made(['add', id, name, key, priority, addedAt, runAt, args, retrying, unique]);
+    const job = table.made(['add', id, name, key, priority, addedAt, runAt, args, retrying, unique, carrier]);
     job.life = life && { ...life, result: life.result === undefined ? undefined : kept(life.result) };
     table.put(job, serial);
     if (life?.run === undefined) continue;

@@ -128,8 +128,8 @@ export class Table {
   }
 
   /** A job that is on no shelf yet. */
-  made([, id, name, key, priority, addedAt, runAt, value, retrying, unique]: Of<'add'>): Job {
-    return {
+  made([, id, name, key, priority, addedAt, runAt, value, retrying, unique, carrier]: Of<'add'>): Job {
+    const job: Job = {
       id,
       name: this.#shared(name),
       key,
@@ -145,6 +145,7 @@ export class Table {
       behind: undefined,
       delayedAt: -1,
     };
+    return carrier === undefined ? job : Object.assign(job, { carrier });
   }
 
   /** Puts a job at the end of the shelf for its state. */

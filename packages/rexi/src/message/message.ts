@@ -77,6 +77,8 @@ export interface Cast {
   readonly ofQueue?: boolean;
   /** Of a coordinator's functions with the same number here, at most 16 run at once, and the others wait. Absent: no such limit. */
   readonly ofMap?: number;
+  /** A tracer has made `trace`. `spans`: 8 bytes for each part, in place of the computed ones. `baggage`: the W3C header, or empty. */
+  readonly traced?: { readonly spans: Uint8Array; readonly baggage: string };
 }
 
 /** The arguments of a cast that was sent without them, so that later casts can overtake them. */

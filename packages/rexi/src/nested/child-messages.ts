@@ -9,6 +9,8 @@
  *      | <- end {missing, stats} ----------------------------- |
  */
 
+import type { Carrier } from '@muster/base';
+
 /** Requests that return one value, and requests that return rows. */
 export const childVerbs = {
   call: 'value',
@@ -65,6 +67,8 @@ export interface ChildBegin {
   readonly holds?: HeldActor | undefined;
   /** The texts of the owned and borrowed objects in the arguments. Absent: they have none, or an older build. */
   readonly carries?: readonly string[] | undefined;
+  /** The span that makes the request. It wins over the span in the option `trace`. Absent: no tracer has made one, or an older build. */
+  readonly carrier?: Carrier | undefined;
   /** A message that the actor gets if the coordinator closes while the job runs. It replaces the job's earlier one with this `id`. */
   readonly atClose?: { readonly id: number; readonly job: string; readonly args: unknown } | undefined;
 }

@@ -1,4 +1,5 @@
 // What a node and a coordinator say in `$wake` about the durable messages of an actor. See PROTOCOL.md, section 4.5.
+import type { Carrier } from '@muster/base';
 
 /** The next messages of one sender for one receiver. */
 export interface Delivery {
@@ -7,7 +8,12 @@ export interface Delivery {
   /** `kind/key`. */
   readonly to: string;
   /** Their numbers rise, with gaps. `message` has the packed arguments. */
-  readonly messages: readonly { readonly number: number; readonly handler: string; readonly message: Uint8Array }[];
+  readonly messages: readonly {
+    readonly number: number;
+    readonly handler: string;
+    readonly message: Uint8Array;
+    readonly carrier?: Carrier | undefined;
+  }[];
 }
 
 /** How far a delivery has got. */

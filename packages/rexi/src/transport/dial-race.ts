@@ -1,4 +1,4 @@
-import { onAbort } from '@muster/base';
+import { onAbort, untraced } from '@muster/base';
 import type { ClusterError } from '@muster/base';
 import type { Clock, DialOptions, Link } from '../seams.ts';
 import { dialCancelled, dialTimeout } from './failure.ts';
@@ -39,7 +39,7 @@ export function race(
     };
     const leave = signal && onAbort(signal, cancel);
     if (signal?.aborted) return cancel();
-    attempt(lost.signal, step).then(
+    untraced(() => attempt(lost.signal, step)).then(
       (link) => (first() ? resolve(link) : link.abort('the dial had already ended')),
       (error: unknown) => {
         if (!first()) return;

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, STATUS_CODES, type IncomingMessage, type Server, type ServerOptions } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { authority, hostAndPort } from '@muster/base';
+import { authority, hostAndPort, untracedServer } from '@muster/base';
 import { os, type HeldName } from '@muster/base/os';
 import { WebSocketServer, type WebSocket } from 'ws';
 import { authorityOf, authoritySet, schemeOf, unixName } from '../handshake/authority.ts';
@@ -35,7 +35,7 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
   const advertised = authoritySet(options.advertise ?? []);
   const front = schemeOf(address) === 'wss' ? await frontOf(address, options, tools) : undefined;
   const settings = limitsFor(tools.limits);
-  const server = front?.server(settings) ?? createServer(settings);
+  const server = untracedServer(front?.server(settings) ?? createServer(settings));
   server.maxConnections = tools.limits.connections;
   const held = await bind(server, address, unix ?? wanted);
   const bound = unix ?? (server.address() as AddressInfo);
@@ -69,7 +69,7 @@ export function wsDoor(
 ): (socket: Socket) => void {
   const names = new Set([authority(host, port), ...equivalent(host, port)]);
   const gate = new Gate({ ...around, ...options, authorities: () => names });
-  const server = createServer(limitsFor(wsDefaults));
+  const server = untracedServer(createServer(limitsFor(wsDefaults)));
   new Entrance(gate, { ...options, isPlain: false }, { ...around, limits: wsDefaults }, undefined).serve(server);
   return (socket) => void (server.emit('connection', socket), socket.resume());
 }

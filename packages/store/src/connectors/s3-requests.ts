@@ -1,3 +1,4 @@
+import { untraced } from '@muster/base';
 import { isBrokenConnection, reasonOf } from '@muster/backends';
 import { getFips, hash } from 'node:crypto';
 import type { Clock, Entropy } from '@muster/base';
@@ -91,7 +92,7 @@ export class S3Requests {
     const { client, address } = this.#options;
     let url = address + path;
     for (let redirects = 0; ; redirects += 1) {
-      const response = await fetch(await client.sign(url, init));
+      const response = await untraced(async () => fetch(await client.sign(url, init)));
       const { status, headers } = response;
       const bytes = Buffer.from(await response.arrayBuffer());
       const next = redirects < maxRedirects ? redirectOf(url, response) : undefined;

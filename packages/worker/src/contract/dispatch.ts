@@ -10,13 +10,14 @@ type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 
 
 /** The message that starts a task. `alone`: no other task is in its executor. */
 export function runOf(task: Task, alone: boolean, ahead?: true): RunMessage {
-  const { id, job, ref, args, shard, timeLeft = -1, inlineUpTo, trace, actor, ofQueue, timedFromRun } = task;
+  const { id, job, ref, args, shard, timeLeft = -1, inlineUpTo, trace, traced, actor, ofQueue, timedFromRun } = task;
   return {
     type: 'run',
     task: id,
     alone,
     inlineUpTo,
     trace,
+    traced,
     actor,
     timeLeft,
     job,

@@ -9,7 +9,7 @@ import type { ActorOrder } from './actor-order.ts';
 import type { ActorRules } from './actor-table.ts';
 import type { Breach, JobLimits } from './limits.ts';
 import type { Isolation } from './isolation.ts';
-import type { Capability } from '../wire/messages.ts';
+import type { Capability, Traced } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 import type { Report } from '../wire/report.ts';
 import type { SoleKeys } from './sole-keys.ts';
@@ -90,6 +90,7 @@ export interface Task {
   readonly inlineUpTo?: number | undefined;
   /** The trace with a span for this job. Absent: none. */
   readonly trace?: Trace | undefined;
+  readonly traced?: Traced | undefined;
   /** The task of the actor that gets this message. Absent: none. */
   readonly actor?: number | undefined;
   /** It descends from a queued job. Absent: no. */

@@ -7,7 +7,7 @@ import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';
 import type { Notices } from './tasks/notices.ts';
 import type { Turn } from './turn.ts';
-import type { FromExecutor, RunMessage } from '../wire/messages.ts';
+import type { FromExecutor, RunMessage, Traced } from '../wire/messages.ts';
 import type { Report } from '../wire/report.ts';
 
 /** A running job, as its context and the executor see it. */
@@ -15,7 +15,7 @@ export interface HostedTask extends Holder {
   readonly id: number;
   readonly host: Host;
   readonly job: RunnableJob;
-  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal'>;
+  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal'> & { readonly traced: Traced | undefined };
   /** The task in which it runs. Undefined: it runs by itself. */
   readonly resident: Resident | undefined;
   readonly state: 'open' | 'aborting' | 'ended';

@@ -1,4 +1,4 @@
-import { SerialMap } from '@muster/base';
+import { hasTracer, SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type SoleRefs } from '@muster/store';
@@ -431,6 +431,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
 
   begin(task: RunningTask): void {
     this.send({ type: 'taken', task: task.id });
+    if (hasTracer()) task.beginSpan();
     task.begin();
   }
 

@@ -1,3 +1,4 @@
+import type { Carrier, Trace } from '@muster/base';
 import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown, withConversion } from '@muster/rexi';
@@ -27,7 +28,11 @@ export interface ChildPort {
   /** Its requests go on after that, until the agent ends them. */
   readonly finishes?: boolean;
   /** Defaults for each request: the job's trace and remaining time. */
-  readonly inherited: () => { readonly trace?: unknown; readonly timeout?: number | undefined };
+  readonly inherited: () => {
+    readonly trace?: unknown;
+    readonly carrier?: Carrier | undefined;
+    readonly timeout?: number | undefined;
+  };
   /** Aborted shortly before a drain kills the job. */
   drained?(): AbortSignal;
 }
@@ -81,7 +86,7 @@ export class ChildCall {
       throw badOptions(`signal must be an AbortSignal; got ${shown(signal)}.`, { job: this.job });
     if (signal?.aborted === true) throw this.#cancelled(signal);
     const news = { progress: onProgress !== undefined, log: onLog !== undefined };
-    const { trace, timeout } = this.#port.inherited();
+    const { trace, carrier, timeout } = this.#port.inherited();
     const own = options['timeout'];
     const said = plainOptions(this.job, { ...(trace !== undefined && { trace }), ...options });
     const left = typeof own === 'number' && timeout !== undefined ? Math.min(own, timeout) : (own ?? timeout);
@@ -96,6 +101,7 @@ export class ChildCall {
       // The answer of a quorum may have one reference twice.
       ...(this.#port.readsSole === true && 'result' in said && this.#target.verb !== 'quorum' && { sole: true }),
       holds: this.#port.holds,
+      ...(carrier && { carrier: withOption(carrier, options['trace'] as Trace | undefined) }),
       ...(atClose in options && { atClose: options[atClose] as ChildBegin['atClose'] }),
     };
     const body = handOver(() => withConversion(true, () => this.#port.argsCodec.pack(args, 'args')));
@@ -247,6 +253,12 @@ export class ChildCall {
   #cancelled({ reason }: AbortSignal, why = 'The caller cancelled the request.'): ClusterError {
     return new ClusterError('cancelled', why, { job: this.job, cause: reason as unknown });
   }
+}
+
+/** The span in the option `trace` wins. Baggage travels all the same. */
+function withOption(carrier: Carrier, trace: Trace | undefined): Carrier {
+  const { traceparent, tracestate } = trace ?? {};
+  return traceparent === undefined ? carrier : { ...carrier, traceparent, tracestate };
 }
 
 /** An option for the client of a catalog, which may be of another build. */

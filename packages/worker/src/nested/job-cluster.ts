@@ -1,3 +1,4 @@
+import type { Carrier } from '@muster/base';
 import type { Caller, ChildVerb } from '@muster/rexi';
 import {
   checkOptions,
@@ -151,6 +152,10 @@ export class JobCluster implements Caller {
     const [dropped] = this.#openMessages;
     if (dropped === undefined) return undefined;
     return `"${job}" has returned without awaiting its call of "${dropped.actor?.kind}.${dropped.job}", which is cancelled and may never arrive. Await it, or use ctx.send between durable actors.`;
+  }
+
+  protected carrier(): Carrier | undefined {
+    return this.#port.inherited().carrier;
   }
 
   protected unpack(bytes: Uint8Array): unknown {

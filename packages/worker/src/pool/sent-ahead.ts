@@ -114,6 +114,6 @@ export class SentAhead<Item> {
   }
 }
 
-function bytesOf({ args, shard, trace }: Task): number {
-  return args.length + shard.length + (trace?.tracestate?.length ?? 0);
+function bytesOf({ args, shard, trace, traced }: Task): number {
+  return args.length + shard.length + (trace?.tracestate?.length ?? 0) + (traced?.baggage.length ?? 0);
 }

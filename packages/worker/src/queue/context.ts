@@ -13,6 +13,7 @@ class ClusterWithQueues extends JobCluster {
       entropy: systemEntropy,
       actor: (kind, key) => this.actor(kind, key),
       unpack: (bytes) => this.unpack(bytes),
+      carrier: () => this.carrier(),
     });
     return this.#queues.get(name, options);
   }

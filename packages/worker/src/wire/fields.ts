@@ -1,6 +1,7 @@
 import type { Field, Trace } from '@muster/rexi';
 import { bytes, isShortAscii, KnownTexts, malformed, u32, u8, writeAscii } from '@muster/rexi';
 import { maxLines } from './notice.ts';
+import type { Traced } from './messages.ts';
 
 export const f64: Field<number> = {
   says: 'f64',
@@ -99,4 +100,13 @@ export const trace: Field<Trace> = {
       ...(correlationId !== '' && { correlationId }),
     };
   },
+};
+
+export const traced: Field<Traced> = {
+  says: 'a text and a number',
+  write(outbox, { baggage, arrivedAt }) {
+    text.write(outbox, baggage);
+    f64.write(outbox, arrivedAt);
+  },
+  read: (fields) => ({ baggage: text.read(fields), arrivedAt: f64.read(fields) }),
 };

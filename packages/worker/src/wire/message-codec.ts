@@ -1,6 +1,6 @@
 import type { Field, Reader } from '@muster/rexi';
 import { bytes, flag, malformed, optional, rest, tagged, u32, u48 } from '@muster/rexi';
-import { f64, lines, name, oneOf, text, texts, trace } from './fields.ts';
+import { f64, lines, name, oneOf, text, texts, trace, traced } from './fields.ts';
 import type { Outbox } from './outbox.ts';
 import type { Capability, FromExecutor, ToExecutor } from './messages.ts';
 import { announced } from './messages.ts';
@@ -55,6 +55,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       ofQueue: since('queue-children', flag),
       ahead: since('ahead', flag),
       timedFromRun: since('ahead', flag),
+      traced: since('spans', traced),
     },
     payload: 'args',
   },

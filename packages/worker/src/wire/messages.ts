@@ -34,7 +34,8 @@ const capabilities: Readonly<
     | 'large-values'
     | 'ahead'
     | 'computed'
-    | 'drained',
+    | 'drained'
+    | 'spans',
     string
   >
 > = {
@@ -58,6 +59,7 @@ const capabilities: Readonly<
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
   computed: 'The executor says in `fit` how long a job has computed, where the system does not tell the agent.',
   drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
+  spans: 'The executor reads `traced` in `run`.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -83,6 +85,14 @@ export interface Init {
   readonly understands?: readonly string[] | undefined;
 }
 
+/** What comes with a trace that a tracer has made. */
+export interface Traced {
+  /** The W3C header, or empty. */
+  readonly baggage: string;
+  /** When the job reached its node, in ms since the epoch. */
+  readonly arrivedAt: number;
+}
+
 export interface RunMessage {
   readonly type: 'run';
   readonly task: number;
@@ -91,6 +101,7 @@ export interface RunMessage {
   /** A larger packed value stays in the store. Absent: no value does. */
   readonly inlineUpTo?: number | undefined;
   readonly trace?: Trace | undefined;
+  readonly traced?: Traced | undefined;
   /** The task of the actor that gets this message. Absent: none. */
   readonly actor?: number | undefined;
   /** Negative: no deadline. */

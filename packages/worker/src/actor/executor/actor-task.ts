@@ -16,6 +16,7 @@ import type { HostedTask, RunOptions } from '../../executor/host.ts';
 import { RunningTask } from '../../executor/tasks/running-task.ts';
 import { SharedTime } from './shared-time.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
+import { carrierFrom } from '../../executor/tasks/task-span.ts';
 
 // An actor inside its executor. It is one long task, and each of its messages is another one.
 //
@@ -162,7 +163,9 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   send(by: HostedTask, to: unknown, handler: string, args: unknown): void {
-    this.#durableTo('use ctx.send').send(by, () => packOutgoing(this.host.plainCodec, to, handler, args));
+    this.#durableTo('use ctx.send').send(by, () =>
+      packOutgoing(this.host.plainCodec, to, handler, args, carrierFrom(by.context)),
+    );
   }
 
   async saved(by: HostedTask): Promise<void> {

@@ -1,5 +1,5 @@
 import { isDate } from 'node:util/types';
-import { shown } from '@muster/base';
+import { shown, type Carrier } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import { packChange } from '../agent/reminders/agenda.ts';
 
@@ -31,7 +31,13 @@ export function packCancellation(name: string): Uint8Array {
 }
 
 /** What the agent gets for `ctx.send`. @throws ClusterError `bad_options`, `not_serializable` */
-export function packOutgoing(codec: ValueCodec, to: unknown, handler: string, args: unknown): Uint8Array {
+export function packOutgoing(
+  codec: ValueCodec,
+  to: unknown,
+  handler: string,
+  args: unknown,
+  carrier?: Carrier,
+): Uint8Array {
   const { kind, key } = Object(to) as { readonly kind: string; readonly key: string };
   for (const [what, name] of Object.entries({ kind, key, handler }))
     checkName(name, `The ${what} in ctx.send({ kind, key }, handler, args)`);
@@ -39,7 +45,7 @@ export function packOutgoing(codec: ValueCodec, to: unknown, handler: string, ar
     const text = `ctx.send needs the names of an exported actor and of its handler; got ${shown(kind)} and ${shown(handler)}.`;
     throw new ClusterError('bad_options', text);
   }
-  return packChange({ to: `${kind}/${key}`, handler, message: packMessage(codec, args, 'ctx.send') });
+  return packChange({ to: `${kind}/${key}`, handler, carrier, message: packMessage(codec, args, 'ctx.send') });
 }
 
 function packMessage(codec: ValueCodec, value: unknown, of: string): Uint8Array {

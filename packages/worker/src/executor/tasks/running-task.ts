@@ -1,4 +1,5 @@
-import type { AsyncResource } from 'node:async_hooks';
+import type { Span } from '@muster/base';
+import { AsyncResource } from 'node:async_hooks';
 import { ClusterError, droppedResult, isQueuedPart, withConversion } from '@muster/rexi';
 import { escortOf, handOver, isHolding, isObjectRef, soleMark } from '@muster/store';
 import type { Thrown } from './failure.ts';
@@ -12,6 +13,8 @@ import { TaskContext } from './task-context.ts';
 import type { FromExecutor, Last, Reply } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { emptyReport } from '../../wire/report.ts';
+import { outside } from '../job-contexts.ts';
+import { endSpan, startSpan } from './task-span.ts';
 
 // A job inside its executor:
 //
@@ -61,6 +64,7 @@ export abstract class RunningTask implements HostedTask {
   /** How it has ended, while its owned and borrowed objects are being released. */
   #outcome: FromExecutor | undefined;
   #late: LateWork | undefined;
+  #span: Span | undefined;
   /** It has succeeded, and what it has started is no leftover yet. */
   #goesOn = false;
   /** It reports its own attempts, and has its own rules for what it leaves behind. */
@@ -123,6 +127,12 @@ export abstract class RunningTask implements HostedTask {
   #reportPrinted(): void {
     if (this.#unreportedLines > 0) this.host.send({ type: 'printed', task: this.id, lines: this.#unreportedLines });
     this.#unreportedLines = 0;
+  }
+
+  /** Begins its span, which is active in all its code. Needs a tracer. */
+  beginSpan(): void {
+    const span = (this.#span = outside(() => startSpan(this.job, this.context)));
+    if (span !== undefined) this.scope = this.host.inside(this, () => span.run(() => new AsyncResource('MusterJob')));
   }
 
   /** Starts the job after it was taken. */
@@ -223,6 +233,7 @@ export abstract class RunningTask implements HostedTask {
     this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
     this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
     this.state = 'ended';
+    if (this.#span) endSpan(this.#span, this.#outcome, this.context.queued !== undefined, this.host.plainCodec);
     // What a job starts in a resident belongs to that.
     this.#goesOn = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint && this.host.allowsLateWork;
     this.context.close();

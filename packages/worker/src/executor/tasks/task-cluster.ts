@@ -1,3 +1,4 @@
+import { isUntraced } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
@@ -5,6 +6,7 @@ import { holdingHook, refHook, soleMark } from '@muster/store';
 import type { HostedTask } from '../host.ts';
 import type { ChildPort } from '../../nested/child-call.ts';
 import type { JobCluster } from '../../nested/job-cluster.ts';
+import { carrierFrom } from './task-span.ts';
 
 /** The cluster handle of one running job, with the objects that it received. */
 export class TaskCluster {
@@ -43,7 +45,8 @@ export class TaskCluster {
       drained: () => this.drained.signal,
       ending: () => context.signal,
       inherited: () => ({
-        trace: context.trace,
+        trace: isUntraced() ? undefined : context.trace,
+        carrier: carrierFrom(context),
         timeout:
           finishes || context.deadline === undefined ? undefined : Math.max(1, context.deadline - host.clock.now()),
       }),

@@ -8,7 +8,7 @@ import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
 import type { HostedTask } from '../host.ts';
 import { madeDataDir, makeTmpDir, removeTmpDir } from '../working-directory.ts';
-import type { RunMessage } from '../../wire/messages.ts';
+import type { RunMessage, Traced } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { shownLines } from '../../wire/report.ts';
 
@@ -56,6 +56,7 @@ export class TaskContext implements JobContext {
   readonly ref: string;
   readonly deadline: number | undefined;
   readonly trace: Trace | undefined;
+  readonly #traced: Traced | undefined;
   /** For a job that supervises other code: called before an uncaught error ends the job. */
   declare onUncaught?: (error: unknown) => void;
   readonly #task: HostedTask;
@@ -69,13 +70,18 @@ export class TaskContext implements JobContext {
   #tmpDir: string | undefined;
   #cluster: TaskCluster | undefined;
 
-  constructor(task: HostedTask, { ref, timeLeft, shard, trace }: RunMessage, part?: unknown) {
+  constructor(task: HostedTask, { ref, timeLeft, shard, trace, traced }: RunMessage, part?: unknown) {
     this.#task = task;
     this.ref = ref;
     this.trace = trace;
+    this.#traced = traced;
     this.deadline = timeLeft < 0 ? undefined : task.host.clock.now() + timeLeft;
     this.#packedShard = shard;
     if (part !== undefined) this.#part = partOf(part);
+  }
+
+  get traced(): Traced | undefined {
+    return this.#traced;
   }
 
   get node(): string {

@@ -1,3 +1,4 @@
+import { wallClock } from '@muster/base';
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
 import {
   ClusterError,
@@ -9,6 +10,7 @@ import {
   shardMoving,
   shardPartOf,
   traceOf,
+  traceOfPart,
 } from '@muster/rexi';
 import type { Executor, JobEntry } from '../../contract/executor.ts';
 import { isOwn, isProbe } from '../../contract/own-jobs.ts';
@@ -137,12 +139,13 @@ export class Admission {
 
     const ref = formatRef({ incarnation: session.incarnation, counter });
     const timeLeft = cast.timeLeft > 0 ? cast.timeLeft : undefined;
-    const trace = cast.trace && traceOf(cast.trace, counter);
+    const trace = traceOfPart(cast, part);
     const limits = this.#limits.of(entry);
     const task = {
       id: this.nextTask(),
       job: name,
       trace,
+      traced: cast.traced && { baggage: cast.traced.baggage, arrivedAt: wallClock() },
       ref,
       args,
       shard,

@@ -1,3 +1,4 @@
+import type { Carrier } from '@muster/base';
 import type { Delivery } from '@muster/rexi';
 
 /** What `ctx.send` was given. */
@@ -7,6 +8,8 @@ export interface Outgoing {
   readonly handler: string;
   /** The packed arguments. */
   readonly message: Uint8Array;
+  /** The span that has sent it. */
+  readonly carrier?: Carrier;
 }
 
 type Numbered = Outgoing & { readonly number: number };
@@ -94,9 +97,13 @@ export class Outbox {
   deliveryTo(to: string): Delivery {
     const messages: Delivery['messages'][number][] = [];
     let bytes = 0;
-    for (const { number, handler, message } of this.#lines.get(to)?.messages ?? []) {
-      bytes += handler.length + message.length;
-      if (messages.push({ number, handler, message }) === deliveryMessages || bytes >= deliveryBytes) break;
+    for (const { number, handler, message, carrier } of this.#lines.get(to)?.messages ?? []) {
+      bytes += handler.length + message.length + (carrier?.baggage?.length ?? 0);
+      if (
+        messages.push({ number, handler, message, ...(carrier && { carrier }) }) === deliveryMessages ||
+        bytes >= deliveryBytes
+      )
+        break;
     }
     return { from: this.#commit?.from ?? '', to, messages };
   }
@@ -131,5 +138,5 @@ export class Outbox {
 }
 
 function bytesOf(messages: readonly Outgoing[]): number {
-  return messages.reduce((sum, { message }) => sum + message.length, 0);
+  return messages.reduce((sum, { message, carrier }) => sum + message.length + (carrier?.baggage?.length ?? 0), 0);
 }

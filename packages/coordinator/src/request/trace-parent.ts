@@ -1,0 +1,28 @@
+import type { Carrier, Trace, TraceContext } from '@muster/base';
+import { activeContext, carrierOf, hasTracer, remoteContext } from '@muster/base';
+import { isCarrier } from '@muster/rexi';
+
+/** The place of a request in a trace. */
+export interface TraceParent {
+  /** Undefined: this process has no tracer, and only passes the trace on. */
+  readonly context: TraceContext | undefined;
+  /** Undefined: the request begins a trace. */
+  readonly carrier: Carrier | undefined;
+}
+
+/** For a request of this process. The option `trace` wins over the active span. */
+export function activeParent(trace: Trace | undefined): TraceParent | undefined {
+  const active = activeContext();
+  if (active === undefined) return undefined;
+  const context = remoteContext(trace, active);
+  return { context, carrier: carrierOf(context) };
+}
+
+/** For a request of a job. The active span is that of a socket, or of an unrelated caller. */
+export function remoteParent(trace: Trace | undefined, given: Carrier | undefined): TraceParent | undefined {
+  const carrier = isCarrier(given) ? given : undefined;
+  if (!hasTracer()) return carrier && { context: undefined, carrier };
+  return (carrier ?? trace)?.traceparent === undefined
+    ? undefined
+    : { context: remoteContext(carrier ?? trace), carrier };
+}
