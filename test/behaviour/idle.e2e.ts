@@ -24,6 +24,6 @@ it('A node costs next to nothing while it is idle', async () => {
     await throughout('it is idle', 1_000, () => node.ending === undefined);
   const percent = cheapest();
   tell('idle node', { 'percent of a core': percent.toFixed(2) });
-  // A tick is 10 ms, and a busy machine charges its interrupts to whom they hit: the benchmarks hold it to 1 %.
+  // A tick is 10 ms, and a busy machine charges its interrupts to whom they hit.
   expect(percent).toBeLessThan(4);
 });

@@ -16,18 +16,14 @@ const names = [
   'executors',
   'start',
   'resume',
-  'memory',
-  'sim',
   'store',
   'fairness',
   'actors',
   'stream',
-  'members',
   'engine',
   'distance',
   'batch',
   'queue',
-  'metrics',
   'queries',
 ];
 
@@ -42,17 +38,13 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   executors a dispatch, a kill and what is idle, beside piscina and tinypool
   start     from the start of a program to its first result on a local node, beside as many empty processes
   resume    links are reset under load: the time without rows, and what keeping frames costs
-  memory    512 streams that are read slowly, and what an idle node costs
-  sim       a cluster under virtual time: how much faster than real time
   fairness  one client fills a lane: how long the single calls of another one take
   actors    acknowledged messages of durable actors on LMDB and JetStream, beside plain ones; 200,000 on one node
   stream    events through each broker beside its bare client, large values by reference, jobs for each event
-  members   a coordinator of 10 to 10,000 simulated nodes: time and memory for each open stream
   engine    the engine's document beside a plain actor and one in the same process; 1,000 checkpoints beside calls that append
   distance  a stream and calls over links of 0, 20 and 80 ms, beside plain TCP; needs root
   batch     cells beside values that go through the coordinator or BullMQ; calls to the catalog, and claims among 1,000,000 rows
   queue     background jobs beside BullMQ and Graphile Worker; a million that wait
-  metrics   what it costs to count and measure, and what ten open pages of the dashboard cost a node
   queries   a map of 200,000 items beside p-map, ten million groups beside a Map, TPC-H beside one DuckDB
   store     each connector beside the bare client of what it stands on, the object server beside ioredis; references
 

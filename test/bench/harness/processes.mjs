@@ -51,13 +51,6 @@ export function commandOf(pid) {
   return read(`/proc/${pid}/cmdline`).replaceAll('\0', ' ');
 }
 
-/** Resident memory now and at its highest, in MiB. @param {number} pid */
-export function memoryOf(pid) {
-  const status = read(`/proc/${pid}/status`);
-  const value = (/** @type {string} */ name) => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)?.[1] ?? 0) / 1024;
-  return { now: value('VmRSS'), peak: value('VmHWM') };
-}
-
 /** Resident memory, in MiB, with its share only of what other processes map as well. @param {number} pid */
 export function proportionOf(pid) {
   return Number(/^Pss:\s+(\d+)/m.exec(read(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0) / 1024;
