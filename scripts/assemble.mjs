@@ -2,8 +2,8 @@
 // their places instead of by the packages' names. The workspace's own package.json describes it, so that npm can install it from
 // a Git URL as well; `packageOf` says how that has to look, and a test compares them.
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash, randomUUID } from 'node:crypto';
+import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
@@ -90,7 +90,7 @@ function includeMsgpackr(write) {
 
 /** `./dist/index.js` of a package, from the root of the one that is made. */
 const inLib = (name, file) => file.replace('./dist/', `./lib/${name}/`);
-/** What a CommonJS module is told of the types: the same declarations, below a package.json that calls them CommonJS. */
+/** What a CommonJS module is told of the types: the same list of names, below a package.json that calls them CommonJS. */
 const forRequire = (file) => file.replace('./lib/', './lib/types/');
 
 /**
@@ -207,10 +207,7 @@ export function assemble(compatible, to = root) {
     }
   }
   for (const [file, text] of marked(code)) write(file, text);
-  for (const file of reached(declarations)) {
-    write(file, declarations.get(file));
-    write(forRequire(file), declarations.get(file));
-  }
+  for (const [file, text] of Object.entries(bundled(declarations))) write(file, text);
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
   includeMsgpackr(write);
   if (compatible !== undefined) keepNames(compatible);
@@ -257,16 +254,23 @@ function optional(text, here, peers) {
   return caught;
 }
 
-/** The declarations that entries need; the others describe the inside of a package. */
-function reached(declarations) {
-  const found = new Set([...entries()].flatMap(({ types }) => types ?? []));
-  // A set goes on with what is added while it is read.
-  for (const file of found)
-    for (const [, path] of declarations.get(file).matchAll(/["'](\.[^"']+)\.js["']/g)) {
-      const other = `./${posix.join(posix.dirname(file), path)}.d.ts`;
-      if (declarations.has(other)) found.add(other); // Examples in comments name files of users.
-    }
-  return found;
+/** The declarations as few files. Bundling takes seconds, and many tests assemble the package, so the last result is kept. */
+function bundled(declarations) {
+  const typed = [...entries()].flatMap(({ entry, types }) => (entry && types) ?? []);
+  const input = JSON.stringify({ files: Object.fromEntries(declarations), entries: typed });
+  const script = join(root, 'scripts/declarations.mjs');
+  const hash = createHash('sha256').update(input);
+  for (const file of [script, join(root, 'package-lock.json')]) hash.update(readFileSync(file));
+  const [key, cache] = [hash.digest('hex'), join(root, 'node_modules/.cache/muster-declarations')];
+  const kept = existsSync(cache) ? readFileSync(cache, 'utf8') : '';
+  if (kept.startsWith(key)) return JSON.parse(kept.slice(key.length));
+  const output = execFileSync(process.execPath, [script], { input, encoding: 'utf8', maxBuffer: Infinity });
+  // Other processes may read it meanwhile.
+  const draft = `${cache}-${randomUUID()}`;
+  mkdirSync(dirname(cache), { recursive: true });
+  writeFileSync(draft, key + output);
+  renameSync(draft, cache);
+  return JSON.parse(output);
 }
 
 /** Programs of the first release import `@muster/store/server` and the like. */

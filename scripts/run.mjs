@@ -273,6 +273,10 @@ const { npm_command: command, npm_config_ignore_scripts: ignored } = process.env
 if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit(0);
 // For tests of this script: even a cached build replaces the files that other tests are using.
 const isBuilt = process.env.MUSTER_BUILT !== undefined;
+// The tests that need them run only on Linux.
+if (task === 'extras' || (task.startsWith('test:') && process.platform === 'linux' && !isBuilt))
+  await install({ folder: `${root}test/extras/`, what: 'what only the full tests need' });
+if (task === 'extras') process.exit(0);
 // npm has installed what there is before it calls for the package.
 if (task !== 'prepare' && !isBuilt) await install({ part: task === 'start' ? forDemo : everything });
 if (task === 'install') process.exit(0);
@@ -310,7 +314,7 @@ else if (task === 'fuzz') await run(process.execPath, ['test/fuzz/main.mjs', ...
 else if (task === 'model') await model();
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:full, test:long, check, install, build, docs, bench, pack, sim, chaos, soak, differ, fuzz and model.`,
+    `There is no task "${task}"; there are start, test, test:full, test:long, check, install, extras, build, docs, bench, pack, sim, chaos, soak, differ, fuzz and model.`,
   );
   process.exit(2);
 }

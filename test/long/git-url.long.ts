@@ -10,14 +10,24 @@ import { forRegistry } from '../harness/registry.ts';
 const lab = new Lab();
 afterAll(() => lab.close());
 
+/** With these node-gyp fails, and an addon may not download its binary instead. */
+const noCompiler = {
+  CC: 'false',
+  CXX: 'false',
+  MAKE: 'false',
+  NODE_GYP_FORCE_PYTHON: 'false',
+  npm_config_build_from_source: 'better-sqlite3',
+};
+
 /** npm installs and builds the last commit of the workspace for this, which takes minutes and a package registry. */
-it('A project that has installed Muster from its Git URL runs the first job of the README', () => {
+it('A project that has installed Muster from its Git URL, without a compiler, runs the first job of the README', () => {
   const project = join(lab.dir, 'own');
   mkdirSync(project);
   copyPrograms('README.md', project);
   const run = (command: string, ...args: string[]): string => {
     // npm may have its registry from the environment. Its clone is not built, even if this one is.
-    const env = command === 'npm' ? { ...process.env, ...lab.env, ...forRegistry, MUSTER_BUILT: undefined } : lab.env;
+    const forNpm = { ...process.env, ...lab.env, ...forRegistry, ...noCompiler, MUSTER_BUILT: undefined };
+    const env = command === 'npm' ? forNpm : lab.env;
     const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env, encoding: 'utf8' });
     expect(status, stderr).toBe(0);
     return stdout;

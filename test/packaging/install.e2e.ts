@@ -33,6 +33,19 @@ void main();`;
 const jobs = `
 export async function add({ a, b }: { a: number; b: number }) { return a + b; }
 export async function* upTo({ most }: { most: number }) { for (let n = 0; n < most; n++) yield { n }; }`;
+/** A class with private members fits only where it has the same declaration. */
+const required = `
+import type { JobContext, ObjectRef } from 'muster/jobs';
+export declare const ref: ObjectRef<number>;
+export const child = (ctx: JobContext): Promise<unknown> => ctx.cluster.call('add', {});`;
+const imported = `
+import type {} from 'muster';
+import type { ObjectRef } from 'muster/store';
+import type { JobContext } from 'muster/worker/jobs';
+import { child, ref } from './required.cjs';
+declare module 'muster' { interface JobContext { tenant: string } }
+export const same: ObjectRef<number> = ref;
+export const run = (ctx: JobContext): unknown => [ctx.tenant.length, ctx.cluster.queue('mail'), child(ctx)];`;
 
 describe('The package that people install', () => {
   it("is described by the workspace's package.json, from which npm installs it where a Git URL is given", () => {
@@ -57,6 +70,27 @@ describe('The package that people install', () => {
     for (const name of all) for (const other of namesIn(packages[`node_modules/${name}`])) all.add(other);
     expect([...all].filter((name) => packages[`node_modules/${name}`]?.hasInstallScript)).toEqual([]);
     expect(JSON.parse(readFileSync(join(modules, 'muster/package.json'), 'utf8'))).not.toHaveProperty('scripts');
+  });
+
+  it('needs no compiler where it is installed from a Git URL, for which npm runs the scripts of the whole workspace', () => {
+    const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
+      packages: Record<string, { hasInstallScript?: boolean }>;
+    };
+    // Their compiled files come from the registry, as optional dependencies.
+    const prebuilt = ['esbuild', 'lmdb', 'msgpackr-extract', 'nx'].map((name) => `node_modules/${name}`);
+    const scripted = Object.keys(packages).filter((place) => place !== '' && packages[place]?.hasInstallScript);
+    expect(scripted.filter((place) => !prebuilt.includes(place))).toEqual([]);
+  });
+
+  it('has its declarations in few files, and each type once for all entries, import and require', async () => {
+    const files = readdirSync(join(modules, 'muster/lib'), { recursive: true, encoding: 'utf8' });
+    expect(files.filter((file) => file.endsWith('.d.ts')).length).toBeLessThan(250);
+    const folder = mkdtempSync(join(project, 'both-'));
+    writeFileSync(join(folder, 'required.cts'), required);
+    writeFileSync(join(folder, 'imported.mts'), imported);
+    const options = '--noEmit --strict --module nodenext --types node --lib es2023,esnext.disposable'.split(' ');
+    const compiler = join(root, 'node_modules/typescript-native/bin/tsc');
+    expect(await outputOf(process.execPath, [compiler, ...options, 'imported.mts'], folder)).toBe('');
   });
 
   it('finds the native decoder of strings all the same', async () => {

@@ -1,0 +1,98 @@
+// Joins the declarations of the package that users install into few files. Entries share them, so a class is one type through every
+// entry, and for `import` and `require` alike. `assemble.mjs` runs this.
+//
+//   node scripts/declarations.mjs < { "files": { PATH: TEXT }, "entries": [PATH] } > { PATH: TEXT }
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { dirname, isAbsolute, join, posix } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { rollup } from 'rollup';
+import { dts } from 'rollup-plugin-dts';
+
+const ts = createRequire(import.meta.url)('typescript');
+
+/** The folder's package.json calls its files CommonJS, since both kinds of modules can import those. */
+const shared = './lib/types/shared';
+/** `store-public` for `./lib/store/public.d.ts`. */
+const flat = (entry) => entry.slice('./lib/'.length, -'.d.ts'.length).replaceAll('/', '-');
+
+async function chunksOf(folder, entries) {
+  const bundle = await rollup({
+    input: Object.fromEntries(entries.map((entry) => [flat(entry), join(folder, entry)])),
+    external: (id) => !id.startsWith('.') && !isAbsolute(id),
+    plugins: [dts({ respectExternal: true })],
+    onwarn(warning) {
+      if (warning.code === 'UNRESOLVED_IMPORT') throw new Error(warning.message);
+    },
+  });
+  const { output } = await bundle.generate({
+    chunkFileNames: ({ name }) => `${name.replace(/\.d$/, '')}-[hash].d.ts`,
+    hoistTransitiveImports: false,
+  });
+  return output;
+}
+
+const namesIn = (checker, file) => checker.getExportsOfModule(checker.getSymbolAtLocation(file));
+
+/** A project that writes declarations of its own names what it infers by our files, so each chunk exports all that its sources did. */
+function withExportsOfSources({ code, moduleIds }, program) {
+  const sources = moduleIds.flatMap((id) => namesIn(program.getTypeChecker(), program.getSourceFile(id)));
+  const wanted = new Set(sources.map(({ name }) => name));
+  const { statements } = ts.createSourceFile('chunk.d.ts', code, ts.ScriptTarget.Latest);
+  const listed = statements.flatMap(({ exportClause }) => exportClause?.elements ?? []).map(({ name }) => name.text);
+  const hidden = statements
+    .flatMap((one) => one.declarationList?.declarations ?? one)
+    .flatMap(({ name }) => name?.text ?? [])
+    // The bundler numbers names that clash.
+    .filter((name) => wanted.has(name.replace(/\$\d+$/, '')) && !listed.includes(name));
+  return `${code}export { ${[...new Set(hidden)].join(', ')} };\n`;
+}
+
+/** The bundler leaves `declare module` with a path of the sources. It has to name the chunk that declares its interface. */
+function withAugmentationsPlaced(code, chunks) {
+  return code.replace(/^declare module '[^']+'(?= \{\s+interface (\w+))/gm, (_, name) => {
+    const found = chunks.filter((chunk) => new RegExp(`^interface ${name}\\b`, 'm').test(chunk.code));
+    if (found.length !== 1) throw new Error(`${found.length} chunks declare ${name}, which is augmented. Rename one.`);
+    return `declare module './${found[0].fileName.replace(/\.d\.ts$/, '.js')}'`;
+  });
+}
+
+/** The names that an entry exports. The bundler forgets which are deprecated there, and which classes are exported only as types. */
+function exportsOf(checker, file) {
+  return namesIn(checker, file).map((symbol) => {
+    const steps = [symbol];
+    while (steps.at(-1).flags & ts.SymbolFlags.Alias) steps.push(checker.getImmediateAliasedSymbol(steps.at(-1)));
+    const aliases = steps.slice(0, -1).flatMap(({ declarations }) => declarations);
+    const isType = !(steps.at(-1).flags & ts.SymbolFlags.Value) || aliases.some(ts.isTypeOnlyImportOrExportDeclaration);
+    const comment = aliases.flatMap((alias) => ts.getJSDocDeprecatedTag(alias)?.parent.getText() ?? []).slice(0, 1);
+    return [...comment, ...(isType ? ['type'] : []), symbol.name].join(' ');
+  });
+}
+
+/** The chunks, and for each entry one list of its names for `import`, and one for `require`. */
+function* filesOf(chunks, folder, entries) {
+  const roots = entries.map((entry) => join(folder, entry));
+  const program = ts.createProgram(roots, { module: ts.ModuleKind.Preserve, noLib: true, types: [] });
+  for (const chunk of chunks)
+    yield [`${shared}/${chunk.fileName}`, withAugmentationsPlaced(withExportsOfSources(chunk, program), chunks)];
+  for (const entry of entries) {
+    const names = exportsOf(program.getTypeChecker(), program.getSourceFile(join(folder, entry)));
+    for (const file of [entry, entry.replace('./lib/', './lib/types/')]) {
+      const from = posix.relative(posix.dirname(file), `${shared}/${flat(entry)}.js`);
+      yield [file, `export {\n${names.map((name) => `  ${name},\n`).join('')}} from '${from}';\n`];
+    }
+  }
+}
+
+const { files, entries } = await json(process.stdin);
+const folder = realpathSync(mkdtempSync(join(tmpdir(), 'muster-declarations-')));
+try {
+  for (const [file, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    writeFileSync(join(folder, file), text);
+  }
+  console.log(JSON.stringify(Object.fromEntries(filesOf(await chunksOf(folder, entries), folder, entries))));
+} finally {
+  rmSync(folder, { recursive: true, force: true });
+}
