@@ -18,7 +18,11 @@ export interface SnapshotPiece {
 }
 
 export type SnapshotOrder =
-  | { readonly do: 'store' | 'where' | 'end' | 'give' | 'claim' | 'next' | 'done' }
+  | { readonly do: 'store' | 'end' | 'give' | 'next' | 'done' }
+  /** `home`: the actor is to start on that other node, so this one fences it unless it runs here. */
+  | { readonly do: 'where'; readonly home?: string }
+  /** `fence`: only if that is still the number of its fence; 0 for none. */
+  | { readonly do: 'claim'; readonly fence?: number }
   | { readonly do: 'reclaim'; readonly ids?: readonly string[] }
   | { readonly do: 'read'; readonly id: string; readonly offset: number }
   | { readonly do: 'take'; readonly pieces: readonly SnapshotPiece[] };
@@ -33,5 +37,7 @@ export interface SnapshotAnswer {
   readonly isFenced?: boolean;
   /** The actor has left a moment ago, and may be on its way. */
   readonly hasLeft?: boolean;
+  /** The last search that wanted the actor elsewhere, and how many ms ago. */
+  readonly fence?: { readonly number: number; readonly home: string; readonly age: number };
   readonly pieces?: readonly SnapshotPiece[];
 }

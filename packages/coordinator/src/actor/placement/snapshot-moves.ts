@@ -18,6 +18,8 @@ interface Heard extends SnapshotAnswer {
 const reachable: ReadonlySet<string> = new Set(['up', 'suspect', 'draining', 'resting']);
 /** How long a drain waits for a node that may just have restarted, in ms. The draining node waits 5 s. */
 const returnMs = 4_000;
+/** How long a search waits for a node that another service has reached since this one has lost it, in ms: two dials at least. */
+const redialMs = 10_000;
 /** Failed attempts after which a search gives up. */
 const maxFailures = 5;
 
@@ -33,6 +35,8 @@ export class SnapshotMoves {
   readonly #lost: Set<string> = new Set();
   /** Nodes whose absence needs no warning, or no further one. */
   readonly #excused: WeakSet<ActorHost> = new WeakSet();
+  /** By node: until when it could be reached. */
+  readonly #reachedUntil: Map<string, number> = new Map();
   readonly #draining: Set<ActorHost> = new Set();
 
   constructor(options: SnapshotMovesOptions) {
@@ -46,6 +50,9 @@ export class SnapshotMoves {
 
   changed(node: ActorHost): void {
     if (!takesPart(node)) return;
+    if (reachable.has(node.state)) this.#reachedUntil.set(node.name, Infinity);
+    else if (this.#reachedUntil.get(node.name) === Infinity)
+      this.#reachedUntil.set(node.name, this.#options.clock.now());
     if (node.state === 'up') this.#excused.delete(node);
     if (reachable.has(node.state)) this.#lost.delete(node.name);
     else this.#miss(node);
@@ -71,9 +78,11 @@ export class SnapshotMoves {
   /** False: the nodes must be asked again. */
   async #search(name: ActorName, home: ActorHost, wasRefused: boolean): Promise<boolean> {
     const { ask, nodes } = this.#options;
-    const own = await this.#hear(home, name, 'where');
+    const own = await this.#hear(home, name, { do: 'where' });
     if (own.state === 'live') return true;
-    const heard = await Promise.all(this.#others(home).map((node) => this.#hear(node, name, 'where')));
+    if (this.#mayRunUnseen(own)) return false;
+    const where = { do: 'where', home: home.name } as const;
+    const heard = await Promise.all(this.#others(home).map((node) => this.#hear(node, name, where)));
     const running = heard.filter(({ state }) => state === 'live');
     await Promise.all(running.map(({ node }) => ask(node, name, { do: 'end' })));
     // The other service may already reach a node that has come back.
@@ -84,10 +93,23 @@ export class SnapshotMoves {
     if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all))) return false;
     for (const { node } of all.filter((each) => holds(each) && each.store !== own.store && each.store !== best?.store))
       await ask(node, name, { do: 'give' });
-    if (best === undefined || best === own) return !own.isFenced || ask(home, name, { do: 'claim' }).then(() => true);
+    const claim = async (): Promise<boolean> =>
+      (await ask(home, name, { do: 'claim', fence: own.fence?.number ?? 0 })).isFenced !== true;
+    if (best === undefined || best === own) return !own.isFenced || claim();
     const { pieces = [] } = await ask(best.node, name, { do: 'give' });
     await this.#carry(pieces, best.node, [home]);
-    return pieces.length > 0;
+    return pieces.length > 0 && (own.fence === undefined || claim());
+  }
+
+  /** Whether another service has just started the actor on a node that has come back, and that this one has not reached yet. */
+  #mayRunUnseen({ fence }: Heard): boolean {
+    const { clock, nodes } = this.#options;
+    if (fence === undefined || fence.age >= redialMs) return false;
+    if (clock.now() - fence.age <= (this.#reachedUntil.get(fence.home) ?? -Infinity)) return false;
+    // A node that was never reached has no name yet.
+    const known = nodes().filter(({ name }) => name === fence.home);
+    const suspects = known.length > 0 ? known : nodes().filter(({ jobs }) => jobs.size === 0);
+    return suspects.some(({ state }) => !reachable.has(state));
   }
 
   /** No node that answers holds the snapshot. Returns whether the actor begins with `init`. */
@@ -136,7 +158,9 @@ export class SnapshotMoves {
     if (staying().length === 0) return;
     // A node without snapshots does not wait for these questions.
     this.#excused.add(from);
-    const [own, ...others] = await Promise.all([from, ...staying()].map((node) => this.#hear(node, noActor, 'store')));
+    const [own, ...others] = await Promise.all(
+      [from, ...staying()].map((node) => this.#hear(node, noActor, { do: 'store' })),
+    );
     if (others.some(({ store }) => store === own?.store)) return;
     for (let turn = 0; from.state === 'draining' && staying().length > 0; turn += 1) {
       const { pieces } = await this.#options.ask(from, noActor, { do: 'next' });
@@ -172,8 +196,8 @@ export class SnapshotMoves {
     return this.#options.nodes().filter((node) => node !== than && reachable.has(node.state) && takesPart(node));
   }
 
-  async #hear(node: ActorHost, name: ActorName, question: 'where' | 'store'): Promise<Heard> {
-    const answer = await this.#options.ask(node, name, { do: question });
+  async #hear(node: ActorHost, name: ActorName, question: SnapshotOrder): Promise<Heard> {
+    const answer = await this.#options.ask(node, name, question);
     this.#stores.set(node.name, answer.store);
     return { ...answer, node };
   }

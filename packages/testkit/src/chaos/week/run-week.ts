@@ -56,7 +56,8 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
     const url = await database.create();
     if (scenario.week === 'postgres') site.store = site.describe(url);
     await site.start('n1', 'n2');
-    service = new Service(await connect({ nodes: nodesFromFile(site.listFile), secret: lab.secret }), lab.dir, judgeOf);
+    const dial = () => connect({ nodes: nodesFromFile(site.listFile), secret: lab.secret });
+    service = new Service(await Promise.all([dial(), dial(), dial()]), lab.dir, judgeOf);
     // An earlier build has no one-way messages.
     await service.open(Object.keys(uses).filter((name) => name !== 'transfers' || week.from === undefined));
     await audit(service);
@@ -72,7 +73,7 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
     fail(error);
   }
   await service?.each((user) => user.close()).catch(fail);
-  await service?.cluster.close();
+  await Promise.all((service?.clusters ?? []).map((cluster) => cluster.close()));
   await Promise.all(site.listed.map((id) => site.drain(id).catch(fail)));
   await database.stop();
   process.off('exit', remove);

@@ -7,22 +7,23 @@ import { LateError } from '../process/wait.ts';
 import { User, type Judge } from './user.ts';
 import { uses, type Opener } from './uses.ts';
 
-/** All users of the week, on one connection that lasts from its first day to its last. */
+/** All users of the week, spread over the connections of several services, which last from its first day to its last. */
 export class Service {
   readonly users: Map<string, User> = new Map();
-  readonly cluster: Cluster;
+  readonly clusters: readonly Cluster[];
   readonly #dir: string;
   readonly #judgeOf: (name: string) => Judge;
 
-  constructor(cluster: Cluster, dir: string, judgeOf: (name: string) => Judge) {
-    this.cluster = cluster;
+  constructor(clusters: readonly Cluster[], dir: string, judgeOf: (name: string) => Judge) {
+    this.clusters = clusters;
     this.#dir = dir;
     this.#judgeOf = judgeOf;
   }
 
   async open(names: readonly string[]): Promise<void> {
     for (const name of names) {
-      const use = await (uses[name] as Opener)(this.cluster, mkdtempSync(join(this.#dir, 'user-')));
+      const cluster = this.clusters[this.users.size % this.clusters.length] as Cluster;
+      const use = await (uses[name] as Opener)(cluster, mkdtempSync(join(this.#dir, 'user-')), this.clusters);
       this.users.set(name, new User(use, this.#judgeOf(name)));
     }
   }

@@ -1,4 +1,4 @@
-/** What the service of the week does with each feature. It sets no option, and repeats nothing. */
+/** What the services of the week do with each feature. They set no option, and repeat nothing. */
 import { BatchClient } from '@muster/batch';
 import type { Cluster } from '@muster/coordinator';
 import { Engine, Run } from '@muster/engine';
@@ -28,8 +28,8 @@ export interface Use {
   readonly bears?: string;
 }
 
-/** `dir` is new and empty. */
-export type Opener = (cluster: Cluster, dir: string) => Use | Promise<Use>;
+/** `dir` is new and empty. `cluster` is one of the connections of `all` services. */
+export type Opener = (cluster: Cluster, dir: string, all: readonly Cluster[]) => Use | Promise<Use>;
 
 function effectsFile(dir: string): { readonly file: string; readonly noted: () => number[] } {
   const file = join(dir, 'effects');
@@ -37,17 +37,17 @@ function effectsFile(dir: string): { readonly file: string; readonly noted: () =
   return { file, noted: () => readFileSync(file, 'utf8').split('\n').slice(0, -1).map(Number) };
 }
 
-/** Half of them are busy. The others are idle while nodes change, so no message helps them to move. */
+/** Half of them are busy. The others are idle while nodes change, so no message helps them to move. The services take turns. */
 function actors(kind: 'cart' | 'account'): Record<string, Opener> {
   const opener =
     (key: number): Opener =>
-    (cluster) => {
-      const actor = cluster.actor(kind, String(key));
+    (cluster, _dir, all) => {
+      const actorAt = (service = cluster) => service.actor(kind, String(key));
       return {
-        ...(key % 2 === 0 && { pace: 500 }),
+        ...(key % 2 === 0 && { pace: kind === 'cart' ? 150 : 500 }),
         isPlain: kind === 'cart',
-        act: (n) => actor.call('add', n),
-        effects: () => actor.call('read') as Promise<number[]>,
+        act: (n) => actorAt(all[n % all.length]).call('add', n),
+        effects: () => actorAt().call('read') as Promise<number[]>,
       };
     };
   return Object.fromEntries(Array.from({ length: 12 }, (_, key) => [`${kind}/${key}`, opener(key)]));

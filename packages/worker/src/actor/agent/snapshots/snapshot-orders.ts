@@ -16,7 +16,11 @@ const travelMs = 10_000;
 /** How long a draining node waits for a coordinator's first question, in ms. */
 const patienceMs = 5_000;
 
-/** The node's side of moving snapshots. One is marked as given before it leaves, so at most one node starts its actor from it. */
+/**
+ * The node's side of moving snapshots. One is marked as given before it leaves, so at most one node starts its actor from it. A shared one
+ * never leaves. So a search fences the actor on all nodes but its home, and lifts only a fence that it knew before: of two searches that
+ * choose different homes, the later one ends the actor of the earlier one, or makes it begin again.
+ */
 export class SnapshotOrders {
   readonly #copies: Copies;
   readonly #options: Pick<ActorsOptions, 'clock' | 'sessions' | 'note'>;
@@ -24,6 +28,8 @@ export class SnapshotOrders {
   /** Ends each actor that runs here, by its id. */
   readonly #live: Map<string, () => Promise<void>> = new Map();
   readonly #leftAt: Recent<number> = new Recent();
+  readonly #fences: Recent<{ readonly number: number; readonly home: string; readonly at: number }> = new Recent();
+  #fenceCount = 0;
   readonly #arriving: Set<string> = new Set();
   /** What each coordinator has still to carry away. */
   readonly #lists: WeakMap<SessionView, Set<string>> = new WeakMap();
@@ -43,7 +49,7 @@ export class SnapshotOrders {
   lives(name: string, end: () => Promise<void>): () => void {
     const id = digestOf(name);
     this.#live.set(id, end);
-    this.#leftAt.set(id, undefined);
+    this.#lift(id);
     return () => void this.#live.delete(id);
   }
 
@@ -56,21 +62,25 @@ export class SnapshotOrders {
   /** Whether a coordinator must look for the actor before it starts here. */
   isFenced(name: string): boolean {
     const id = digestOf(name);
-    return this.#leftAt.get(id) !== undefined || this.#arriving.has(id) || this.#copies.mayHaveLeft(id);
+    return (
+      (this.#leftAt.get(id) ?? this.#fences.get(id)) !== undefined ||
+      this.#arriving.has(id) ||
+      this.#copies.mayHaveLeft(id)
+    );
   }
 
   async perform(name: string, { task, session }: JobView): Promise<SnapshotAnswer> {
     const order = codec.unpack(task.args) as SnapshotOrder;
     const id = digestOf(name);
     if (order.do === 'store') return { store: await this.#copies.store() };
-    if (order.do === 'where') return this.#turns.take(id, () => this.#where(id, name));
+    if (order.do === 'where') return this.#turns.take(id, () => this.#where(id, name, order.home));
+    if (order.do === 'claim') return this.#claim(id, false, order.fence);
     if (order.do === 'give') return { pieces: await this.#give(id) };
     if (order.do === 'next') return this.#next(session);
     if (order.do === 'read') return { pieces: [await this.#read(checked(order.id), order.offset, session)] };
     if (order.do === 'take') await Promise.all(order.pieces.map((piece) => this.#take(piece, session)));
     else if (order.do === 'reclaim')
       await Promise.all((order.ids ?? [id]).map((one) => this.#claim(checked(one), true)));
-    else if (order.do === 'claim') await this.#claim(id, false);
     else if (order.do === 'end') await this.#end(id);
     else if (order.do === 'done') this.#done(session);
     return {};
@@ -96,14 +106,18 @@ export class SnapshotOrders {
     if (!this.#wasAsked) this.#options.note('snapshots-stay', { count });
   }
 
-  async #where(id: string, name: string): Promise<SnapshotAnswer> {
+  async #where(id: string, name: string, home: string | undefined): Promise<SnapshotAnswer> {
+    const { clock } = this.#options;
     const leftAt = this.#leftAt.get(id);
     if (leftAt !== undefined) await this.#live.get(id)?.();
     const store = await this.#copies.store();
     if (this.#live.has(id)) return { store, state: 'live' };
+    if (home !== undefined) this.#fences.set(id, { number: (this.#fenceCount += 1), home, at: clock.now() });
     const { state, at } = (await this.#copies.get(id)) ?? {};
-    const hasLeft = this.#options.clock.now() - (leftAt ?? -Infinity) < travelMs;
-    return { store, state, at, hasLeft, isFenced: this.isFenced(name) };
+    const hasLeft = clock.now() - (leftAt ?? -Infinity) < travelMs;
+    const last = this.#fences.get(id);
+    const fence = last && { number: last.number, home: last.home, age: clock.now() - last.at };
+    return { store, state, at, hasLeft, isFenced: this.isFenced(name), ...(fence && { fence }) };
   }
 
   async #end(id: string): Promise<void> {
@@ -189,15 +203,23 @@ export class SnapshotOrders {
   }
 
   /** Lets the actor start here. */
-  #claim(id: string, evenIfGiven: boolean): Promise<void> {
+  #claim(id: string, evenIfGiven: boolean, fence?: number): Promise<SnapshotAnswer> {
     return this.#turns.take(id, async () => {
+      if (fence !== undefined && fence !== (this.#fences.get(id)?.number ?? 0)) return { isFenced: true };
       const copy = await this.#copies.get(id);
       const isGiven = copy?.state === 'given';
-      if (isGiven && !evenIfGiven) return;
+      if (isGiven && !evenIfGiven) return {};
       if (evenIfGiven) for (const session of this.#options.sessions()) this.#lists.get(session)?.add(id);
       if (copy && (isGiven || this.#copies.mayHaveLeft(id))) await this.#copies.mark(id, 'own', copy);
-      this.#leftAt.set(id, undefined);
+      if (evenIfGiven) this.#leftAt.set(id, undefined);
+      else this.#lift(id);
+      return {};
     });
+  }
+
+  #lift(id: string): void {
+    this.#leftAt.set(id, undefined);
+    this.#fences.set(id, undefined);
   }
 }
 
