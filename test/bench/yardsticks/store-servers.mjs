@@ -60,13 +60,20 @@ export async function s3() {
 
 /**
  * PostgreSQL, which flushes each commit.
- * @param {{ databases: number }} options
+ * @param {{ databases: number, counts?: boolean }} options
  * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the addresses of so many empty databases
  */
-export async function postgres({ databases }) {
-  const { newDatabase, startPostgres } = await importRig('rigs/src/postgres.ts');
-  const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB']);
+export async function postgres({ databases, counts = false }) {
+  const { newDatabase, sql, startPostgres } = await importRig('rigs/src/postgres.ts');
+  const counting = counts ? ['shared_preload_libraries=pg_stat_statements'] : [];
+  const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB', ...counting]);
+  if (counts) await sql(server, 'create extension pg_stat_statements');
+  const calls = `select sum(calls) from pg_stat_statements where query not like '%pg_stat_statements%'`;
   const ready = [];
   while (ready.length < databases) ready.push(await newDatabase(server));
-  return { ready, close: () => server.stop() };
+  return {
+    ready,
+    verbs: { statements: async () => Number((await sql(server, calls))[0].sum) },
+    close: () => server.stop(),
+  };
 }

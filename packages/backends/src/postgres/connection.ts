@@ -4,6 +4,7 @@ import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
 import { timeoutOf } from '../timeout.ts';
 import { failureOf, isReadOnly, stateOf } from './errors.ts';
+import { PostgresListener } from './listener.ts';
 import type { PostgresOptions } from './options.ts';
 import { PostgresSocket } from './socket.ts';
 import { reading, writing, type Request, type Row, type Table } from './sql.ts';
@@ -51,12 +52,14 @@ export class PostgresConnection {
   readonly table: string;
   /** Grows with each answer. */
   readonly answers: { count: number } = { count: 0 };
+  readonly #channel: string;
   readonly #user: PostgresUser;
   readonly #outage: Outage | undefined;
   readonly #newSocket: () => PostgresSocket;
   readonly #idle: PostgresSocket[] = [];
   readonly #busy = new Set<PostgresSocket>();
   readonly #line = new Set<Waiter>();
+  readonly #listeners: PostgresListener[] = [];
   #free: number;
   #preparing: Promise<void> | undefined;
   #isClosed = false;
@@ -66,6 +69,7 @@ export class PostgresConnection {
     const { kind, table, clock = systemClock, report = warn } = user;
     this.schema = `"${schema}"`;
     this.table = `${this.schema}.${table.name}`;
+    this.#channel = `${table.name}.${schema}`.slice(0, 63);
     this.#user = user;
     this.#free = connections;
     this.#outage = user.reportsOutages ? undefined : new Outage({ subject: `The ${kind}`, clock, report });
@@ -108,8 +112,30 @@ export class PostgresConnection {
     }
   }
 
+  /**
+   * An expression that tells the listeners of this table when its transaction commits. All such commits of a server take turns, so keep it
+   * out of transactions that wait for a flush. A topic is a word.
+   */
+  notifying(topic: string): string {
+    return `pg_notify('${this.#channel}', '${topic.replaceAll(/\W/g, '')}')`;
+  }
+
+  /** Takes one more connection, until `close`. */
+  listen(heard: (topic?: string) => void): { readonly isHeard: boolean } {
+    const listener = new PostgresListener({
+      channel: this.#channel,
+      clock: this.#user.clock ?? systemClock,
+      newSocket: this.#newSocket,
+      notify: (topic) => this.#run({ text: `select ${this.notifying(topic)}` }),
+      heard,
+    });
+    this.#listeners.push(listener);
+    return listener;
+  }
+
   close(): void {
     this.#isClosed = true;
+    for (const listener of this.#listeners) listener.close();
     for (const { end } of this.#line) end(closed());
     for (const socket of [...this.#idle.splice(0), ...this.#busy]) socket.close();
   }

@@ -80,6 +80,21 @@ export class PostgresSocket {
     }
   }
 
+  /**
+   * Turns it into a connection that listens. False: a pooler is in between, which has a process ID of its own. That would accept LISTEN,
+   * deliver nothing, and leave it in a session of other clients.
+   * @throws BackendError
+   */
+  async listen(channel: string, told: (topic: string) => void, ended: () => void): Promise<boolean> {
+    this.#holdsProcess = false;
+    this.#socket.on('close', ended);
+    this.#client.on('notification', ({ payload = '' }) => told(payload));
+    const [row] = await this.run({ text: 'select pg_backend_pid()' });
+    if (Number(row?.[0]) !== Reflect.get(this.#client, 'processID')) return false;
+    await this.run({ text: `listen "${channel}"` });
+    return true;
+  }
+
   close(): void {
     this.#isOver = true;
     if (this.#isConnected) this.#client.end().catch(() => {});

@@ -50,6 +50,21 @@ describe.each(places)('With logs on %s, messages of ctx.send', (place) => {
     expect(JSON.stringify(await scene.stored('/due/'))).not.toContain('ada');
   });
 
+  it('wait for no poll, not even behind a receiver that hangs', async () => {
+    const { scene, act, items, steps } = await senders(place);
+    const { clock } = scene.world;
+    const times: number[] = [];
+    steps['hang'] = ({ signal }) => pause(600_000, { clock, signal });
+    steps['hop'] = (ctx) =>
+      times.push(clock.now()) <= 20 && ctx.send(cart(times.length % 2 ? 'bob' : 'ada'), 'run', 'hop');
+    await items('bob');
+    await scene.pass(1_000);
+    await act((ctx) => (ctx.send(cart('dead'), 'run', 'hang'), ctx.send(cart('ada'), 'run', 'hop')));
+    await scene.pass(3_000);
+    expect(times).toHaveLength(21);
+    expect(Math.max(...times.slice(1).map((at, n) => at - (times[n] as number)))).toBeLessThan(100);
+  });
+
   it('reach many receivers without a replay for each while their sender sleeps', async () => {
     const { scene, act, items } = await senders(place, { idleMs: 1 });
     await act((ctx) => Array.from({ length: 20 }, (_, n) => ctx.send(cart(`${n}`), 'add', n)));

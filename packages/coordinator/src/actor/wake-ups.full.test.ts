@@ -40,6 +40,19 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(JSON.stringify(await scene.stored('/due/'))).not.toContain('ada');
   });
 
+  it('that is due before the next poll does not wait for it', async () => {
+    const { scene, ada, fired } = await reminded(place);
+    const delays: number[] = [];
+    for (let round = 0; round < 5; round += 1) {
+      await scene.pass(1_100);
+      await scene.outcome(ada.call('remind', ['a', 50, round]));
+      const set = scene.world.clock.now();
+      await scene.pass(1_000);
+      delays.push((fired[round] as number) - set);
+    }
+    expect(Math.max(...delays)).toBeLessThan(100);
+  });
+
   it('is replaced or cancelled by its name, and others come in the order of their times', async () => {
     const { scene, ada } = await reminded(place, {}, { cancel: (ctx) => ctx.cancelReminder('c') });
     const past = new Date(0);

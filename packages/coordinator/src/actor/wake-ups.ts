@@ -6,7 +6,7 @@ import type { ActorHost, ActorName } from './placement/actor-place.ts';
 export interface WakeUpsOptions {
   readonly clock: Clock;
   /** The request `actors-due`. */
-  readonly ask: (node: ActorHost) => Promise<unknown>;
+  readonly ask: (node: ActorHost, waitMs: number | undefined) => Promise<unknown>;
   /** Begins the next incarnation, if this one was declared dead. @throws ClusterError `closed` */
   readonly revive: () => void;
   /** Sends a message that keeps no process alive. */
@@ -15,7 +15,7 @@ export interface WakeUpsOptions {
 }
 
 interface DueActors {
-  readonly due: readonly { readonly kind: string; readonly key: string; readonly isLive: boolean }[];
+  readonly due: readonly (ActorName & { readonly isLive: boolean; readonly hasSent?: boolean })[];
   readonly nextIn: number;
 }
 
@@ -37,6 +37,8 @@ const maxErrorLength = 500;
 interface Watch {
   /** Undefined: a question is under way. */
   timer: Timer | undefined;
+  /** The node does the waiting, so the next question is planned early enough. */
+  asksAtOnce?: boolean;
   waking: number;
   /** For further reminders of an actor, which may never end. */
   readonly turns: Slots;
@@ -46,7 +48,7 @@ interface Watch {
  * Wakes durable actors whose reminder is due, or that may have expired. A reminder arrives as a message of this coordinator, so
  * its handler can make requests. Only nodes with such a kind are asked.
  *
- *     coordinator ── actors-due ──> node     names actors from its index
+ *     coordinator ── actors-due ──> node     names actors from its index, and holds an empty answer back until there are some
  *                 ── $wake ───────> home     expires the actor, corrects the index, or answers `due`
  *                 ── $remind ─────> home     runs `onReminder`; then `$wake` again
  *                 ── handler ─────> other    a message of `ctx.send` from the answer to `$wake`; then `$wake` with a receipt
@@ -93,19 +95,32 @@ export class WakeUps {
     if (this.#stopping.signal.aborted) return;
     if (node.state === 'closed' || !hasReminders(node)) return this.#leave(node);
     const isAsked = (node.state === 'up' || node.state === 'suspect') && watch.waking < maxWaking;
-    const answer = isAsked ? await this.#options.ask(node).catch(() => undefined) : undefined;
+    const waitMs = node.session?.supports('due-waits') === true ? pollMs : undefined;
+    const answer = isAsked ? await this.#options.ask(node, waitMs).catch(() => undefined) : undefined;
     const { due = [], nextIn = pollMs } = (answer ?? {}) as Partial<DueActors>;
-    this.#plan(node, watch, Math.max(minPollMs, Math.min(pollMs, nextIn)));
-    for (const { kind, key, isLive } of due) {
-      const actor = `${kind}/${key}`;
-      if (this.#waking.has(actor)) continue;
-      this.#waking.add(actor);
+    watch.asksAtOnce = waitMs !== undefined && answer !== undefined;
+    if (watch.asksAtOnce) this.#plan(node, watch, due.every(({ hasSent }) => hasSent) ? 0 : minPollMs);
+    else this.#plan(node, watch, Math.max(minPollMs, Math.min(pollMs, nextIn)));
+    for (const { kind, key, isLive, hasSent = false } of due)
       // An actor that runs may be pinned to its node.
-      const name = { kind, key, node: isLive ? node.name : undefined };
-      void this.#wake(name, node, watch)
-        .catch(() => undefined)
-        .then(() => this.#waking.delete(actor));
-    }
+      this.#attend({ kind, key, node: isLive ? node.name : undefined }, hasSent, node, watch).catch(() => undefined);
+  }
+
+  async #attend(name: ActorName, hasSent: boolean, node: ActorHost, watch: Watch): Promise<void> {
+    const actor = `${name.kind}/${name.key}`;
+    // New messages wait neither for earlier ones to other receivers, nor for a reminder.
+    if (this.#waking.has(actor) && !(hasSent && (await this.#counted(node, watch, this.#isDue(name))))) return;
+    if (this.#waking.has(actor)) return;
+    this.#waking.add(actor);
+    await this.#wake(name, node, watch).finally(() => this.#waking.delete(actor));
+  }
+
+  async #counted(node: ActorHost, watch: Watch, work: Promise<boolean>): Promise<boolean> {
+    watch.waking += 1;
+    const isDue = await work.finally(() => (watch.waking -= 1));
+    if (watch.timer !== undefined && !watch.asksAtOnce && watch.waking % (maxWaking / 2) === 0)
+      this.#plan(node, watch, minPollMs);
+    return isDue;
   }
 
   /** A service that only waits makes no request, which would dial the nodes again after it was declared dead. */
@@ -119,14 +134,8 @@ export class WakeUps {
   }
 
   async #wake(name: ActorName, node: ActorHost, watch: Watch): Promise<void> {
-    watch.waking += 1;
-    let isDue: boolean;
-    try {
-      isDue = (await this.#isDue(name)) && (await this.#deliver(name));
-    } finally {
-      watch.waking -= 1;
-    }
-    if (watch.timer !== undefined && watch.waking % (maxWaking / 2) === 0) this.#plan(node, watch, minPollMs);
+    const first = async (): Promise<boolean> => (await this.#isDue(name)) && this.#deliver(name);
+    let isDue = await this.#counted(node, watch, first());
     while (isDue) {
       await watch.turns.take(this.#stopping.signal);
       isDue = await this.#deliver(name).finally(() => watch.turns.give());

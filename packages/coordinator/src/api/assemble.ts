@@ -99,14 +99,13 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   logMovesOf.set(cluster, actors.logMoves);
   const wakeUps = new WakeUps({
     clock: seams.clock,
-    ask: async (node) =>
+    ask: async (node, waitMs) =>
       options.seams?.standsBy?.(node.name) === false
         ? undefined
-        : coordinator.nodeRequests.ask(
-            node as Parameters<Coordinator['nodeRequests']['ask']>[0],
-            'actors-due',
-            options.seams?.standsBy && { standsBy: true },
-          ),
+        : coordinator.nodeRequests.ask(node as Parameters<Coordinator['nodeRequests']['ask']>[0], 'actors-due', {
+            ...(options.seams?.standsBy && { standsBy: true }),
+            ...(waitMs !== undefined && { waitMs }),
+          }),
     revive: () => void coordinator.current(),
     send: (name, message, args) => actors.wake(name, message, args),
     deliver: (delivery, message) => actors.deliver(delivery, message),

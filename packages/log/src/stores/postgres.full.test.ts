@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { PostgresConnection } from '@muster/backends/postgres';
 import { addressOf } from '@muster/rigs/redis-servers';
 import { holdPort } from '@muster/rigs/held-port';
-import { FaultyProxy } from '@muster/base/testing';
+import { FaultyProxy, virtualClock } from '@muster/base/testing';
 import { holding, lacksPgBouncer, sql, startPgBouncer, startPostgres, untilWaiting } from '@muster/rigs/postgres';
 import { openSockets, type TestServer } from '@muster/rigs/servers';
 import type { Log, LogStore } from '../log.ts';
@@ -48,6 +48,28 @@ describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
   });
   bundledSuite({ describe, it }, 'postgresLogs', {
     open: () => postgresLogs({ url: bouncer.url, schema: newSchema() }),
+  });
+
+  it("tells the followers of one of Muster's own logs of each other's appends, and polls again for a writer that tells nobody", async () => {
+    const [schema, clock] = [newSchema(), virtualClock()];
+    const [positions, ending] = [[] as number[], new AbortController()];
+    onTestFinished(() => ending.abort());
+    const follow = async (log: Log, seen: number[]): Promise<void> => {
+      for await (const { position } of log.follow({ signal: ending.signal })) seen.push(position);
+    };
+    const [mine, telling, silent] = [{ clock }, {}, {}].map(async (own) =>
+      (await opened({ url, schema, ...own })).open('/owner/a'),
+    );
+    void follow(await mine!, positions).catch(() => {});
+    void follow(await telling!, []).catch(() => {});
+    const listeners = `select from pg_stat_activity where query like '%listen "records.${schema}"' and state = 'idle'`;
+    await vi.waitFor(async () => expect(await sql(server, listeners)).toHaveLength(2), 30_000);
+    for (const count of [1, 2]) {
+      await (await telling!).append(one);
+      await vi.waitFor(() => expect(positions).toHaveLength(count), 30_000);
+    }
+    await (await silent!).append(one);
+    await vi.waitFor(() => (clock.advance(250), expect(positions).toEqual([1, 2, 3])), 30_000);
   });
 
   it('lets followers catch up over a slow link, and appends meanwhile', async () => {

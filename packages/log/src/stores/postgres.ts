@@ -26,6 +26,7 @@ import { Watchers } from '../backend/watchers.ts';
 import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
+import { Notices } from './postgres-notices.ts';
 
 export interface PostgresLogsOptions extends PostgresOptions, LogSeams {
   /** Named in errors. Default `postgres`. */
@@ -52,6 +53,8 @@ const page = { records: 512, bytes: 256 * 1024 };
 const rowsAtOnce = 2_000;
 /** Milliseconds between two looks at the followed logs: short after a change, then longer. */
 const looks = { first: 10, max: 250 };
+/** The same while their appends come with notices. */
+const noticedMs = 1_500;
 
 /**
  * Logs in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged append is flushed, on
@@ -75,9 +78,12 @@ class PostgresBackend implements LogBackend {
   readonly #table: string;
   readonly #clock: Clock;
   readonly #watchers = new Watchers();
+  readonly #notices: Notices;
   /** The id of the newest record of each followed log at the last look. */
   #looked = new Map<string, Row[number] | undefined>();
+  /** The next look, or the one that is under way. */
   #look: Timer | undefined;
+  #isLooking = false;
   #isClosed = false;
 
   constructor(connection: PostgresConnection, clock: Clock) {
@@ -85,6 +91,7 @@ class PostgresBackend implements LogBackend {
     this.#connection = connection;
     this.#table = connection.table;
     this.#clock = clock;
+    this.#notices = new Notices(connection, this.#watchers, () => this.#lookSoon());
   }
 
   /**
@@ -97,7 +104,7 @@ class PostgresBackend implements LogBackend {
       with newest as (${this.#newest('last, id', key)} for key share)
       insert into ${this.#table} select ${key}, ${last}, ${sqlOf(idOf(record))}, id, ${sqlOf(record)}
       from (select) as one left join newest on true
-      where coalesce(last, 0) = ${first - 1} ${behind ? `and id = ${sqlOf(behind)}` : ''} returning 1`;
+      where coalesce(last, 0) = ${first - 1} ${behind ? `and id = ${sqlOf(behind)}` : ''} returning ${this.#notices.of(log, idOf(record))}`;
     const isStored = (await this.#connection.query({ text, isGivenUp })).length > 0;
     if (isStored) this.#watchers.wake(log);
     return isStored;
@@ -174,10 +181,12 @@ class PostgresBackend implements LogBackend {
     }
   }
 
-  /** It polls: LISTEN hears nothing behind a pooler, and NOTIFY makes the commits of a whole server take turns. */
+  /** It polls, though seldom while notices arrive. */
   watch(log: string, wake: () => void): () => void {
+    const wasSlow = this.#notices.areEnough;
     const stop = this.#watchers.add(log, wake);
-    if (this.#look === undefined) this.#lookLater(0);
+    this.#notices.follow(log);
+    if (this.#look === undefined || (wasSlow && !this.#notices.areEnough)) this.#lookSoon();
     return stop;
   }
 
@@ -187,22 +196,32 @@ class PostgresBackend implements LogBackend {
     this.#connection.close();
   }
 
+  #lookSoon(): void {
+    if (this.#isLooking || this.#isClosed) return;
+    this.#look?.cancel();
+    this.#lookLater(0);
+  }
+
   #lookLater(quiet: number): void {
     const look = async (): Promise<void> => {
+      this.#isLooking = true;
       const hasChanged = await this.#wakeChanged();
+      this.#isLooking = false;
       if (this.#isClosed || this.#watchers.size === 0) this.#look = undefined;
       else this.#lookLater(hasChanged ? 0 : quiet + 1);
     };
-    this.#look = this.#clock.after(backoffDelay(looks, quiet), () => void look());
+    this.#look = this.#clock.after(this.#notices.areEnough ? noticedMs : backoffDelay(looks, quiet), () => void look());
   }
 
   /** One question for all followed logs. If it fails, the followers read, and meet the cause themselves. */
   async #wakeChanged(): Promise<boolean> {
     const { logs } = this.#watchers;
-    const text = `${reading} select (${this.#newest('id', 'name')})
+    const text = `${reading} select encode((${this.#newest('id', 'name')}), 'hex')
       from unnest(array[${logs.map(keyOf).join()}]) with ordinality as followed (name, n) order by n`;
     const rows = logs.length === 0 ? [] : await this.#connection.query({ text }).catch(() => []);
-    const changed = logs.filter((log, at) => rows[at] === undefined || rows[at][0] !== this.#looked.get(log));
+    const isNews = (log: string, row: Row | undefined): boolean =>
+      (row === undefined || row[0] !== this.#looked.get(log)) && !this.#notices.hasTold(log, row?.[0]);
+    const changed = logs.filter((log, at) => isNews(log, rows[at]));
     this.#looked = new Map(logs.map((log, at) => [log, rows[at]?.[0]]));
     for (const log of changed) this.#watchers.wake(log);
     return changed.length > 0 && rows.length > 0;

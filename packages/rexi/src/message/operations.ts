@@ -63,8 +63,8 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     changes: false,
     says: 'Durable actors that have a due reminder or message, or may have expired. The node leaves each out of its answers for a while afterwards.',
     takes:
-      '`{max?, standsBy?}`: `max` is 16 by default. With `standsBy`, only kinds for which no other client has asked lately',
-    answers: '`{due, nextIn}`: a list of `{kind, key, isLive}`, and the ms until the next one',
+      '`{max?, standsBy?, waitMs?}`: `max` is 16 by default. With `standsBy`, only kinds for which no other client has asked lately. With `waitMs`, up to 1000, an empty answer waits so long for news',
+    answers: '`{due, nextIn}`: a list of `{kind, key, isLive, hasSent?}`, and the ms until the next one',
   },
   'object-forget': {
     from: ['coordinator'],

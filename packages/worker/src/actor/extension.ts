@@ -50,8 +50,9 @@ export class ActorExtension implements Extension, LazyActors {
 
   readonly requests: NonNullable<Extension['requests']> = {
     'actors-due': (peer, read) => {
-      const { max = 16, standsBy = false } = fieldsOf(read(), { max: whole(1, 1_000), standsBy: aSwitch });
-      return this.#use((actors) => actors.due(max, { standsBy, delivers: peer.supports('actor-messages') }));
+      const fields = { max: whole(1, 1_000), standsBy: aSwitch, waitMs: whole(0, 1_000) };
+      const { max = 16, standsBy = false, waitMs = 0 } = fieldsOf(read(), fields);
+      return this.#use((actors) => actors.due(max, { standsBy, waitMs, delivers: peer.supports('actor-messages') }));
     },
     'node-actors': (_peer, read) => {
       const { limit: most = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });

@@ -10,7 +10,7 @@ import type { MessageListener } from './life/message.ts';
 import { ProcessTime } from './life/process-time.ts';
 import type { ActorLogs } from './journal/actor-logs.ts';
 import { Lives, notDurable } from './journal/lives.ts';
-import type { DueActors } from './journal/lives.ts';
+import type { DueActors, DueQuestion } from './journal/lives.ts';
 import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
 import type { Pin } from './snapshots/snapshots.ts';
 import { Room } from './room.ts';
@@ -174,14 +174,11 @@ export class Actors implements HandOver {
   }
 
   /** The actors that a coordinator should wake. `delivers`: it knows durable messages. @throws ClusterError `unavailable` */
-  async due(
-    max: number,
-    { delivers = true, standsBy = false }: { delivers?: boolean; standsBy?: boolean } = {},
-  ): Promise<DueActors> {
+  async due(max: number, { delivers = true, ...asked }: { delivers?: boolean } & DueQuestion = {}): Promise<DueActors> {
     const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
     const isAsked = (rules: ActorRules): boolean => wakes(rules) && (delivers || rules.sends !== true);
     const kinds = new Set(roles.flatMap((role) => (role && isAsked(role.rules) && !this.#closing ? [role.kind] : [])));
-    return this.#lives.due([...kinds], max, standsBy).catch((cause: unknown) => {
+    return this.#lives.due([...kinds], max, asked).catch((cause: unknown) => {
       throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
     });
   }

@@ -3,6 +3,7 @@ import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
 import { bytesOf, PostgresConnection, reading, sqlOf } from '@muster/backends/postgres';
 import type { Clock, ErrorCode } from '@muster/base';
 import { pause } from '@muster/base';
+import { Looks } from './looks.ts';
 
 export const relayVersion = 1;
 
@@ -44,22 +45,22 @@ const table: Table = {
 const oldest = `now() - interval '30 s'`;
 const sweepMs = 60_000;
 const atOnce = { letters: 1_000, bytes: 4 * 2 ** 20 };
-/** Milliseconds between two looks: a share of the time since the last letter, within these bounds. */
-const looks = { share: 1 / 3, min: 2, max: 50, alone: 250, failed: 500, denied: 60_000 };
-/** The runners of other copies write more often than this. */
-const aloneAfterMs = 10_000;
+/** Milliseconds until the next look after an error. */
+const rests = { failed: 500, denied: 60_000 };
 const empty = new Uint8Array(0);
 
 /**
- * Carries letters between nodes through a table of PostgreSQL, in order and at most once. One transaction sends and receives. It polls, and
- * keeps nothing in a session, so a pooler changes nothing.
+ * Carries letters between nodes through a table of PostgreSQL, in order and at most once. One transaction sends and receives. It also
+ * notifies the recipients. Nothing but their delay depends on that, so the relay works behind a pooler too.
  */
 export class Relay {
   readonly #options: RelayOptions;
   readonly #unsent: Letter[] = [];
   #connection: PostgresConnection | undefined;
+  readonly #looks: Looks = new Looks();
+  #listener: { readonly isHeard: boolean } | undefined;
+  /** Ends the pause behind the present exchange. */
   #hurry: AbortController | undefined;
-  #busyAt = -Infinity;
   #sweptAt = -Infinity;
   #isClosed = false;
 
@@ -70,7 +71,8 @@ export class Relay {
 
   send(letter: Letter): void {
     // Letters of one turn share a transaction.
-    if (this.#unsent.push(letter) === 1) this.#options.clock.soon(() => this.#hurry?.abort(null));
+    if (this.#unsent.push(letter) === 1)
+      this.#options.clock.soon(() => this.#unsent.length > 0 && this.#hurry?.abort(null));
   }
 
   close(): void {
@@ -82,30 +84,33 @@ export class Relay {
   async #run(): Promise<void> {
     const { clock, failed } = this.#options;
     while (!this.#isClosed) {
+      const { signal } = (this.#hurry = new AbortController());
       const ms = await this.#exchange().catch((error: unknown) => {
         this.#unsent.length = 0;
         failed(error);
-        return error instanceof BackendError && error.code === 'denied' ? looks.denied : looks.failed;
+        return error instanceof BackendError && error.code === 'denied' ? rests.denied : rests.failed;
       });
-      if (this.#unsent.length > 0 || this.#isClosed) continue;
-      this.#hurry = new AbortController();
-      await pause(ms, { clock, signal: this.#hurry.signal });
+      if (this.#unsent.length === 0) await pause(ms, { clock, signal });
     }
     this.#connection?.close();
   }
 
   /** Returns the milliseconds until the next look. */
   async #exchange(): Promise<number> {
-    const { database, clock, received } = this.#options;
+    const { database, address, clock, received } = this.#options;
     // The log store warns of the same server.
     const user = { kind: 'relay of the queues', table, clock, report: () => undefined };
     this.#connection ??= await PostgresConnection.open(database, user);
+    this.#listener ??= this.#connection.listen((topic = address) => topic === address && this.#hurry?.abort(null));
     const letters = this.#take();
-    const rows: Row[] = await this.#connection.query({ text: this.#statements(this.#connection.table, letters) });
-    for (const [head, body] of rows) received(JSON.parse(bytesOf(head).toString()) as Head, bytesOf(body));
-    if (letters.length + rows.length > 0) this.#busyAt = clock.now();
-    const quietMs = clock.now() - this.#busyAt;
-    return quietMs > aloneAfterMs ? looks.alone : Math.min(looks.max, Math.max(looks.min, quietMs * looks.share));
+    for (const { to } of letters) this.#looks.sent(to, clock.now());
+    const rows: Row[] = await this.#connection.query({ text: this.#statements(this.#connection, letters) });
+    for (const [json, body] of rows) {
+      const head = JSON.parse(bytesOf(json).toString()) as Head & { readonly notifier?: string };
+      this.#looks.received(head.notifier, clock.now());
+      received(head, bytesOf(body));
+    }
+    return this.#looks.nextIn(clock.now(), this.#listener.isHeard);
   }
 
   #take(): Letter[] {
@@ -115,17 +120,18 @@ export class Relay {
     return this.#unsent.splice(0, count);
   }
 
-  #statements(name: string, letters: readonly Letter[]): string {
-    const { address, clock } = this.#options;
+  #statements(connection: PostgresConnection, letters: readonly Letter[]): string {
+    const [{ address, clock }, name] = [this.#options, connection.table];
     const sweeps = clock.now() - this.#sweptAt >= sweepMs;
     if (sweeps) this.#sweptAt = clock.now();
     const values = letters.map(
       ({ to, head, body = empty }) =>
-        `(${relayVersion}, ${literalOf(to)}, ${sqlOf(Buffer.from(JSON.stringify(head)))}, ${sqlOf(body)})`,
+        `(${relayVersion}, ${literalOf(to)}, ${sqlOf(Buffer.from(JSON.stringify({ ...head, notifier: address })))}, ${sqlOf(body)})`,
     );
+    const notices = [...new Set(letters.map(({ to }) => to))].map((to) => connection.notifying(to));
     return `${reading}
       ${sweeps ? `delete from ${name} where at < ${oldest};` : ''}
-      ${values.length > 0 ? `insert into ${name} (version, recipient, head, body) values ${values.join()};` : ''}
+      ${values.length > 0 ? `insert into ${name} (version, recipient, head, body) values ${values.join()}; select ${notices.join()};` : ''}
       with taken as (
         delete from ${name} where recipient = ${literalOf(address)} and at >= ${oldest} and version = ${relayVersion}
         returning n, head, body

@@ -11,6 +11,7 @@ import { KeyLists } from './key-lists.ts';
 import type { ActorDown } from '../../define/orders.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 import { wakes } from '../../define/actor-rules.ts';
+import { News } from '../reminders/news.ts';
 import { Schedule } from '../reminders/schedule.ts';
 import { withLog } from './whole-log.ts';
 
@@ -32,9 +33,15 @@ export interface Life {
 
 /** The answer to the request `actors-due`. */
 export interface DueActors {
-  readonly due: { readonly kind: string; readonly key: string; readonly isLive: boolean }[];
+  readonly due: { readonly kind: string; readonly key: string; readonly isLive: boolean; readonly hasSent?: true }[];
   /** Milliseconds until the next one, as far as that is known. */
   readonly nextIn: number;
+}
+
+export interface DueQuestion {
+  readonly standsBy?: boolean;
+  /** For how long an empty answer waits for news. */
+  readonly waitMs?: number;
 }
 
 /** A life without an executor. */
@@ -63,11 +70,13 @@ export class Lives {
   /** By kind: when a service last asked for due actors. */
   readonly #askedAt: Map<string, number> = new Map();
   readonly #visits: Map<string, Visit> = new Map();
+  readonly #news: News;
   #gaveAt = -Infinity;
 
   constructor(options: LivesOptions) {
     this.#options = options;
     this.blank = new BlankLogs(options);
+    this.#news = new News(options);
     this.#lists = new KeyLists(options.clock);
   }
 
@@ -87,9 +96,10 @@ export class Lives {
     const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
     const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
     const undelivered = (facts: object): void => this.#options.note('message-waits', { actor, ...facts });
+    const [{ expireMs }, news] = [rules, this.#news];
     return {
       journal,
-      schedule: index && new Schedule({ journal, index, key, expireMs: rules.expireMs, now, undelivered }),
+      schedule: index && new Schedule({ journal, index, news, kind, key, expireMs, now, undelivered }),
     };
   }
 
@@ -126,13 +136,38 @@ export class Lives {
   }
 
   /** At most `max` actors of these kinds that a coordinator should wake. */
-  async due(all: readonly string[], max: number, standsBy: boolean = false): Promise<DueActors> {
+  async due(
+    all: readonly string[],
+    max: number,
+    { standsBy = false, waitMs = 0 }: DueQuestion = {},
+  ): Promise<DueActors> {
     const kinds = all.filter((kind) => this.#isFor(kind, standsBy));
+    const { now } = this.#options;
+    const until = now() + waitMs;
+    const first = await this.#dueNow(kinds, max, waitMs > 0);
+    if (first.due.length > 0 || waitMs === 0) return first;
+    await this.#news.wait(kinds, Math.min(until, now() + first.nextIn));
+    return { due: kinds.flatMap((kind) => this.#senders(kind, Math.ceil(max / kinds.length))), nextIn: 0 };
+  }
+
+  /** Their marks need not be read: they are here, and have said so. */
+  #senders(kind: string, max: number): DueActors['due'] {
+    const { now, isLive } = this.#options;
+    return this.#news.takeSenders(kind, max).map((key) => {
+      this.#indexes.get(kind)?.putOff(key, now());
+      return { kind, key, isLive: isLive(`${kind}/${key}`), hasSent: true };
+    });
+  }
+
+  async #dueNow(kinds: readonly string[], max: number, takesSenders: boolean): Promise<DueActors> {
     const { now, isLive } = this.#options;
     const due: DueActors['due'] = [];
     let nextAt = Infinity;
     for (const [n, kind] of kinds.entries()) {
       const index = await this.#index(kind);
+      // Senders get half of the room, so that a steady flow of messages holds up no reminder.
+      if (takesSenders) due.push(...this.#senders(kind, Math.ceil((max - due.length) / (kinds.length - n) / 2)));
+      this.#news.read(kind);
       await index.refresh();
       // Each kind gets its share.
       for (const key of index.take(now(), Math.ceil((max - due.length) / (kinds.length - n))))

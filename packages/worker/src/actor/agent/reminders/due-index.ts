@@ -82,6 +82,7 @@ export class DueIndex {
     const keys: string[] = [];
     if (now < this.nextAt) return keys;
     this.nextAt = Infinity;
+    for (const [key, { until }] of this.#named) if (until <= now && !this.#marks.has(key)) this.#named.delete(key);
     for (const [key, marks] of this.#marks) {
       const named = this.#named.get(key);
       let at = Infinity;
@@ -96,6 +97,11 @@ export class DueIndex {
       this.nextAt = Math.min(this.nextAt, at);
     }
     return keys;
+  }
+
+  /** The actor is being woken already. Its marks name it only if that fails. */
+  putOff(key: string, now: number): void {
+    this.#named.set(key, { at: now, until: now + backoff.first, times: 0 });
   }
 
   /** Writes the marks again and trims the rest, if that is worth it. A mark that is dropped meanwhile comes back, which does no harm. */
@@ -137,7 +143,8 @@ export class DueIndex {
     else this.#marks.set(key, marks);
     // A life that starts and fails again and again marks the same time.
     if (marks.size === 0 || (id === undefined && (at ?? 0) > this.#namedAt(key))) this.#named.delete(key);
-    for (const mark of marks.values()) this.nextAt = Math.min(this.nextAt, this.#dueAt(mark));
+    const until = this.#named.get(key)?.until ?? 0;
+    for (const mark of marks.values()) this.nextAt = Math.min(this.nextAt, Math.max(until, this.#dueAt(mark)));
   }
 
   #namedAt(key: string): number {

@@ -5,6 +5,7 @@ import type { AgendaChange, Reminder } from './agenda.ts';
 import { readChange } from './agenda.ts';
 import type { DueIndex } from './due-index.ts';
 import type { Journal } from '../journal/journal.ts';
+import type { News } from './news.ts';
 import type { OutboxChange, Outgoing } from './outbox.ts';
 
 // A reminder from top to bottom:
@@ -17,12 +18,15 @@ import type { OutboxChange, Outgoing } from './outbox.ts';
 // And a message of `ctx.send`:
 //
 //   Schedule.send      puts it into the `Outbox`, with the events of its sender
+//   News               answers the open question of a coordinator with that sender
 //   Schedule.wake      gives it to a coordinator, which calls the receiver, and comes back with a receipt
 //   KeyedTask          runs the receiver's handler, unless that has had the message
 
 export interface ScheduleOptions {
   readonly journal: Journal;
   readonly index: DueIndex;
+  readonly news: News;
+  readonly kind: string;
   readonly key: string;
   /** Undefined: the actor does not expire. */
   readonly expireMs: number | undefined;
@@ -78,8 +82,10 @@ export class Schedule {
     if (receipt !== undefined) this.#received(receipt);
     const deliveries = this.#handOut(takes);
     const isDue = (journal.agenda.first?.dueAt ?? Infinity) <= now();
-    if (!isDue) await this.#settle(erase);
+    if (!isDue && deliveries.length === 0) await this.#settle(erase);
     else if (receipt !== undefined || deliveries.length > 0) await journal.saved();
+    // Deliveries need not wait for the index: a mark that stays only names the actor once more.
+    if (!isDue && deliveries.length > 0) this.#settle(() => undefined).catch(() => undefined);
     return { reason: isDue ? 'due' : 'none', ...(deliveries.length > 0 && { deliveries }) };
   }
 
@@ -93,12 +99,13 @@ export class Schedule {
 
   /** Returns the changes to record for these messages. The index names the actor first: after a crash, nothing else might start it. */
   send(sent: readonly Outgoing[]): OutboxChange[] {
-    const { journal, now } = this.#options;
-    const [{ outbox }, at] = [journal.agenda, Math.ceil(now())];
+    const { journal, news, kind, key, now } = this.#options;
+    const [{ outbox }, at] = [journal.agenda, Math.floor(now())];
     const refusal = outbox.refusalOf(sent);
     if (refusal !== undefined) return (journal.refuse(refusal), []);
     this.#cover(at);
     if (this.#marking !== undefined) journal.writeAfter(this.#marking);
+    news.sent(kind, key);
     return outbox.adding(sent, at, () => Buffer.from(systemEntropy.bytes(12)).toString('base64url'));
   }
 
@@ -245,8 +252,9 @@ export class Schedule {
   }
 
   async #mark(at: number, drop: readonly number[]): Promise<void> {
-    const { index, key } = this.#options;
+    const { index, news, kind, key } = this.#options;
     const id = await index.mark(key, at, drop);
+    news.marked(kind, at);
     this.#outdated = [...this.#outdated.filter((each) => !drop.includes(each)), ...(at < Infinity ? [id] : [])].slice(
       -16,
     );
