@@ -98,8 +98,8 @@ const forRequire = (file) => file.replace('./lib/', './lib/types/');
  * of its main entry.
  */
 function entryOf(name, path) {
-  // The package `queue` has this entry.
-  if (name === 'muster') return path === './queue' ? undefined : path;
+  // The package `queue` has the first entry, and only nodes start the second.
+  if (name === 'muster') return path === './queue' || path === './runner' ? undefined : path;
   if (descriptions.get(name).private) return undefined;
   if ('./public' in descriptions.get(name).exports && ['.', './public'].includes(path))
     return path === '.' ? undefined : `./${name}`;
@@ -174,7 +174,7 @@ function merged(field) {
 function places() {
   const found = new Map([...entries()].map(({ id, code }) => [id, code]));
   for (const [name, { imports = {} }] of descriptions)
-    for (const [id, to] of Object.entries(imports)) found.set(id, inLib(name, to.default));
+    for (const [id, to] of Object.entries(imports)) found.set(id, found.get(to.default) ?? inLib(name, to.default));
   return found.set('msgpackr', './lib/msgpackr/index.js').set('msgpackr/pack', './lib/msgpackr/both.js');
 }
 

@@ -8,6 +8,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.meta.url));
 const withLogs = fileURLToPath(new URL('../fixtures/cluster/log-clients.mjs', import.meta.url));
+const withParts = fileURLToPath(new URL('../fixtures/cluster/loading-parts.mjs', import.meta.url));
 const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.url).href;
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
@@ -46,13 +47,29 @@ describe('a process that starts', () => {
     [1_200, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
     [2_100, 'an agent that serves', () => loaded.sizes.agent],
     [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
-    [770, 'an executor', () => loaded.sizes.executor],
+    [680, 'an executor', () => loaded.sizes.executor],
     [1_200, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
   ])('loads at most %i KiB of code if it is %s', async (bound, _, measure) => {
     const kib = (await measure()) / 1_024;
     expect(kib).toBeLessThanOrEqual(bound);
     expect(kib, 'The count misses files, or the bound can be lowered.').toBeGreaterThan(bound / 2);
   });
+
+  it('loads the code of actors and of the runner only for a module with actors, if it is a service with a node or its executor', async () => {
+    const { stdout } = await promisify(execFile)(process.execPath, [withParts, 'service']);
+    expect(JSON.parse(stdout)).toEqual([
+      { service: [], executor: [] },
+      {
+        service: ['actor/agent/', 'queue/queue-runner'],
+        executor: expect.arrayContaining(['actor/executor/']) as unknown,
+      },
+    ]);
+  }, 60_000);
+
+  it('loads that code only after it listens if it is a node of plain jobs, so that a reload may bring its first actor', async () => {
+    const { stdout } = await promisify(execFile)(process.execPath, [withParts, 'node']);
+    expect(JSON.parse(stdout)).toEqual({ listening: [], later: ['actor/agent/', 'queue/queue-runner'] });
+  }, 60_000);
 
   it('loads nothing for connections if it is an executor', () => {
     expect(loaded.executor).toContain('net');

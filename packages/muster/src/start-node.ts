@@ -1,4 +1,5 @@
 import type { NodeOptions, WorkerNode } from '@muster/worker';
+import { loadServicePool } from '@muster/worker';
 import { expectNoSelfStart } from './self-start.ts';
 
 /**
@@ -11,5 +12,6 @@ export async function startNode(options: NodeOptions): Promise<WorkerNode> {
   // The caller may change its object for the next node meanwhile.
   const own = options?.constructor === Object ? { ...options } : options;
   // Few services have a node in their own process, and all would wait for its code.
-  return (await import('@muster/worker')).startNode(own);
+  const { loadNode } = await loadServicePool();
+  return (await loadNode()).startNode(own);
 }

@@ -17,7 +17,7 @@ import { checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandle
 import { fork } from 'node:child_process';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { hasSnapshots, wakes } from '../actor/define/actor-rules.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
@@ -370,9 +370,9 @@ function send(child: RunnerChild, message: ToRunner): void {
   if (child.connected) child.send(message, () => undefined);
 }
 
-/** The runner is a coordinator, which this package may not import. So its program belongs to the package that users install. */
+/** The runner is a coordinator, which this package may not import. Whoever assembles the packages says where its program is. */
 function forkRunner(): RunnerChild {
-  const program = join(dirname(createRequire(import.meta.url).resolve('muster')), 'runner', 'main.js');
+  const program = createRequire(import.meta.url).resolve('#runner');
   return fork(ownFile(pathToFileURL(program)), [], {
     detached: true,
     ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
