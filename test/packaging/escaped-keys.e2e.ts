@@ -18,6 +18,9 @@ export async function* rows() { yield row; }
 export const progress = async (_, ctx) => { ctx.progress(row); await new Promise((go) => setTimeout(go, 300)); };
 export const logs = async (_, ctx) => { ctx.log('a line', row); return 'logged'; };
 export const fails = async () => { throw new Error('its message', { cause: row }); };
+const deep = () => JSON.parse('['.repeat(33) + ']'.repeat(33));
+export const deepValue = deep;
+export async function* deepRows() { yield deep(); }
 export async function* counts() { for (let n = 0; ; n += 1) yield n; }
 `;
 
@@ -60,6 +63,8 @@ describe('Keys with a byte order mark, "__proto__" in a Map, and large values', 
     await besideAnotherJob(cluster, async () => {
       const refusal = { code: 'not_serializable', message: expect.stringContaining('upgrade muster') };
       await expect(cluster.call('value')).rejects.toMatchObject(refusal);
+      await expect(cluster.call('deepValue')).rejects.toThrow('more than 32 levels');
+      await expect(cluster.stream('deepRows').toArray()).rejects.toThrow('more than 32 levels');
       await expect(cluster.call('progress')).rejects.toMatchObject(refusal);
       await expect(cluster.stream('rows').toArray()).rejects.toMatchObject(refusal);
       await expect(cluster.call('fails')).rejects.toThrow('its message');
@@ -75,6 +80,7 @@ describe('Keys with a byte order mark, "__proto__" in a Map, and large values', 
     const cluster = await lab.cluster([(await lab.node('c', { jobs, command })).address]);
     await besideAnotherJob(cluster, async () => {
       await expect(cluster.call('echo', row)).rejects.toMatchObject({ code: 'version_mismatch' });
+      await expect(cluster.call('echo', { ['k'.repeat(257)]: 1 })).rejects.toThrow('keys of more than 256 bytes');
       for (const large of [Buffer.alloc(17e6), Array.from(new Uint8Array(1_100_000))])
         await expect(cluster.call('echo', large)).rejects.toThrow(/16711680 bytes.*openStore/);
       await expect(cluster.put(1)).rejects.toMatchObject({ code: 'version_mismatch' });

@@ -1,4 +1,5 @@
 import { MusterError } from './muster-error.ts';
+import { httpAnswerOf } from './http-answer.ts';
 
 /** How a job can end without a value, and how a call can fail before or without one. A closed list. */
 export const codes = {
@@ -78,7 +79,9 @@ export class ClusterError extends MusterError<ErrorCode> {
   readonly #text: string;
 
   constructor(code: ErrorCode, message: string, context: ErrorContext = {}) {
-    super(code, message + where(context), context);
+    const answer = code === 'job_failed' ? httpAnswerOf(context.cause) : undefined;
+    super(code, answer?.message ?? message + where(context), context);
+    if (answer !== undefined) Object.assign(this, answer.fields);
     this.retryable = codes[code].retryable;
     this.job = context.job;
     this.node = context.node;
@@ -99,6 +102,8 @@ export class ClusterError extends MusterError<ErrorCode> {
 /** The user's own error, thrown by a job and rebuilt at the caller: name, message, code, stack and cause. */
 export class JobError extends ClusterError {
   override readonly name: string = 'JobError';
+  /** With the option `httpErrors`: the HTTP status of the job's error, if it has one. */
+  declare readonly status?: number;
   constructor(message: string, context: ErrorContext) {
     super('job_failed', message, context);
   }

@@ -7,6 +7,7 @@ export { badOptions, ClusterError, codes, JobError, ProtocolError } from './clus
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { fitting } from './fitting.ts';
 export { Heap } from './heap.ts';
+export { keepHttpAnswer } from './http-answer.ts';
 export { LruCache } from './lru-cache.ts';
 export { explained, hideRetryable, MusterError } from './muster-error.ts';
 export { encodeName, hasLoneSurrogate } from './names.ts';

@@ -34,7 +34,8 @@ export const capabilities: Readonly<
     | 'moving-snapshots'
     | 'recalls'
     | 'sole-keys'
-    | 'spans',
+    | 'spans'
+    | 'deep-values',
     string
   >
 > = {
@@ -67,6 +68,7 @@ export const capabilities: Readonly<
   'moving-snapshots': 'Gives, takes or carries snapshots of actors: `$snapshot` (section 4.5).',
   recalls: 'Gives back functions that have not begun, so that a new node can run them: `recall`.',
   'sole-keys': 'Reads the mark of a key that only its reply has (section 4.1).',
+  'deep-values': 'Reads values of more than 32 levels, and keys of more than 256 bytes (section 5).',
   spans: 'Passes the spans and the baggage of a tracer on to jobs: `traced` in `cast` (section 4.4).',
 };
 

@@ -53,11 +53,11 @@ export const defaults = {
   /** Bytes of progress and logs of one session that wait at the node; more waits in its executors. */
   noticeQueue: 8_388_608,
   /** Levels of one value. */
-  depth: 32,
+  depth: 512,
   /** Items of one value, or of one batch of rows. */
   items: 1_048_576,
   /** Longest key of one value, in UTF-8. */
-  keyBytes: 256,
+  keyBytes: 8_192,
   /** Time for running jobs when a node drains. */
   drain: 30_000,
   /** How long a node remembers that a coordinator was declared dead, and refuses its jobs. */

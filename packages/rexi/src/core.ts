@@ -41,7 +41,7 @@ export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';
 export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
-export { excess, largeLimits, valueLimits } from './value/limits.ts';
+export { excess, largeLimits, shallowLimits, valueLimits } from './value/limits.ts';
 export * from './verbs.ts';
 export { verdictOf } from './verdict.ts';
 export { droppedResult, isQueuedPart, queuedOf } from './parts/queued-part.ts';

@@ -156,9 +156,9 @@ export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
-export { isLarge, largeValues } from './value/large.ts';
+export { deepValues, isDeep, isLarge, largeValues } from './value/large.ts';
 export { largeMemory } from './large-memory.ts';
-export { excess, largeLimits, valueLimits } from './value/limits.ts';
+export { excess, largeLimits, shallowLimits, valueLimits } from './value/limits.ts';
 export type { ValueLimits } from './value/limits.ts';
 
 export { backoff, lateAttempts } from './backoff.ts';

@@ -33,8 +33,18 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const { note, warn, resharded, restartsNodes, hasOneNode, willFinish, finishing, willClose, closing } =
-      options.seams ?? {};
+    const {
+      note,
+      warn,
+      findsCallers,
+      resharded,
+      restartsNodes,
+      hasOneNode,
+      willFinish,
+      finishing,
+      willClose,
+      closing,
+    } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
     accepted = await acceptedNodes(options, { clock, entropy });
     const openWaiting = accepted?.open;
@@ -53,6 +63,7 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
         ...(note && { note }),
         ...(resharded && { resharded }),
         ...(warn && { warn }),
+        ...(findsCallers && { findsCallers }),
         ...(restartsNodes && { restartsNodes }),
         ...(hasOneNode && { hasOneNode }),
         ...(willFinish && { willFinish }),

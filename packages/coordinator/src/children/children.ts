@@ -167,6 +167,7 @@ export class Children {
   }
 
   #run(parent: Parent, { verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown {
+    args.context = parent.node.session.casts.get(parent.counter)?.context;
     const { caller } = this.#options;
     const { groups, ...others } = options as { readonly groups?: unknown };
     if (verb === 'scatter' && groups === true) return caller.groups(job, args, others as never);

@@ -46,8 +46,17 @@ type Arriving<T, Converts> = unknown extends T
               : [T, Converts] extends [{ toJSON(): infer Json }, true]
                 ? Arriving<Json, [Json] extends [T] ? false : true>
                 : T extends object
-                  ? { [K in keyof T]: Arriving<T[K], Converts> }
+                  ? Members<T, Converts>
                   : never;
+
+/** The compiler maps the elements of an array at once, and never gets to the end of a recursive type. It defers an array type that is written out. */
+type Members<T, Converts> = T extends readonly (infer Element)[]
+  ? readonly Element[] extends T
+    ? readonly Arriving<Element, Converts>[]
+    : Element[] extends T
+      ? Arriving<Element, Converts>[]
+      : { [K in keyof T]: Arriving<T[K], Converts> }
+  : { [K in keyof T]: Arriving<T[K], Converts> };
 
 /** `T` if all of it arrives as it is, otherwise a type that no value fits. A job that declares a `URL` would get a string. */
 export type Sendable<T> = [T] extends [Arriving<T, false>] ? T : Arriving<T, false>;

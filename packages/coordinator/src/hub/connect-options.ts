@@ -1,4 +1,4 @@
-import type { Clock, Entropy, Rule, Rules } from '@muster/base';
+import type { CallerContext, Clock, Entropy, Rule, Rules } from '@muster/base';
 import {
   anObject,
   anything,
@@ -62,6 +62,11 @@ export interface ConnectOptions {
    * runs of the engine and waits for batches are not affected. Default: none.
    */
   readonly timeout?: number;
+  /**
+   * If a job throws an error with an HTTP `status` or `statusCode`, its `JobError` gets that status, `expose`, `headers`, and the bare
+   * message. So Express, Fastify, Koa and Nest answer as if the route had thrown it. Default: false.
+   */
+  readonly httpErrors?: boolean;
   /** Maximum number of running and waiting requests. Further ones fail with `overloaded`. */
   readonly admission?: AdmissionLimits;
   /** Maximum size of unread rows of all streams in bytes. Default 64 MiB. */
@@ -106,6 +111,8 @@ export interface Seams {
   readonly resharded?: (map: ShardMap) => void;
   /** Receives the warnings of jobs. Default: they are warnings of the process. @internal */
   readonly warn?: (text: string, code: string) => void;
+  /** Receives a function that finds the async context of a job's request. Default: contexts are not kept. @internal */
+  readonly findsCallers?: (find: (ref: string) => CallerContext | undefined) => void;
   /** There is no other node to take over from a crashed executor, so `idempotent` and `retry` each suffice to run the job again. @internal */
   readonly hasOneNode?: boolean;
   /** Its requests do not keep the process alive. @internal */
@@ -137,6 +144,7 @@ const connect: Rules<ConnectOptions> = {
   shards: anything,
   id: aText,
   timeout: milliseconds,
+  httpErrors: aSwitch,
   admission: anObject,
   memory: countOf('bytes', minMemory),
   minNodes: anything,

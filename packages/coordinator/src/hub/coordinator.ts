@@ -27,6 +27,7 @@ import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from 
 import { Incarnation } from './incarnation.ts';
 import { jobWarnings, type WarnOfJob } from './job-warnings.ts';
 import { MapFollower } from './map-follower.ts';
+import { Callers } from './callers.ts';
 
 /** What a cluster handle emits. */
 export interface ClusterEvents {
@@ -76,6 +77,7 @@ export class Coordinator {
   incarnation: Incarnation | undefined;
   readonly seams: Seams;
   readonly warnOfJob: WarnOfJob;
+  readonly callers: Callers | undefined;
   /** Aborted when the handle begins to shut down or close. */
   readonly leaving: AbortController = new AbortController();
   /** Aborted when a shutdown begins. */
@@ -99,6 +101,8 @@ export class Coordinator {
     this.options = options;
     this.seams = seams;
     this.warnOfJob = jobWarnings(seams.warn);
+    this.callers = seams.findsCallers && new Callers(() => this.incarnation);
+    seams.findsCallers?.((ref) => this.callers?.of(ref));
     this.#owner = owner;
     this.constants = tableOf({
       ...options.constants,

@@ -1,4 +1,4 @@
-import type { ClusterError, ErrorCode, ErrorContext, Timer } from '@muster/base';
+import type { CallerContext, ClusterError, ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { onAbort } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { largeMemory } from '@muster/rexi';
@@ -181,6 +181,10 @@ class Call implements OpenRequest, CastHandler {
   #stopWatching(): void {
     this.#timer?.cancel();
     this.#unlisten?.();
+  }
+
+  get context(): CallerContext | undefined {
+    return this.spec.context;
   }
 
   get free(): FreeCast | undefined {

@@ -55,7 +55,7 @@ export function mapItems(
     }
   };
   // Most calls begin when another one is answered, and belong to the map's caller all the same.
-  const context = hasTracer() ? new CallerContext() : undefined;
+  const context = hasTracer() || coordinator.callers !== undefined ? new CallerContext() : undefined;
   const call: typeof callNow = context === undefined ? callNow : (...all) => context.run(() => callNow(...all));
   const port: MapPort = {
     clock,
@@ -98,7 +98,7 @@ function callShard(
 
 /** @throws ClusterError `protocol_error`: the node has not checked what is inside the reply */
 function outcomesOf(
-  { codec }: Coordinator,
+  { codec, options: { httpErrors } }: Coordinator,
   about: Pick<ClusterError, 'job' | 'trace'>,
   reply: unknown,
   items: number,
@@ -109,7 +109,7 @@ function outcomesOf(
     return (reply as BatchReply).map((one) =>
       one instanceof Uint8Array
         ? { value: codec.large().unpack(one) }
-        : { error: exitError(one, { ...about, node: one.node, ref: one.ref }, { codec, known: [] }) },
+        : { error: exitError(one, { ...about, node: one.node, ref: one.ref }, { codec, known: [], httpErrors }) },
     );
   } catch (cause) {
     throw new ClusterError('protocol_error', `The reply to a batch cannot be read: ${String(cause)}`, {

@@ -1,4 +1,4 @@
-import type { Clock, ErrorContext, Timer, Trace } from '@muster/base';
+import type { CallerContext, Clock, ErrorContext, Timer, Trace } from '@muster/base';
 import { ClusterError, duringDeployment, ProtocolError } from '@muster/base';
 import type { Constants, Exit, FrameMemory, Rows, ValueCodec } from '@muster/rexi';
 import { CloseCode, largeMemory, shownJobs } from '@muster/rexi';
@@ -70,6 +70,8 @@ export interface AttemptOptions<P extends TriedPart> {
   readonly ref: (counter: number) => string;
   /** The trace of the cast of a counter. */
   readonly trace: (counter: number, part: P) => Trace | undefined;
+  readonly httpErrors?: boolean | undefined;
+  readonly context?: CallerContext | undefined;
   readonly areAllUp: () => boolean;
   readonly events: AttemptEvents<P>;
   readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
@@ -127,6 +129,10 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.node = node;
     this.ordinal = ordinal;
     this.castAt = this.heard = this.#ackedAt = now;
+  }
+
+  get context(): CallerContext | undefined {
+    return this.#options.context;
   }
 
   get free(): FreeCast {
@@ -259,11 +265,12 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   exit(exit: Exit): void {
     const told = this.#options.areAllUp() ? exit : duringDeployment(exit);
     const known = exit.code === 'unknown_job' ? shownJobs(this.node.jobs.keys()) : [];
-    this.#failed(exitError(told, this.#context(), { codec: this.#options.codec, known }));
+    const { codec, httpErrors } = this.#options;
+    this.#failed(exitError(told, this.#about(), { codec, known, httpErrors }));
   }
 
   down(error: ClusterError): void {
-    this.#failed(new ClusterError(error.code, error.text, { ...this.#context(), cause: error }));
+    this.#failed(new ClusterError(error.code, error.text, { ...this.#about(), cause: error }));
   }
 
   ping(): void {
@@ -353,7 +360,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.heard = this.#options.clock.now();
   }
 
-  #context(): ErrorContext {
+  #about(): ErrorContext {
     return { job: this.#options.job, shard: this.part.spec.shard, ...this.origin };
   }
 }

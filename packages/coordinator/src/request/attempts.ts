@@ -454,7 +454,7 @@ export class Attempts {
 
   #commonOf({ incarnation, request, events }: AttemptsOptions): AttemptOptions<Part> {
     const { codec, constants, clock, windows } = incarnation;
-    const { job, onProgress, onLog } = request.spec;
+    const { job, onProgress, onLog, httpErrors, callers, context } = request.spec;
     const trace = this.#trace;
     return {
       job,
@@ -463,6 +463,8 @@ export class Attempts {
       batches: windows.batches,
       memory: windows,
       onReturn: request.spec.onReturn,
+      httpErrors,
+      context,
       areAllUp: () => incarnation.nodes.every(({ state }) => state === 'up' || state === 'resting'),
       clock,
       ref: (counter) => incarnation.ref(counter),
@@ -476,6 +478,7 @@ export class Attempts {
         progress: (attempt, value) =>
           callBack(request, () => onProgress?.(value, attempt.part.spec.shard, noticeSource(attempt))),
         log: (attempt, value) => {
+          if (context !== undefined) callers?.logged(attempt.origin.ref, context);
           const warning = warningIn(value);
           if (warning !== undefined) return request.spec.onWarning?.(warning, request.spec);
           callBack(request, () => onLog?.(value, attempt.part.spec.shard, noticeSource(attempt)));

@@ -1,5 +1,5 @@
 import type { ErrorCode, ErrorContext, Trace } from '@muster/base';
-import { ClusterError, codes, JobError } from '@muster/base';
+import { ClusterError, codes, JobError, keepHttpAnswer } from '@muster/base';
 import type { Exit, ValueCodec } from '@muster/rexi';
 import { valueExpected } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
@@ -11,7 +11,11 @@ import type { MissingPart } from '../contract/results.ts';
 export function exitError(
   exit: Omit<Exit, 'type' | 'counter'>,
   context: ErrorContext,
-  { codec, known: jobs }: { readonly codec: ValueCodec; readonly known: readonly string[] },
+  {
+    codec,
+    known: jobs,
+    httpErrors,
+  }: { readonly codec: ValueCodec; readonly known: readonly string[]; readonly httpErrors?: boolean | undefined },
 ): ClusterError {
   const code: ErrorCode = Object.hasOwn(codes, exit.code) ? (exit.code as ErrorCode) : 'protocol_error';
   const known = { ...context, detail: exit.detail || undefined };
@@ -21,6 +25,7 @@ export function exitError(
     return new ClusterError(code, exit.message, { ...known, cause: rebuild(exit.error, codec) });
   if (code !== 'job_failed') return new ClusterError(code, exit.message || codes[code].says, known);
   const cause = rebuild(exit.error, codec);
+  if (httpErrors === true) keepHttpAnswer(cause);
   return new JobError(cause instanceof Error ? cause.message : exit.message, { ...known, cause });
 }
 

@@ -50,6 +50,11 @@ export interface RequestSpec<T> {
   readonly trace?: Trace | undefined;
   /** Absent: no tracer has to do with it. */
   readonly parent?: TraceParent | undefined;
+  /** See `ConnectOptions`. */
+  readonly httpErrors?: boolean | undefined;
+  /** The caller's async context, and where to note it. Absent: the service has no logger. */
+  readonly context?: CallerContext | undefined;
+  readonly callers?: Coordinator['callers'];
   readonly priority: number;
   /** True: rows of a generator. False: one value per part. Absent: the nodes decide by what the job is. */
   readonly stream?: boolean | undefined;
@@ -138,6 +143,8 @@ export class ChildArgs {
   readonly ofQueue: boolean;
   readonly onCast: RequestSpec<never>['onCast'];
   readonly carrier: Carrier | undefined;
+  /** That of the request for which its parent runs. */
+  context: CallerContext | undefined;
 
   constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast'], carrier?: Carrier) {
     this.carrier = carrier;
@@ -197,7 +204,7 @@ export function specOf<T>(
     const { hasOneNode } = coordinator.seams;
     const repeatsCrash = hasOneNode === true && incarnation.members.jobs.declares(job, 'idempotent');
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
-    const isOwn = overrides.isOrder === true || (hasTracer() && isOwnName(job));
+    const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
     return {
       job,
@@ -215,6 +222,9 @@ export function specOf<T>(
       trace:
         parent?.carrier === undefined || trace?.traceparent !== undefined ? trace : withSpan(trace, parent.carrier),
       parent,
+      httpErrors: coordinator.options.httpErrors,
+      context: isChild ? args.context : isOwn ? undefined : coordinator.callers && new CallerContext(),
+      callers: coordinator.callers,
       retry: runsOnce ? { down: 0, ...retry } : repeatsCrash ? { executor_lost: 1, ...retry } : retry,
       exclusive: exclusive || isHeld,
       priority,

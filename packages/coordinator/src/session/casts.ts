@@ -1,6 +1,6 @@
-import { ClusterError, SerialMap } from '@muster/base';
+import { ClusterError, SerialMap, type CallerContext } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
-import { hasEscapedKeys, isBatchPart, isLarge, largeValues, tooOld } from '@muster/rexi';
+import { deepValues, hasEscapedKeys, isBatchPart, isDeep, isLarge, largeValues, tooOld } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -80,6 +80,8 @@ export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, f
 export interface CastHandler {
   /** Absent: the cast stays with its node. */
   readonly free?: FreeCast | undefined;
+  /** The async context of its request, if the service has a logger. */
+  readonly context?: CallerContext | undefined;
   init?(): void;
   rows?(message: Rows): void;
   ping?(): void;
@@ -177,13 +179,16 @@ export function checkBatch(peer: Peer | undefined, [part]: readonly { readonly s
     throw tooOld(peer, 'does not know batches');
 }
 
-/** @throws ClusterError `version_mismatch` if the node could not read the arguments or the value of a part */
+/** @throws ClusterError `version_mismatch`, `not_serializable` if the node could not read the arguments or the value of a part */
 export function checkKeys(
   peer: Peer | undefined,
   args: Uint8Array,
   parts: readonly { readonly shard: Uint8Array }[],
 ): void {
-  if (peer === undefined || peer.supports('escaped-keys')) return;
+  if (peer === undefined) return;
+  if (!peer.supports('deep-values') && (isDeep(args) || parts.some(({ shard }) => isDeep(shard))))
+    throw new ClusterError('not_serializable', tooOld(peer, `cannot read ${deepValues}`).text, { detail: 'args' });
+  if (peer.supports('escaped-keys')) return;
   if (hasEscapedKeys(args) || parts.some(({ shard }) => hasEscapedKeys(shard)))
     throw tooOld(peer, 'cannot read keys that start with a byte order mark, or "__proto__" in a Map');
 }

@@ -1,5 +1,5 @@
 import { warnOfUnknown } from '@muster/base';
-import { valueLimits } from '@muster/rexi';
+import { shallowLimits, valueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
 import type { Level, NewNode } from './new-node.ts';
 import { checkFields, checkLevel, checkName, levelOf, rootType, wrongValue } from './new-node.ts';
@@ -52,7 +52,7 @@ interface Answer {
 }
 
 /** Levels of the value of a field: the event around it needs the others. */
-const fieldLevels = valueLimits.depth - 6;
+const fieldLevels = shallowLimits.depth - 6;
 
 /** The least that an operation needs in a message, without its id, name, type and fields. */
 const sizes = {
@@ -380,7 +380,7 @@ export class Transaction extends Reader {
     if (isLocal) return copy;
     if (size.badKey !== undefined)
       throw wrongValue(
-        `a key must be well-formed text of at most ${valueLimits.keyBytes} bytes, and inside of a value not __proto__; use a Map`,
+        `a key must be well-formed text of at most ${shallowLimits.keyBytes} bytes, and inside of a value not __proto__; use a Map`,
         size.badKey,
       );
     if (size.levels > fieldLevels)

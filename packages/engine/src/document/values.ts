@@ -1,7 +1,7 @@
 /** The values of fields: their copies, their sizes, and a form of them that JSON can hold. */
 // oxlint-disable no-restricted-globals -- dates are values here, and no time is read
 import { isObject } from '@muster/base';
-import { largeLimits, unfitField, valueLimits, type ValueLimits } from '@muster/rexi';
+import { largeLimits, shallowLimits, unfitField, type ValueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
 import type { Fields } from './tree.ts';
 
@@ -35,7 +35,7 @@ export function givenFields(fields: Fields): Fields {
 
 /** Whether a message can carry an object with this key. */
 export function canBeKey(key: string): boolean {
-  return unfitField(key, valueLimits.keyBytes) === undefined;
+  return unfitField(key, shallowLimits.keyBytes) === undefined;
 }
 
 /** The least that values need in a message. */

@@ -2,7 +2,7 @@
  * Undoes what checkpoints have done outside of the document, and takes the snapshots for that. The owner of the run hears of each thing
  * before it begins, so a process that dies here leaves work that the next one finishes.
  */
-import { valueLimits } from '@muster/rexi';
+import { shallowLimits, valueLimits } from '@muster/rexi';
 import { storedFields } from '../document/values.ts';
 import { EngineError } from '../errors.ts';
 import { hashOf } from '../plan/changes.ts';
@@ -23,7 +23,7 @@ export interface WayBackOptions {
 }
 
 /** Levels of a token: the event around it needs the others. */
-const tokenLevels = valueLimits.depth - 5;
+const tokenLevels = shallowLimits.depth - 5;
 
 /** The message that completes a checkpoint has its tokens twice, and then it is too late. @throws EngineError `bad_options` */
 function checkTokens({ before }: { readonly before: Tokens }, resource: string): void {

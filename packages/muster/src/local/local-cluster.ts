@@ -33,7 +33,7 @@ import { LocalQueues } from './local-queues.ts';
 import type { NodeProcessOptions } from './node-process.ts';
 import { NodeProcess } from './node-process.ts';
 import type { Logger } from './report.ts';
-import { print, report } from './report.ts';
+import { CallersLogger, print, report } from './report.ts';
 import { superviseNode } from './supervise-node.ts';
 import { reloadOnSave } from './watcher.ts';
 
@@ -55,6 +55,8 @@ export interface LocalOptions {
   readonly nodes?: number;
   /** Which of these nodes have a replica of which shard. */
   readonly shards?: ShardMap | readonly Shard[];
+  /** An error of a job keeps its HTTP status, as in `connect`. Default: false. */
+  readonly httpErrors?: boolean;
   /** Milliseconds for each request that has no `timeout` of its own, as in `connect`. Default: none. */
   readonly timeout?: number;
   /** How many jobs of a lane each node runs and queues, and their limits. */
@@ -135,7 +137,7 @@ export const rules: Rules<LocalOptions> = {
   logs: aStore,
   snapshots: aStore,
   // The nodes and `connect` check these, in their own words.
-  ...{ shards: anything, timeout: anything, lanes: anything, constants: anything },
+  ...{ shards: anything, timeout: anything, httpErrors: anything, lanes: anything, constants: anything },
   ...{ executors: anything, spares: anything, inline: anything, objectBudget: anything },
 };
 const stores = ['logs', 'snapshots'] as const;
@@ -156,7 +158,7 @@ const startTime = 35_000;
  */
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
   expectNode();
-  const { nodes: count = 2, shards, timeout, constants } = checked(options);
+  const { nodes: count = 2, shards, timeout, httpErrors, constants } = checked(options);
   expectNoSelfStart('Cluster.local', options.jobs);
   const sweep = process.env['MUSTER_CHAOS'];
   if (sweep) {
@@ -167,7 +169,8 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   // A sweep also kills a service with real local nodes, which must not get its real data.
   const dataDir = options.dataDir && process.env['MUSTER_CHAOS_DATA'];
   const dir = await temporaryDirectory();
-  const nodes = new LocalNodes(dir, dataDir ? { ...options, dataDir } : options);
+  const logger = options.logger && new CallersLogger(options.logger);
+  const nodes = new LocalNodes(dir, { ...options, ...(dataDir && { dataDir }), ...(logger && { logger }) });
   try {
     await nodes.start(count);
     if (shards) announceShards(dir, shards);
@@ -179,13 +182,15 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       minNodes: count,
       ...(shards && { shards }),
       ...(timeout !== undefined && { timeout }),
+      ...(httpErrors !== undefined && { httpErrors }),
       ...(constants && { constants }),
       // That also tells nodes with kept data that the messages which are cancelled next may finish.
       seams: {
         restartsNodes: true,
         resharded: (map: ShardMap) => announceShards(dir, map),
-        ...(options.logger && {
-          warn: (msg: string, code: string) => report({ level: 'warn', msg, code }, options.logger),
+        ...(logger && {
+          warn: (msg: string, code: string) => report({ level: 'warn', msg, code }, logger),
+          findsCallers: logger.findsCallers,
         }),
         willFinish: () => nodes.willFinish(keeps),
         ...(keeps && {

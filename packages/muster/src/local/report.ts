@@ -1,3 +1,4 @@
+import { CallerContext } from '@muster/base';
 import { printable } from '@muster/base/text';
 
 /** The part of pino's interface that `Cluster.local` uses. Fastify's `app.log` and `console` have it too. */
@@ -5,6 +6,30 @@ export interface Logger {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
+}
+
+/** The context in which Muster was imported. That of a pipe or socket belongs to the request that happened to start the cluster. */
+const nobody = new CallerContext();
+
+/** Calls a logger in the async context of the request that a line is about, so that it can add the id of that request. */
+export class CallersLogger implements Logger {
+  readonly #logger: Logger;
+  #find: ((ref: string) => CallerContext | undefined) | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** The seam of `connect`. */
+  readonly findsCallers = (find: (ref: string) => CallerContext | undefined): void => void (this.#find = find);
+  readonly info: Logger['info'] = (...line) => this.#write('info', ...line);
+  readonly warn: Logger['warn'] = (...line) => this.#write('warn', ...line);
+  readonly error: Logger['error'] = (...line) => this.#write('error', ...line);
+
+  #write(level: keyof Logger, fields: { readonly ref?: unknown }, message: string): void {
+    const context = typeof fields.ref === 'string' ? this.#find?.(fields.ref) : undefined;
+    (context ?? nobody).run(() => this.#logger[level](fields, message));
+  }
 }
 
 /** A line of a node's log, or about a node. */

@@ -6,7 +6,7 @@ import { connect, type Cluster, type ConnectOptions } from '@muster/coordinator'
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'constants' | 'seams'> &
+type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'httpErrors' | 'constants' | 'seams'> &
   Partial<Record<'logs' | 'snapshots', object>>;
 
 /**
@@ -16,7 +16,7 @@ type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'constants' | 'seams
 export async function connectUnderChaos<Jobs>(
   dir: string,
   wanted: { readonly jobs: string; readonly nodes: number; readonly args: readonly string[] },
-  { shards, timeout, constants, seams, logs, snapshots }: Settings,
+  { shards, timeout, httpErrors, constants, seams, logs, snapshots }: Settings,
 ): Promise<Cluster<Jobs>> {
   const file = join(dir, 'local.json');
   if (existsSync(file)) {
@@ -25,7 +25,7 @@ export async function connectUnderChaos<Jobs>(
       throw badOptions(
         `muster chaos tests one cluster, and has started ${nodes} nodes for ${jobs}; got ${wanted.nodes} for ${wanted.jobs}.`,
       );
-    return connect<Jobs>({ ...defined({ shards, timeout, constants, seams }), minNodes: wanted.nodes });
+    return connect<Jobs>({ ...defined({ shards, timeout, httpErrors, constants, seams }), minNodes: wanted.nodes });
   }
   const args = [...wanted.args];
   for (const [name, store] of Object.entries(defined({ logs, snapshots }))) {

@@ -14,7 +14,7 @@ import { hasSourceMap, moduleOf } from '../local/jobs-module.ts';
 import { absolute, commandOf } from '../local/local-cluster.ts';
 import { LocalQueues } from '../local/local-queues.ts';
 import { mark } from '../local/marks.ts';
-import { report } from '../local/report.ts';
+import { CallersLogger, report } from '../local/report.ts';
 import { reloadOnSave } from '../local/watcher.ts';
 import { InsideRunner } from './inside-runner.ts';
 import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
@@ -61,7 +61,11 @@ async function connectToSweep<Jobs>(sweep: string, jobs: string, options: StartO
     ...defined({ lanes, env, executors, objectBudget, constants }),
   });
   const { connectUnderChaos } = await import('../local/under-chaos.ts');
-  const settings = { ...defined({ shards, timeout, constants }), seams: { hasOneNode: true } };
+  const settings = {
+    ...defined({ shards, timeout, constants }),
+    httpErrors: options.httpErrors ?? true,
+    seams: { hasOneNode: true },
+  };
   return connectUnderChaos<Jobs>(sweep, { jobs, nodes: 1, args }, settings);
 }
 
@@ -79,6 +83,7 @@ class EmbeddedNode {
   readonly #setup: Setup;
   readonly #secret: string = Buffer.from(entropy.bytes(32)).toString('hex');
   readonly #ending: AbortController = new AbortController();
+  readonly #logger: CallersLogger | undefined;
   readonly #log: Log;
   readonly #queues: LocalQueues;
   #executors: Executors | undefined;
@@ -91,7 +96,8 @@ class EmbeddedNode {
 
   constructor(setup: Setup) {
     this.#setup = setup;
-    this.#log = logOf(setup);
+    this.#logger = setup.options.logger && new CallersLogger(setup.options.logger);
+    this.#log = logOf(this.#logger, setup.code);
     this.#queues = new LocalQueues({
       isKept: setup.options.temporary !== true,
       remedy: 'leave out the option temporary to keep them',
@@ -149,6 +155,7 @@ class EmbeddedNode {
     const seams: ConnectOptions['seams'] = {
       ...inside,
       transport: { ...transport, dial },
+      ...defined({ findsCallers: this.#logger?.findsCallers }),
       willFinish: () => (this.#queues.willFinish(), state.announceEnd?.()),
       finishing: (ms) => this.#queues.finish(cluster, ms),
       willClose: () => (this.#ending.abort(), state.announceEnd?.()),
@@ -160,6 +167,7 @@ class EmbeddedNode {
     const cluster: Cluster<Jobs> = await connect<Jobs>({
       ...{ nodes, secret: this.#secret, constants, rest: false, seams },
       ...defined({ shards, timeout }),
+      httpErrors: options.httpErrors ?? true,
     });
     new LogKeepers(cluster).expectNoOthers();
     this.#announce(nodes);
@@ -269,7 +277,7 @@ function loadRest({ loadNode }: PoolCode) {
 }
 
 /** The same lines as `Cluster.local` passes on. */
-function logOf({ options: { logger }, code: { tidy, truncate } }: Setup): Log {
+function logOf(logger: CallersLogger | undefined, { tidy, truncate }: PoolCode): Log {
   return {
     level: logger === undefined ? 'warn' : 'info',
     has(level) {

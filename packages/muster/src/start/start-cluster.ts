@@ -1,11 +1,11 @@
 import { aSwitch, badOptions, checkOptions, anInteger, isObject, shown } from '@muster/base';
 import type { Rules } from '@muster/base';
 import { expectNode } from '@muster/base/files';
-import type { Cluster } from '@muster/coordinator';
 import { connectionCode } from '@muster/rexi';
 import type { LocalOptions } from '../local/local-cluster.ts';
 import { rules as local } from '../local/local-cluster.ts';
 import { expectNoSelfStart } from '../self-start.ts';
+import type { Started } from './started.ts';
 
 /** Options of `Cluster.start`. */
 export interface StartOptions extends Pick<
@@ -36,6 +36,8 @@ export interface StartOptions extends Pick<
   readonly dataDir?: string | URL | undefined;
   /** For tests: state begins empty and ends with the cluster, whatever `database` and `dataDir` say. Default: false. */
   readonly temporary?: boolean | undefined;
+  /** An error of a job keeps its HTTP status, as in `connect`. Default: true. */
+  readonly httpErrors?: boolean;
   /** The working directory of jobs. Default: that of this process. */
   readonly directory?: string | URL;
   /**
@@ -57,7 +59,15 @@ const rules: Rules<StartOptions> = {
     holds: (given) => typeof given === 'string' || isObject(given),
     is: 'an address such as postgres://user@127.0.0.1:5432/database, or { url, schema }',
   },
-  ...{ dataDir, temporary: aSwitch, directory, execArgv, executors: anInteger(1), spares: anInteger(0) },
+  ...{
+    dataDir,
+    temporary: aSwitch,
+    httpErrors: aSwitch,
+    directory,
+    execArgv,
+    executors: anInteger(1),
+    spares: anInteger(0),
+  },
   ...{ timeout, logger, lanes, shards, env, objectBudget: anInteger(1), constants },
 };
 
@@ -65,6 +75,8 @@ const rules: Rules<StartOptions> = {
  * Runs the jobs of a module for this service: one node inside this process, and the jobs in processes of their own, so that a crash or a
  * spinning job harms nothing else. They end with `close()`, with an `await using` scope, or with your process, however that ends. The module
  * may be TypeScript; if there is no `jobs.js`, `jobs.ts` is taken.
+ *
+ * A job gets `ctx` as its second argument. If its second parameter cannot be that, a call of it does not compile.
  *
  * Jobs get the directory, environment, preloads and standard output of this process. A call whose process crashes fails with `executor_lost`.
  * It runs once more if its job is `idempotent`, or as often as `retry: { executor_lost }` says. The state of queues, actors and runs
@@ -78,7 +90,7 @@ const rules: Rules<StartOptions> = {
 export async function startCluster<Jobs = Record<string, never>>(
   jobs: string | URL,
   options: StartOptions = {},
-): Promise<Cluster<Jobs>> {
+): Promise<Started<Jobs>> {
   expectNode();
   if (!local.jobs.holds(jobs))
     throw badOptions(`The first argument of Cluster.start must be ${local.jobs.is}; got ${shown(jobs)}.`);
@@ -86,5 +98,5 @@ export async function startCluster<Jobs = Record<string, never>>(
   expectNoSelfStart('Cluster.start', jobs);
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };
-  return (await connectionCode(import('./embed.ts'))).embed<Jobs>(jobs, own);
+  return (await connectionCode(import('./embed.ts'))).embed<Jobs>(jobs, own) as Promise<Started<Jobs>>;
 }

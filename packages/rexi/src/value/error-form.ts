@@ -60,9 +60,14 @@ const OWN = 'muster.own';
 /** Standard fields of errors. They are sent separately. */
 const common: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'code', 'cause']);
 
-/** The names of an error's own fields, and of those that tell a queue what to do with its job, which a class may have as getters. */
+/** The names of an error's own fields, and of those for a queue or a web framework, which it may inherit from its class. */
 function fieldNames(error: object): string[] {
-  return [...new Set([...Object.keys(error), ...['final', 'later'].filter((name) => name in error)])];
+  return [
+    ...new Set([
+      ...Object.keys(error),
+      ...['final', 'later', 'status', 'statusCode', 'expose'].filter((name) => name in error),
+    ]),
+  ];
 }
 
 /** The other fields of an error, e.g. `status`, or the `errors` of a validation. Fields that cannot be read are left out. */

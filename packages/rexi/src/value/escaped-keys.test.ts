@@ -42,8 +42,8 @@ describe('A key that decoders would change', () => {
 
   it('counts its escape for the limit of keys', () => {
     const keyOf = (bytes: number): object => ({ [`\ufeff${'x'.repeat(bytes - 3)}`]: 1 });
-    expect(codec.unpack(codec.pack(keyOf(255)))).toEqual(keyOf(255));
-    expect(() => codec.pack(keyOf(256))).toThrow('the key is longer');
+    expect(codec.unpack(codec.pack(keyOf(8_191)))).toEqual(keyOf(8_191));
+    expect(() => codec.pack(keyOf(8_192))).toThrow('the key is longer');
   });
 
   it('is not serializable for an earlier agent', () => {

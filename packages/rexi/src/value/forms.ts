@@ -3,6 +3,8 @@ import { Realms } from './realms.ts';
 import { MapKey } from './refusal.ts';
 import type { Step } from './refusal.ts';
 
+export type View = Pick<ArrayBufferView, 'buffer' | 'byteLength'>;
+
 /** What a form needs of the walk that has reached its value. `Walk` documents the methods. */
 interface FormWalk {
   special: boolean;
@@ -10,7 +12,7 @@ interface FormWalk {
   plain(value: unknown): boolean;
   convert(value: unknown, step: Step, depth: number): unknown;
   weigh(items: number, bytes: number, depth: number): void;
-  share(view: { readonly byteLength: number }): boolean;
+  share(view: View): boolean;
   mapKey(key: unknown, depth: number): void;
   refuse(why: string, step: Step | undefined, depth: number): never;
 }

@@ -28,6 +28,9 @@ export const valueLimits: ValueLimits = {
 /** The limits of arguments and results, which are those of the objects of a node. */
 export const largeLimits: ValueLimits = { ...valueLimits, items: 2 ** 26, bytes: largeMessage - 65_536 };
 
+/** The limits of builds without the capability `deep-values`. */
+export const shallowLimits: Pick<ValueLimits, 'depth' | 'keyBytes'> = { depth: 32, keyBytes: 256 };
+
 /** Says which limit a value exceeds, and what its sender can do. */
 export function excess(limits: ValueLimits, unit: 'bytes' | 'items'): string {
   const text = `more than ${limits[unit]} ${unit}`;

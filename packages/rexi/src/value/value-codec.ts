@@ -82,8 +82,9 @@ export class ValueCodec {
   large(): ValueCodec {
     if (this.#large !== undefined) return this.#large;
     const { refs } = this.#context;
-    const large = new ValueCodec({ limits: largeLimits, escapes: this.#escapes, ...(refs && { refs }) });
-    large.#largeWriter = new LargeWriter(largeLimits);
+    const limits = { ...largeLimits, depth: this.limits.depth, keyBytes: this.limits.keyBytes };
+    const large = new ValueCodec({ limits, escapes: this.#escapes, ...(refs && { refs }) });
+    large.#largeWriter = new LargeWriter(limits);
     return (this.#large = large);
   }
 

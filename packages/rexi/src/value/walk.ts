@@ -1,6 +1,8 @@
+import { warn } from '@muster/base';
+import { types } from 'node:util';
 import { dataOf, flawOf, hasJsonForm, isConverting } from './conversion.ts';
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
-import { SHARED_BYTES, fitsBig, forms, isInt64, realms } from './forms.ts';
+import { SHARED_BYTES, fitsBig, forms, isInt64, realms, type View } from './forms.ts';
 import { excess } from './limits.ts';
 import { Refusal, explain, pathOf } from './refusal.ts';
 import type { Step } from './refusal.ts';
@@ -20,6 +22,8 @@ import {
 } from './wire.ts';
 import type { Kind } from './wire.ts';
 
+/** Of the path to a value that is too deep. */
+const maxShownSteps = 40;
 const NONE: never[] = [];
 const UNFIT_TYPE = 'the key of a Map must be a string, number, boolean, null, undefined or a bigint of at most 64 bits';
 
@@ -60,6 +64,7 @@ export class Walk implements Snapshot {
   /** A part that occurs again is only weighed. Otherwise a small value with shared parts could fill the heap before it is refused. */
   #copies: Map<object, Copy> | undefined;
   #deepest = 0;
+  #root = '';
   /** The own fields of errors that are being converted, from the outside in. */
   #inOwn: readonly string[] = NONE;
 
@@ -70,6 +75,7 @@ export class Walk implements Snapshot {
 
   /** @throws ClusterError `not_serializable` */
   run(value: unknown, root: string): this {
+    this.#root = root;
     try {
       this.tree = this.plain(value) ? value : this.convert(value, '', 0);
       this.weigh(0, 0, 0); // Checks the limit for the text in the last container.
@@ -116,7 +122,8 @@ export class Walk implements Snapshot {
   }
 
   /** Returns whether the bytes stay shared with the user's value. */
-  share(view: { readonly byteLength: number }): boolean {
+  share(view: View): boolean {
+    if (this.#root === 'args' && types.isSharedArrayBuffer(view.buffer)) warnOfSharedMemory();
     const shared = view.byteLength >= SHARED_BYTES;
     if (shared) this.shares = true;
     return shared;
@@ -208,7 +215,7 @@ export class Walk implements Snapshot {
     const { above } = this.#trail;
     const again = above.findIndex((container, at) => at > 0 && above.indexOf(container) < at);
     if (again > 0 && again <= depth) this.refuse('it contains itself', undefined, again);
-    return this.refuse(`nested deeper than ${depth - 1}`, undefined, depth);
+    return this.refuse(`nested deeper than ${depth - 1}`, undefined, Math.min(depth, maxShownSteps));
   }
 
   #record(value: object, depth: number): unknown {
@@ -357,6 +364,17 @@ export class Walk implements Snapshot {
     this.bytes += key.length;
     return this.marked('ref', [['key', key]], depth);
   }
+}
+
+let hasWarned = false;
+
+/** Code from a thread pool expects the job's writes in its own memory. */
+function warnOfSharedMemory(): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  const text =
+    'An argument is a view of a SharedArrayBuffer. Jobs run in other processes and get a copy, so their writes do not reach it.';
+  warn(`${text} Return the data from the job, or pass a copy: view.slice().`, { code: 'MUSTER_SHARED_MEMORY' });
 }
 
 function describe(value: object): string {

@@ -246,14 +246,14 @@ describe('a topic with large values', () => {
     expect((await collect(owners.follow<{ n: number }>(topic.key))).map(({ n }) => n)).toEqual([0, 2, 4]);
   });
 
-  it('takes 30 levels, and fails the send of a deeper value with that limit', async () => {
+  it('takes 510 levels, and fails the send of a deeper value with that limit', async () => {
     const { owners } = oneServer().process();
     const deep = (levels: number): unknown => (levels === 0 ? 1 : [deep(levels - 1)]);
     const topic = await owners.topic({ batch: 10 });
-    await expect(topic.send(deep(31))).rejects.toThrow('A topic needs 2 of these levels');
-    await topic.send(deep(30));
+    await expect(topic.send(deep(511))).rejects.toThrow('A topic needs 2 of these levels');
+    await topic.send(deep(510));
     await topic.close();
-    expect(await collect(owners.follow(topic.key))).toEqual([deep(30)]);
+    expect(await collect(owners.follow(topic.key))).toEqual([deep(510)]);
   });
 });
 

@@ -53,7 +53,7 @@ export interface FollowOptions extends CallOptions {
 /**
  * A sequence of values for everyone who has its key.
  *
- * Every follower gets all values in order, however late it starts. A value may have 30 levels, and must fit into one
+ * Every follower gets all values in order, however late it starts. A value may have 510 levels, and must fit into one
  * object of the server. Only the server's budget slows a fast sender.
  */
 export class Topic<T> implements AsyncDisposable {

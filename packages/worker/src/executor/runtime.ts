@@ -1,6 +1,6 @@
 import { hasTracer, SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
+import { isBatchPart, largeLimits, shallowLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type SoleRefs } from '@muster/store';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
@@ -58,6 +58,8 @@ export interface RuntimeOptions {
   readonly lazyValues?: LazyValues | undefined;
   /** False: the agent lacks the capability `escaped-keys`. */
   readonly escapes?: boolean;
+  /** False: the agent lacks the capability `deep-values`. */
+  readonly sendsDeep?: boolean;
   /** False: the agent lacks the capability `large-values`. */
   readonly sendsLarge?: boolean;
   /** False: the agent lacks the capability `late-work`. */
@@ -164,8 +166,9 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       connector,
       clock,
       codec: (refs) => {
-        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take), escapes });
-        this.plainCodec = new ValueCodec({ refs });
+        const limits = options.sendsDeep === false ? shallowLimits : {};
+        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take), escapes, limits });
+        this.plainCodec = new ValueCodec({ refs, limits });
         this.snapshotCodec = new ValueCodec({ refs, limits: unlimited });
         return storeCodec(refs, largeLimits);
       },

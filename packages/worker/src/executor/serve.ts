@@ -203,6 +203,7 @@ async function load(
       tell: codecs.understands('sole-keys')
         ? (...request) => void (blocking ??= new BlockingRequests(requestPipe, codecs)).ask(...request)
         : undefined,
+      sendsDeep: codecs.understands('deep-values'),
       sendsLarge: codecs.understands('large-values'),
       escapes: codecs.understands('escaped-keys'),
       allowsLateWork: codecs.understands('late-work'),

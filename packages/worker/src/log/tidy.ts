@@ -6,6 +6,8 @@ const maxBytes = 2_048;
 
 /** Values with such names are hidden. */
 const confidential = /secret|passw|passphrase|token|credential|authorization|cookie|private.?key|api.?key/i;
+/** Numbers with such names count the tokens of a language model: `inputTokens`, `total_tokens`, `promptTokenCount`. */
+const tokenCount = /token(?:s|.?count)$/i;
 const withheld = '[withheld]';
 
 /** Maximum nesting of a value. Deeper parts are omitted. */
@@ -15,9 +17,13 @@ const maxDepth = 6;
 export function tidy(facts: Facts): Record<string, unknown> {
   const tidied: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(facts)) {
-    if (value !== undefined) tidied[name] = confidential.test(name) ? withheld : shorten(value);
+    if (value !== undefined) tidied[name] = isSecret(name, value) ? withheld : shorten(value);
   }
   return tidied;
+}
+
+function isSecret(name: string, value: unknown): boolean {
+  return confidential.test(typeof value === 'number' ? name.replace(tokenCount, '') : name);
 }
 
 /** Truncates text to 2 KiB, with `…` at the end. */
@@ -59,7 +65,7 @@ function toPlain(value: unknown, depth: number, hasStacks: boolean): unknown {
   return Object.fromEntries(
     entries.map(([name, item]) => {
       const text = truncate(String(name));
-      return [text, confidential.test(text) ? withheld : toPlain(item, depth - 1, hasStacks)];
+      return [text, isSecret(text, item) ? withheld : toPlain(item, depth - 1, hasStacks)];
     }),
   );
 }

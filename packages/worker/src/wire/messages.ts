@@ -35,7 +35,8 @@ const capabilities: Readonly<
     | 'ahead'
     | 'computed'
     | 'drained'
-    | 'spans',
+    | 'spans'
+    | 'deep-values',
     string
   >
 > = {
@@ -59,6 +60,7 @@ const capabilities: Readonly<
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
   computed: 'The executor says in `fit` how long a job has computed, where the system does not tell the agent.',
   drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
+  'deep-values': 'The agent accepts values beyond `shallowLimits`. An earlier one would kill the executor for them.',
   spans: 'The executor reads `traced` in `run`.',
 };
 

@@ -29,7 +29,7 @@ export interface Tally {
 /** So many counters stay when room is made. Hence `lost` is less than a thousandth of the rows. */
 const kept = 1_000;
 
-/** A key of a Map travels with at most 256 bytes, and a character takes up to three. */
+/** Older peers read keys of at most 256 bytes, and a character takes up to three. */
 const longestText = 85;
 
 function digestOf(text: string): string {

@@ -129,7 +129,9 @@ export abstract class PlainWriter extends ScalarWriter {
     if (prototype === Object.prototype || prototype === null)
       return this.#record(value as Record<string, unknown>, depth, last, place);
     if (prototype === Array.prototype) return Array.isArray(value) && this.#list(value, depth, last, place);
-    if (prototype === Buffer.prototype || prototype === Uint8Array.prototype) return this.binary(value as Uint8Array);
+    // The walk warns of shared memory.
+    if (prototype === Buffer.prototype || prototype === Uint8Array.prototype)
+      return !((value as Uint8Array).buffer instanceof SharedArrayBuffer) && this.binary(value as Uint8Array);
     return prototype === Date.prototype && this.date(value as Date);
   }
 

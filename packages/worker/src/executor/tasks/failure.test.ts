@@ -45,7 +45,7 @@ const hostile: readonly (() => unknown)[] = [
   () => new Proxy(() => 1, { get: boom }),
   () => revoked.proxy,
   circular,
-  () => deep(100),
+  () => deep(600),
   () => Symbol('thrown'),
   () => () => 1,
   () => ({ toString: boom, toJSON: boom }),

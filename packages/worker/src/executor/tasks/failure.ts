@@ -86,7 +86,17 @@ function reduced(error: Error, codec: ValueCodec, room: number = maxErrorBytes /
   const copy = copyBasics(error);
   Object.setPrototypeOf(copy, Object.getPrototypeOf(error) as object);
   let left = room - codec.pack(copy).length;
-  for (const field of new Set(['code', 'final', 'later', ...Object.keys(error), 'errors', 'cause'])) {
+  for (const field of new Set([
+    'code',
+    'final',
+    'later',
+    'status',
+    'statusCode',
+    'expose',
+    ...Object.keys(error),
+    'errors',
+    'cause',
+  ])) {
     if (field in basicFields || !(field in error)) continue;
     try {
       const given = (error as unknown as Record<string, unknown>)[field];

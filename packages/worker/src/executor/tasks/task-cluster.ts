@@ -1,6 +1,6 @@
 import { isUntraced } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
-import { ClusterError, errorHook, gatheredCodec, largeLimits, ValueCodec } from '@muster/rexi';
+import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import type { Escort } from '@muster/store';
 import { holdingHook, refHook, soleMark } from '@muster/store';
 import type { HostedTask } from '../host.ts';
@@ -32,7 +32,10 @@ export class TaskCluster {
     const holding = holdingHook(refs, (held) => this.#held.push(held));
     const finishes = task.job.kind?.outlivesCaller(task.job) === true;
     this.cluster = new Cluster({
-      argsCodec: new ValueCodec({ refs: errorHook(holding), limits: host.sendsLarge ? largeLimits : {} }),
+      argsCodec: new ValueCodec({
+        refs: errorHook(holding),
+        limits: (host.sendsLarge ? host.codec.large() : host.codec).limits,
+      }),
       codec: gatheredCodec(holding),
       readsSole: host.soleRefs !== undefined,
       holds: task.resident?.heldBy(task),

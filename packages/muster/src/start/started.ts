@@ -1,0 +1,55 @@
+import type { Cluster, ClusterJobs, QueuedJobs } from '@muster/coordinator';
+import type { Queue, QueueHandleOptions } from '@muster/queue/client';
+import type { MessageContext } from '@muster/worker/jobs';
+
+// Types only. Jobs always get `ctx` as their second argument, so `gross(net, rate = 0.25)` would take it for its rate.
+
+/** It fits every type that asks for nothing but members of a context. */
+type AnyContext = Record<keyof MessageContext<unknown>, never>;
+
+/** Whether a context can stand for this parameter. It can for options that are all optional. */
+type TakesContext<Second> = Second extends unknown
+  ? AnyContext extends Second
+    ? true
+    : object extends Second
+      ? true
+      : never
+  : never;
+
+type IsMisfit<Job> = (Job extends { readonly run: infer Run } ? Run : Job) extends (
+  first: never,
+  second: infer Second,
+) => unknown
+  ? [Second] extends [undefined]
+    ? false
+    : [TakesContext<Second>] extends [never]
+      ? true
+      : false
+  : false;
+
+type Misfits<Jobs> = { [Name in keyof Jobs]: IsMisfit<Jobs[Name]> extends true ? Name : never }[keyof Jobs];
+
+/** The compiler shows the text at each call. It does not compare `this` with a function that declares none, so the handle is still a `Cluster`. */
+type Refused = (
+  this: 'The second parameter of this job gets ctx. Move that value into the first parameter, or wrap the function.',
+  ...given: unknown[]
+) => never;
+
+type Guarded<Verbs, Names> = {
+  readonly [Name in keyof Verbs]: Name extends Names ? Refused & Record<keyof Verbs[Name], Refused> : Verbs[Name];
+};
+
+interface GuardedCluster<Jobs, Verbs extends ClusterJobs<Jobs>, Queued extends QueuedJobs<Jobs>> extends Cluster<Jobs> {
+  readonly jobs: Verbs;
+  queue(name: string, options?: QueueHandleOptions): Queue<Queued>;
+}
+
+/** A `Cluster` on which a job cannot be called if its second parameter is no context. */
+export type Started<Jobs> = [Misfits<Jobs>] extends [never]
+  ? Cluster<Jobs>
+  : [Guarded<ClusterJobs<Jobs>, Misfits<Jobs>>, Guarded<QueuedJobs<Jobs>, Misfits<Jobs>>] extends [
+        infer Verbs extends ClusterJobs<Jobs>,
+        infer Queued extends QueuedJobs<Jobs>,
+      ]
+    ? GuardedCluster<Jobs, Verbs, Queued>
+    : Cluster<Jobs>;
