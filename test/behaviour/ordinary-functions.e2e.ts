@@ -15,6 +15,7 @@ const source = `
   class NotFound extends Error {}
   Object.assign(NotFound.prototype, { status: 404, statusCode: 404, expose: true });
   export const missing = () => { throw new NotFound('No such invoice.'); };
+  export const gone = () => { throw Object.assign(new Error('It is gone.'), { status: 410 }); };
   export const broken = () => { throw new Error('It broke.'); };
   export const viaChild = (_, ctx) => ctx.cluster.call('missing');
   export const logs = (user, ctx) => ctx.log(user, { inputTokens: 12, usage: { totalTokenCount: 34 }, refreshTokens: 'abc', token: 5 });
@@ -51,6 +52,8 @@ describe('An ordinary function as a job', { timeout: 120_000 }, () => {
     expect(await failureOf(route())).toMatchObject({ ...answer, job: 'missing', node: 'n1' });
     expect(await failureOf(cluster.call('viaChild'))).toMatchObject(answer);
     expect(await failureOf(cluster.map('missing', [1, 2], { batch: 2 }).toArray())).toMatchObject({ status: 404 });
+    // As with an HttpException of Nest, which would hide the message if `expose` were false.
+    expect(await failureOf(cluster.call('gone'))).not.toHaveProperty('expose');
     const other = (await failureOf(cluster.call('broken'))) as JobError;
     expect([other.status, other.message]).toEqual([undefined, expect.stringContaining('It broke. (job broken')]);
 

@@ -46,6 +46,7 @@ const runApart = [
   'docs/guides/test-your-jobs.md: jobs.test.ts',
   'docs/guides/run-from-a-terminal.md: backup.ts',
   'docs/guides/run-nodes.md: main.ts',
+  'docs/guides/tracing.md: tracer.ts',
   'docs/guides/stream-brokers.md: archive.ts',
   'docs/guides/stream-brokers.md: camera.ts',
   'docs/reference/extending.md: bucket.test.mjs',
@@ -160,8 +161,11 @@ describe('The program in', () => {
     service.signal('SIGKILL');
   });
 
-  it('a guide that shows only a module shows one that loads', async () => {
-    const loading = start([printed.path('docs/guides/run-from-a-terminal.md', 'backup.ts')]);
+  it.each([
+    ['docs/guides/run-from-a-terminal.md', 'backup.ts'],
+    ['docs/guides/tracing.md', 'tracer.ts'],
+  ])('%s shows only a module, which loads', async (page, file) => {
+    const loading = start([printed.path(page, file)]);
     const { code } = await within('the module is loaded', 60_000, loading.ended);
     expect([loading.errors, code]).toEqual(['', 0]);
   });

@@ -19,8 +19,9 @@ export function keepHttpAnswer(thrown: unknown): void {
   const status = [error?.['status'], error?.['statusCode']].find(isErrorStatus);
   if (!isObject(thrown) || error === undefined || status === undefined) return;
   const { message, expose, headers } = error;
-  // Nest asks for all three, to tell the error from one of an HTTP client.
-  const fields = { status, statusCode: status, expose: expose === true, ...(isObject(headers) && { headers }) };
+  // Without `expose`, Koa hides the message and Nest shows it.
+  const given = { ...(typeof expose === 'boolean' && { expose }), ...(isObject(headers) && { headers }) };
+  const fields = { status, statusCode: status, ...given };
   answers.set(thrown, { message: String(message), fields });
 }
 
