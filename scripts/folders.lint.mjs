@@ -180,7 +180,7 @@ const mayImport = {
     wire: [],
     reaper: ['supervisor'],
     native: ['reaper'],
-    watchdog: ['reaper'],
+    watchdog: ['native', 'reaper'],
     contract: ['type reaper', 'type supervisor', 'wire'],
     job: ['contract', 'type imprint', 'wire'],
     executor: ['contract', 'imprint', 'job', 'native', 'nested', 'reaper', 'watchdog', 'wire'],

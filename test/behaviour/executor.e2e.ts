@@ -317,7 +317,9 @@ describe('the pool', () => {
     const second = await rig.run('echo', 2);
     expect(await second.end()).toMatchObject({ value: 2 });
     expect(second.executor).not.toBe(first.executor);
-    expect(rig.warnings).toEqual(['An executor is replaced: the job "leaksInterval" left 1 Timeout behind.']);
+    expect(rig.warnings).toEqual([
+      expect.stringMatching(/^An executor is replaced: the job "leaksInterval" left 1 Timeout behind: it began at /),
+    ]);
   });
 
   it('ends what a job has left running, although the job ended well', async () => {

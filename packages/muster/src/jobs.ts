@@ -1,5 +1,5 @@
 // For those who write jobs: all that a module of jobs needs, and not what submits them or runs a node. An executor loads it at once.
-export { actor, job } from '@muster/worker/jobs';
+export { actor, job, onExecutorExit } from '@muster/worker/jobs';
 export type {
   Actor,
   ActorContext,

@@ -105,6 +105,11 @@ export function constants(changes: Partial<Constants> = {}): Constants {
   return Object.freeze({ ...defaults, ...changes });
 }
 
+/** The grace of jobs whose service, session or node ends. It leaves half of `kill` for the kill itself. */
+export function graceAtEnd({ killGrace, kill }: Pick<Constants, 'killGrace' | 'kill'>): number {
+  return Math.min(killGrace, Math.floor(kill / 2));
+}
+
 /** The coordinator's bound: after this much silence a job of a lost session is surely dead. */
 export function surelyDeadAfter(table: Pick<Constants, 'lease' | 'kill'>): number {
   return 1.1 * table.lease + table.kill;

@@ -64,7 +64,7 @@ export {
 } from './trace.ts';
 export type { Trace } from './trace.ts';
 export { CloseCode } from './close-code.ts';
-export { constants, defaults, surelyDeadAfter } from './constants.ts';
+export { constants, defaults, graceAtEnd, surelyDeadAfter } from './constants.ts';
 export type { Constants } from './constants.ts';
 
 export { compareRefs, formatRef, incarnationOf, maxCounter, parseRef } from './ref.ts';

@@ -1,5 +1,6 @@
 // What a service needs of this package until it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
 export { readSecret } from './bin/secret.ts';
+export { checkReuse } from './contract/reuse.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
 export { loadServicePool } from './start/load-service-pool.ts';

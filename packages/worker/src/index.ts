@@ -23,6 +23,8 @@ export { moveLogs } from './actor/agent/archive/move-logs.ts';
 
 // For processes that start nodes as their children.
 export { ownerOf } from './pool/life.ts';
+export { checkReuse } from './contract/reuse.ts';
+export type { ReuseOptions } from './contract/reuse.ts';
 export { checkLimits } from './contract/limits.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';

@@ -2,6 +2,7 @@
 export { actor } from './actor/define/actor.ts';
 export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './actor/define/actor.ts';
 export type { ActorManner } from './actor/define/actor-rules.ts';
+export { onExecutorExit } from './job/exit-hook.ts';
 export { job } from './job/job.ts';
 export type { Job } from './job/job.ts';
 export type { JobContext } from './job/context.ts';

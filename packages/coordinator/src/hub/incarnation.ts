@@ -1,7 +1,7 @@
 import type { Clock, Entropy, ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, TurnoverMap, within } from '@muster/base';
 import type { Constants, Identity, Message, TlsOptions, Transport, ValueCodec } from '@muster/rexi';
-import { formatRef } from '@muster/rexi';
+import { formatRef, graceAtEnd } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GuardianshipOptions } from '../guardian/guardianship.ts';
 import { Guardianship } from '../guardian/guardianship.ts';
@@ -416,15 +416,16 @@ export class Incarnation {
   }
 
   /**
-   * Kills all jobs and waits up to K for the confirmations. The guardian takes care of nodes that did not answer. If
+   * Kills all jobs and waits up to their grace and K for the confirmations. The guardian takes care of nodes that did not answer. If
    * all did, it exits too.
    */
   async close(): Promise<void> {
     this.#stopTimers();
-    const killed = Promise.all(this.nodes.map((node) => node.session.killAll()));
+    const grace = graceAtEnd(this.constants);
+    const killed = Promise.all(this.nodes.map((node) => node.session.killAll(grace)));
     const confirmed = killed.then(() => this.nodes.every(isIntact));
     for (const request of [...this.#requests.keys()]) request.fail('closed', 'The cluster handle was closed.');
-    const isDone = await within(confirmed, { ms: this.constants.kill, clock: this.clock });
+    const isDone = await within(confirmed, { ms: grace + this.constants.kill, clock: this.clock });
     this.guardian.release();
     for (const node of this.nodes) node.close('the coordinator is closing');
     if (isDone) await this.guardian.gone();

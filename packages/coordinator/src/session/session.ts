@@ -205,8 +205,8 @@ export class Session {
   }
 
   /** Kills all jobs. Resolves when the node has confirmed it. */
-  killAll(): Promise<void> {
-    return this.kill(this.casts.counters, 0, true);
+  killAll(grace: number): Promise<void> {
+    return this.kill(this.casts.counters, grace, true);
   }
 
   /**

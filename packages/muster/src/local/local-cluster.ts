@@ -18,8 +18,8 @@ import type { Rule, Rules } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
-import type { LaneOptions, NodeOptions, Supervisor } from '@muster/worker';
-import { removeTree } from '@muster/worker';
+import type { LaneOptions, NodeOptions, ReuseOptions, Supervisor } from '@muster/worker';
+import { checkReuse, removeTree } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -38,7 +38,7 @@ import { superviseNode } from './supervise-node.ts';
 import { reloadOnSave } from './watcher.ts';
 
 /** Options of `Cluster.local`. */
-export interface LocalOptions {
+export interface LocalOptions extends ReuseOptions {
   /**
    * The module that exports the jobs. It may be TypeScript; if there is no `jobs.js`, `jobs.ts` is taken.
    * @example
@@ -136,6 +136,7 @@ export const rules: Rules<LocalOptions> = {
   execArgv: someTexts,
   logs: aStore,
   snapshots: aStore,
+  ...{ leftovers: anything, recycle: anything }, // See `checkReuse`.
   // The nodes and `connect` check these, in their own words.
   ...{ shards: anything, timeout: anything, httpErrors: anything, lanes: anything, constants: anything },
   ...{ executors: anything, spares: anything, inline: anything, objectBudget: anything },
@@ -423,8 +424,9 @@ function argsOf({
   constants = {},
   ...options
 }: Omit<LocalOptions, 'jobs' | 'output'>): string[] {
-  const { env, execArgv = [], executors, spares, objectBudget } = options;
-  const given = { executors, spares, objects: objectBudget };
+  const { env, execArgv = [], executors, spares, objectBudget, leftovers, recycle } = options;
+  const reuse = { leftovers, 'recycle-jobs': recycle?.jobs, 'recycle-memory': recycle?.memory };
+  const given = { executors, spares, objects: objectBudget, ...reuse };
   return [
     '--log-level',
     options.logger === undefined ? 'warn' : 'info',
@@ -462,6 +464,7 @@ async function limitArgs(lane: string, limits: NonNullable<LaneOptions['limits']
 
 function checked(options: LocalOptions): LocalOptions {
   checkOptions({ ...options, jobs: options.jobs ?? null }, rules, { of: 'Cluster.local' });
+  checkReuse(options, 'Cluster.local');
   tableOf(options.constants);
   for (const [name, lane] of Object.entries(options.lanes ?? {})) {
     if (!isObject(lane))

@@ -4,7 +4,7 @@ import { defined } from '@muster/base/cli';
 import { warnOnce } from '@muster/base/files';
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
 import type { Constants, Link, Transport } from '@muster/rexi';
-import { constants as tableOf, logLevels } from '@muster/rexi';
+import { constants as tableOf, graceAtEnd, logLevels } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool, removeTree } from '@muster/worker';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -53,12 +53,12 @@ export async function embed<Jobs>(jobs: string | URL, given: StartOptions): Prom
 /** `muster chaos` must stand between a service and its node, so it starts one with the same settings, and with state of its own. */
 async function connectToSweep<Jobs>(sweep: string, jobs: string, options: StartOptions): Promise<Cluster<Jobs>> {
   const { directory = '.', execArgv = sortFlags(process.execArgv).loading } = options;
-  const { lanes, env, executors, objectBudget, shards, timeout, constants } = options;
+  const { lanes, env, executors, objectBudget, shards, timeout, constants, leftovers, recycle } = options;
   const { args } = await commandOf({
     jobs,
     directory,
     execArgv,
-    ...defined({ lanes, env, executors, objectBudget, constants }),
+    ...defined({ lanes, env, executors, objectBudget, constants, leftovers, recycle }),
   });
   const { connectUnderChaos } = await import('../local/under-chaos.ts');
   const settings = {
@@ -197,11 +197,11 @@ class EmbeddedNode {
     const preloads = hasPreloads([...flags, ...wordsOf(variables['NODE_OPTIONS'])]);
     return code.startServicePool({
       ...{ jobs: module, node: nodeId, dataDir: dir, lease: constants.lease, warn: this.#warn, hasCopies },
-      maxWaitingPerProcessor,
+      ...{ maxWaitingPerProcessor, leftovers: options.leftovers ?? 'keep', recycle: options.recycle },
       ...defined({ env: options.env, spares: options.spares, limits: this.#poolOptions.limits }),
       directory: absolute(String(options.directory ?? '.')),
       execArgv: [...(hasSourceMap(module) ? ['--enable-source-maps'] : []), ...flags],
-      service: { dataDir, variables, hasPreloads: preloads, patience: constants.vouch },
+      service: { dataDir, variables, hasPreloads: preloads, patience: constants.vouch, graceMs: graceAtEnd(constants) },
       meanwhile: () => void loadRest(code).catch(() => undefined),
     });
   }

@@ -2,6 +2,7 @@ import { aSwitch, badOptions, checkOptions, anInteger, isObject, shown } from '@
 import type { Rules } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
+import { checkReuse } from '@muster/worker';
 import type { LocalOptions } from '../local/local-cluster.ts';
 import { rules as local } from '../local/local-cluster.ts';
 import { expectNoSelfStart } from '../self-start.ts';
@@ -10,7 +11,7 @@ import type { Started } from './started.ts';
 /** Options of `Cluster.start`. */
 export interface StartOptions extends Pick<
   LocalOptions,
-  'timeout' | 'logger' | 'lanes' | 'shards' | 'env' | 'objectBudget' | 'constants'
+  'timeout' | 'logger' | 'lanes' | 'shards' | 'env' | 'objectBudget' | 'constants' | 'leftovers' | 'recycle'
 > {
   /**
    * The PostgreSQL in which queues, actors and runs keep their state, so that the service can have several copies. It needs the package `pg`.
@@ -53,7 +54,7 @@ export interface StartOptions extends Pick<
   readonly spares?: number;
 }
 
-const { timeout, logger, lanes, shards, env, constants, dataDir, directory, execArgv } = local;
+const { timeout, logger, lanes, shards, env, constants, dataDir, directory, execArgv, leftovers, recycle } = local;
 const rules: Rules<StartOptions> = {
   database: {
     holds: (given) => typeof given === 'string' || isObject(given),
@@ -68,7 +69,7 @@ const rules: Rules<StartOptions> = {
     executors: anInteger(1),
     spares: anInteger(0),
   },
-  ...{ timeout, logger, lanes, shards, env, objectBudget: anInteger(1), constants },
+  ...{ timeout, logger, lanes, shards, env, objectBudget: anInteger(1), constants, leftovers, recycle },
 };
 
 /**
@@ -95,6 +96,7 @@ export async function startCluster<Jobs = Record<string, never>>(
   if (!local.jobs.holds(jobs))
     throw badOptions(`The first argument of Cluster.start must be ${local.jobs.is}; got ${shown(jobs)}.`);
   checkOptions(options, rules, { of: 'Cluster.start' });
+  checkReuse(options, 'Cluster.start');
   expectNoSelfStart('Cluster.start', jobs);
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };

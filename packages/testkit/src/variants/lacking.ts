@@ -141,7 +141,7 @@ export function closeDoesNotWait(): () => void {
     'close',
     () =>
       function close(this: InstanceType<typeof Incarnation>) {
-        for (const node of this.nodes) void node.session.killAll();
+        for (const node of this.nodes) void node.session.killAll(0);
         this.guardian.release();
         return Promise.resolve();
       },

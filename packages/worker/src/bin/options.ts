@@ -101,6 +101,17 @@ const flags = {
       whole(1),
     ),
     spares: option('N', 'idle executors that are kept ready (default 2)', whole(0)),
+    leftovers: option(
+      'keep|kill',
+      'whether the timers, connections and programs that a successful job leaves behind may stay until its service ends (default kill)',
+      choice(['keep', 'kill'] as const),
+    ),
+    'recycle-jobs': option('N', 'replaces an executor after so many jobs (default: never)', whole(1)),
+    'recycle-memory': option(
+      'SIZE',
+      'replaces an executor that has more resident memory after a job (default: never)',
+      byteSize,
+    ),
     niceness: option(
       'N',
       'how much lower the priority of executors is, 0 to 19; one for each processor keeps the normal one (default 10)',
@@ -171,6 +182,7 @@ function nodeOptions(values: Values): NodeOptions {
   const { id = '', jobs = '', advertise, dial, peers, snapshots, logs, executors, spares, env } = values;
   const tls = certificatesOf(values, values['tls-pin']);
   const limits = limitsOf(values.limit);
+  const recycle = defined({ jobs: values['recycle-jobs'], memory: values['recycle-memory'] });
   return {
     id,
     jobs,
@@ -194,7 +206,8 @@ function nodeOptions(values: Values): NodeOptions {
     pool: {
       ...(executors !== undefined && { limits: { executors } }),
       ...defined({ spares, niceness: values.niceness, env, loadTimeout: values['load-timeout'] }),
-      ...defined({ directory: values.directory, localNodes: values['local-nodes'] }),
+      ...defined({ directory: values.directory, localNodes: values['local-nodes'], leftovers: values.leftovers }),
+      ...(Object.keys(recycle).length > 0 && { recycle }),
       execArgv: values['node-options'].flat(),
     },
   };

@@ -4,7 +4,7 @@ import type { FromExecutor, RunMessage } from '../wire/messages.ts';
 /** The messages about one task. */
 export type TaskMessage = Exclude<
   FromExecutor,
-  { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' }
+  { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' | 'awaits-exit' }
 >;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 

@@ -24,6 +24,8 @@ export interface HostedTask extends Holder {
   readonly notices: Notices;
   /** Whether promises of `ctx.waitUntil` are pending. */
   readonly hasLatePromises: boolean;
+  /** Whether what it leaves behind may stay if it succeeds. */
+  readonly keepsLeftovers: boolean;
   waitUntil(promise: PromiseLike<unknown>): void;
   keepObjects(keys: readonly string[]): void;
   report(report: Pick<Report, 'is'> & Partial<Report>): void;
@@ -123,6 +125,8 @@ export interface Host {
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined;
   /** False: the agent is too old for work after a reply. */
   readonly allowsLateWork: boolean;
+  /** Whether what a successful job leaves behind may stay. */
+  readonly keepsLeftovers: boolean;
   /** Whether HTTP requests of the job are in flight. */
   hasRequests(task: HostedTask): boolean;
   /** Calls `then` when the HTTP requests that user code has just begun can be seen, still in this turn. */

@@ -7,6 +7,8 @@ export interface Holder {
   readonly isOver: boolean;
   /** It has ended with an error, or was aborted. Default: no. */
   readonly hasFailed?: boolean;
+  /** It is over, and what it has started may go on. Default: no. */
+  readonly mayLeave?: boolean;
   /** It stays loaded between jobs. Default: no. */
   readonly isKept?: boolean;
   /** The job that has loaded such a value. */

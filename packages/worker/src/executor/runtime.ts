@@ -54,6 +54,10 @@ export interface RuntimeOptions {
   readonly turn: Turn;
   readonly jobs: ReadonlyMap<string, RunnableJob>;
   readonly quiet: LeftoverChecker;
+  /** Whether what a successful job leaves behind may stay. Default: no. */
+  readonly keepsLeftovers?: boolean | undefined;
+  /** Counts a job, and says whether the process is to be replaced now. Default: never. */
+  readonly wears?: (() => boolean) | undefined;
   /** Only for jobs with lazy arguments that have their own executor. */
   readonly lazyValues?: LazyValues | undefined;
   /** False: the agent lacks the capability `escaped-keys`. */
@@ -81,6 +85,7 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
       LeftoverCheck,
       | 'keeping'
       | 'hasConnections'
+      | 'isLent'
       | 'ended'
       | 'watchWork'
       | 'hasPrograms'
@@ -107,6 +112,8 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly locals: Locals;
   readonly sendsLarge: boolean;
   readonly allowsLateWork: boolean;
+  readonly keepsLeftovers: boolean;
+  readonly #wears: RuntimeOptions['wears'];
   readonly transmit: (message: FromExecutor) => void;
   readonly flush: () => void;
   readonly cpuMs: () => number;
@@ -144,6 +151,8 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.clock = clock;
     this.turn = turn;
     this.allowsLateWork = options.allowsLateWork ?? true;
+    this.keepsLeftovers = options.keepsLeftovers ?? false;
+    this.#wears = options.wears;
     this.transmit = send;
     this.flush = flush;
     this.cpuMs = cpuMs;
@@ -185,7 +194,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     else this.transmit(message);
   }
 
-  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'hold' | 'drop' }>): void {
+  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'hold' | 'drop' }>): void {
     switch (message.type) {
       case 'run':
         return this.#run(message);
@@ -233,6 +242,14 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   exiting(): void {
     for (const task of this.#tasks.values()) task.exiting();
     this.flush();
+  }
+
+  /** Aborts all that somebody has called. Returns a function that says whether it has ended. */
+  abortAll(reason: string): () => boolean {
+    const called = [...this.#tasks.values()].filter((task) => !this.residents.has(task.id));
+    for (const task of called) task.abort(reason);
+    for (const validation of this.#validations.values()) validation.isAborted = true;
+    return () => called.every(({ isOver }) => isOver);
   }
 
   /** Counts printed lines for the job that printed them, if known. */
@@ -330,25 +347,29 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.#counts.over();
     this.locals.ended(task);
     // What a job starts in a resident belongs to that.
-    if (task.resident === undefined) this.#quiet.ended?.(task.alone, task.hasFailed);
+    if (task.resident === undefined) this.#quiet.ended?.(task, task.alone);
+    const isWorn = task.job.kind === undefined && this.#wears?.() === true;
+    if (isWorn && !task.alone) this.spoil('');
     this.step(task);
     this.#turns = 0;
     this.#blame.ended(task);
     // After the job's remaining work in this turn, and written together with its end.
-    if (task.alone) this.turn.atEnd(() => this.#checkLeftovers(task));
+    if (task.alone) this.turn.atEnd(() => this.#checkLeftovers(task, isWorn));
     else if (this.#tasks.size === 0) this.flush(); // No other job could share the write.
   }
 
-  #checkLeftovers(task: RunningTask): void {
+  #checkLeftovers(task: RunningTask, isWorn: boolean): void {
     this.#quiet.check((verdict, why, hasOpened) => {
       if (hasOpened) this.#blame.leftConnections(task);
+      if (isWorn && verdict !== 'spoiled') return this.send({ type: 'fit', verdict: 'spoiled', why: '' });
       this.send({ type: 'fit', verdict, why: why && why.replace(/^a job/, () => task.title) });
     });
   }
 
   #blameOf(owner: Owner | typeof noJob | undefined): Blame<Owner> {
     const sharesPool = (): boolean =>
-      owner instanceof RunningTask && !owner.alone && this.#quiet.hasConnections === true;
+      owner instanceof RunningTask &&
+      (owner.mayLeave ? this.#quiet.isLent?.(owner) : !owner.alone && this.#quiet.hasConnections) === true;
     const running = [...this.#tasks.values(), ...this.#validations.values()];
     return this.#blame.of(owner === noJob ? 'everybody' : owner, running, sharesPool);
   }

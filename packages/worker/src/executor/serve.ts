@@ -10,6 +10,7 @@ import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from '
 import { addon } from '../native/load-addon.ts';
 import { Backlog } from './backlog.ts';
 import { DirectSink } from './direct-sink.ts';
+import { Exit } from './exit.ts';
 import { described } from './tasks/failure.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
 import { startLazyValues } from './lazy-values.ts';
@@ -17,6 +18,7 @@ import { Outbox } from '../wire/outbox.ts';
 import { keepCompiled } from './compile-cache.ts';
 import { LeftoverCheck } from './leftovers/leftover-check.ts';
 import { countLines } from './count-lines.ts';
+import { wearOf } from './wear.ts';
 import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
 import { Surroundings } from './leftovers/surroundings.ts';
@@ -84,6 +86,12 @@ const backlog = new Backlog({
   isWriting,
   cpuMs: processes.meter(tree).times?.() === undefined ? cpuMs : undefined,
 });
+const exit = new Exit({
+  clock: systemClock,
+  kill: () => processes.killOwn(tree),
+  warn: (text) => (send({ type: 'warning', text, once: '' }), outbox.flush()),
+});
+const exiting = (): void => runtime?.exiting();
 trackMicrotasks();
 let runtime: Runtime | undefined;
 let waiting: (() => void)[] = [];
@@ -157,11 +165,8 @@ function giveUp(message: FromExecutor, code: number): void {
   process.exit(code);
 }
 
-async function load(
-  { jobs, node, dataDir, imprint, anew }: Init,
-  watching: Promise<void>,
-  loadModule: LoadModule,
-): Promise<void> {
+async function load(init: Init, watching: Promise<void>, loadModule: LoadModule): Promise<void> {
+  const { jobs, node, dataDir, imprint, anew, keepsLeftovers } = init;
   try {
     // The watchdog must run before user code, which may block this thread.
     await watching;
@@ -199,6 +204,8 @@ async function load(
       turn,
       jobs: table,
       quiet: leftovers,
+      keepsLeftovers,
+      wears: wearOf(init),
       lazyValues: lazies,
       tell: codecs.understands('sole-keys')
         ? (...request) => void (blocking ??= new BlockingRequests(requestPipe, codecs)).ask(...request)
@@ -218,6 +225,7 @@ async function load(
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
     send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), unkept, understands: announced });
     warn(unread);
+    exit.whenAwaited(exiting, () => send({ type: 'awaits-exit' }));
   } catch (error) {
     giveUp(brokenMessage(await withPosition(error, jobs)), 1);
   }
@@ -266,31 +274,47 @@ function brokenMessage(error: unknown): FromExecutor {
 
 function uncaught(error: unknown): void {
   if (runtime === undefined) return giveUp(brokenMessage(error), 1);
+  if (exit.hasBegun) return exit.failed(error);
   // The text after the colon is for the node's log. It may concern another job than those that end with the executor.
   const why = `an error that nobody caught: ${described(error).message}`;
   if (runtime.blame(error)) runtime.spoil(why);
   else giveUp({ type: 'fit', verdict: 'spoiled', why }, unattributable);
 }
 
+/** The agent has died with its service. Jobs get their signal as if it had lived, and the watchdog ends those that take too long. */
+function endJobs(jobs: Runtime, graceMs: number): void {
+  if (exit.hasBegun) return;
+  backlog.handle({ type: 'hold' });
+  void exit.run(graceMs, jobs.abortAll('down'));
+}
+
 /**
  * Handles the agent's messages from now on. The process ends with its agent. If the main thread is blocked, the
  * watchdog ends it.
  */
-export function serve({ watching, killProcess }: Watchdog, directories: Directories, loadModule: LoadModule): void {
+export function serve(
+  { watching, killProcess, setGrace }: Watchdog,
+  directories: Directories,
+  loadModule: LoadModule,
+): void {
   useDirectories(directories);
+  let graceMs = 0;
+  const orphaned = (): void => (graceMs === 0 || runtime === undefined ? killProcess() : endJobs(runtime, graceMs));
   const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
+    if (message.type === 'exit') return void exit.run(message.ms);
     if (message.type !== 'init') return backlog.handle(message);
+    setGrace((graceMs = message.graceMs ?? 0));
     codecs = codecsFor(message.understands);
     void load(message, watching, loadModule);
   };
   const inbox = new Inbox(maxFrameBytes, handle, { owned: valueTypes.toExecutor });
   process.on('uncaughtException', uncaught);
   process.on('unhandledRejection', uncaught);
-  process.on('exit', () => runtime?.exiting());
+  process.on('exit', exiting);
   onOtherBuild(() => runtime?.spoil('another build of Muster was installed'));
   socket.on('drain', drained);
-  socket.on('end', killProcess).on('close', killProcess).on('error', killProcess);
+  socket.on('end', orphaned).on('close', orphaned).on('error', orphaned);
   receive = (chunk) => inbox.push(chunk);
   socket.resume();
 }

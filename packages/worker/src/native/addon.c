@@ -15,11 +15,14 @@ int napi_throw_error(void *node, const char *code, const char *message);
 int napi_create_function(void *node, const char *name, size_t length, void *(*call)(void *, void *), void *data, void **result);
 int napi_set_named_property(void *node, void *object, const char *name, void *value);
 int napi_get_boolean(void *node, bool value, void **result);
+int napi_get_cb_info(void *node, void *call, size_t *count, void **args, void **self, void **data);
+int napi_get_value_int32(void *node, void *value, int *result);
 
 extern char **environ;
 
 /* Of watchdog.c. */
 __attribute__((visibility("hidden"))) bool start_watchdog(void);
+__attribute__((visibility("hidden"))) void delay_watchdog(int ms);
 
 enum { agent_socket = 3 };
 
@@ -67,10 +70,20 @@ static void *has_environment_changed(void *node, __attribute__((unused)) void *c
   return result;
 }
 
+static void *set_grace(void *node, void *call) {
+  size_t count = 1;
+  void *value;
+  int ms;
+  if (napi_get_cb_info(node, call, &count, &value, NULL, NULL) == 0 && napi_get_value_int32(node, value, &ms) == 0 && ms >= 0)
+    delay_watchdog(ms);
+  return NULL;
+}
+
 void *napi_register_module_v1(void *node, void *exports) {
   void *function;
   if (napi_create_function(node, NULL, 0, has_environment_changed, NULL, &function) == 0)
     napi_set_named_property(node, exports, "hasEnvironmentChanged", function);
+  if (napi_create_function(node, NULL, 0, set_grace, NULL, &function) == 0) napi_set_named_property(node, exports, "setGrace", function);
   widen_socket();
   if (!start_watchdog()) napi_throw_error(node, NULL, "The thread of the watchdog cannot be started.");
   return exports;

@@ -1,7 +1,7 @@
 import { processes } from '../reaper/processes.ts';
 
 /** The functions of addon.c. Absent: it is not loaded, or an earlier agent has written it. */
-export const addon: { readonly hasEnvironmentChanged?: () => boolean } = {};
+export const addon: { readonly hasEnvironmentChanged?: () => boolean; readonly setGrace?: (ms: number) => void } = {};
 
 /**
  * Loads the addon of an executor from this path: addon.c, which starts its watchdog, or job-objects.c.

@@ -5,6 +5,7 @@
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -30,6 +31,8 @@ static char marker[1024];
 /* The same as a limit of file locks, which outlasts a cleared environment: see limit-mark.ts. */
 static rlim_t limit_mark;
 static int events;
+/* How long jobs may take to end after the agent, in ms. */
+static _Atomic int grace_ms;
 
 /* The needed fields of /proc/PID/stat. */
 struct process {
@@ -124,6 +127,7 @@ static void *watch(void *nothing) {
   struct epoll_event event;
   while (epoll_wait(events, &event, 1, -1) < 0 && errno == EINTR) continue;
   reset_priority();
+  poll(NULL, 0, grace_ms);
   struct process executor;
   if (look_up(getpid(), &executor))
     for (int search = 0; search < max_searches && kill_descendants(&executor) > 0; search += 1) continue;
@@ -141,6 +145,8 @@ static bool start_thread(void) {
   pthread_sigmask(SIG_SETMASK, &before, NULL);
   return is_started;
 }
+
+void delay_watchdog(int ms) { grace_ms = ms; }
 
 bool start_watchdog(void) {
   const char *mark = getenv(MARKER_NAME);

@@ -179,7 +179,7 @@ describe('a session with the agent', () => {
     await second.say({ type: 'session-open', session: 2 });
     expect(first.words()).toContain('exit 1 down newer session');
     expect(first.ends).toMatchObject([{ code: CloseCode.replaced }]);
-    await world.clock.pass(199);
+    await world.clock.pass(table.killGrace + 199);
     expect(second.words()).toEqual([]);
     await world.clock.pass(1);
     expect(second.words()).toEqual(['session-accepted 2']);
@@ -189,7 +189,7 @@ describe('a session with the agent', () => {
     const world = new World();
     const { say, words, ends } = await world.coordinator({ renews: false });
     await say(cast('hang', 1));
-    await world.clock.pass(table.lease - 1);
+    await world.clock.pass(table.lease - table.killGrace - 1);
     expect(words()).toEqual(['session-accepted 1']);
     await world.clock.pass(1);
     expect(words()).toEqual(['session-accepted 1', 'exit 1 lease_lost lease']);
@@ -378,13 +378,13 @@ describe('a guardian at the agent', () => {
     expect(guardian.ends).toMatchObject([{ code: CloseCode.forbidden }]);
   });
 
-  it('fences: the node kills the jobs without grace, and reports how many', async () => {
+  it('fences: the node kills the jobs after their grace, and reports how many', async () => {
     const world = new World({ dies: 30 });
     const coordinator = await world.coordinator();
     await coordinator.say(cast('deaf', 1, 2));
     const guardian = await world.guardian(coordinator.identity);
     await guardian.say({ type: 'fence' });
-    await world.clock.pass(29);
+    await world.clock.pass(table.killGrace + 29);
     expect(guardian.words()).toEqual([]);
     await world.clock.pass(1);
     expect(guardian.words()).toEqual(['fenced 2 []']);
@@ -396,7 +396,7 @@ describe('a guardian at the agent', () => {
   });
 
   it('gets the list of surviving jobs K after a fence, even if the session had ended before', async () => {
-    const world = new World({ dies: 900 });
+    const world = new World({ dies: 900 - table.killGrace });
     const coordinator = await world.coordinator();
     await coordinator.say(cast('deaf', 1, 2));
     const guardian = await world.guardian(coordinator.identity);
@@ -478,7 +478,7 @@ describe('both links of a coordinator', () => {
       if (how === 'lose') link.lose(2_000);
       else link.abort('reset by a router');
     }
-    await world.clock.pass(4_900);
+    await world.clock.pass(4_650);
     expect(await alive()).toBe(1);
     await world.clock.pass(1_100);
     expect(await alive()).toBe(0);

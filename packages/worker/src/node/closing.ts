@@ -1,6 +1,6 @@
 import { within } from '@muster/base';
 import type { Channel } from '@muster/rexi';
-import { CloseCode } from '@muster/rexi';
+import { CloseCode, graceAtEnd } from '@muster/rexi';
 import type { Jobs } from './jobs/jobs.ts';
 
 /** Ends the links, jobs and extensions of an agent, in order. */
@@ -35,10 +35,10 @@ export class Closing {
     // A service that loses its link goes on at another node, with the state that is saved by then.
     this.isDeaf = jobs.keptStates.some((state) => state.isOwed());
     if (!this.isDeaf) this.#leave(reason);
-    for (const job of jobs.all) jobs.termination.end(job, undefined, 0);
+    for (const job of jobs.all) jobs.termination.endAtLast(job);
     const [idle, ended] = [jobs.table.idle(), Promise.all(jobs.keptStates.map((state) => state.close()))];
     await Promise.all([
-      atMost(constants.kill, idle),
+      atMost(graceAtEnd(constants) + constants.kill, idle),
       this.isDeaf && atMost(constants.kill, ended).then(() => this.#leave(reason)),
       atMost(Math.max(constants.kill, saveMs), ended),
     ]);

@@ -98,6 +98,8 @@ export interface BaseNodeOptions {
     PoolOptions,
     | 'limits'
     | 'spares'
+    | 'leftovers'
+    | 'recycle'
     | 'execArgv'
     | 'env'
     | 'directory'

@@ -6,6 +6,8 @@ import type { LinkId, Session, SessionEffect } from './sessions.ts';
 import { Sessions } from './sessions.ts';
 
 const table = constants();
+/** How long a session lasts without a renewal. The rest of its lease is the grace of its jobs. */
+const term = table.lease - table.killGrace;
 const who = 'aaaaaaaaaaaaaaaa';
 const coordinator: LinkId = 1;
 const guardian: LinkId = 2;
@@ -83,7 +85,7 @@ describe('rule 19: a session whose link broke', () => {
     const { sessions, take } = bench();
     take(sessions.opening(who, coordinator, 1, 0));
     take(sessions.linkBroke(who, coordinator, 'silent', 100));
-    expect(take(resume(sessions, 1, table.lease), table.lease)).toEqual([
+    expect(take(resume(sessions, 1, term), term)).toEqual([
       'end 1 lease_lost by lease',
       `${coordinator} closed ${CloseCode.leaseLost}`,
       `${other} refused 1 session_unknown`,
@@ -103,7 +105,7 @@ describe('rule 19: a session whose link broke', () => {
     expect(ends.take(ends.sessions.expire(100 + table.closedGrace))).toContain('end 1 down by closed links');
     const goesOn = closed();
     goesOn.take(resume(goesOn.sessions, 1, 500));
-    expect(goesOn.sessions.nextExpiry).toBe(table.lease);
+    expect(goesOn.sessions.nextExpiry).toBe(term);
   });
 
   it.each([
@@ -140,7 +142,7 @@ describe('a session', () => {
     expect(sessions.current(who, coordinator)?.number).toBe(1);
     expect(sessions.current(who, other)).toBeUndefined();
     expect(sessions.open(who)?.number).toBe(1);
-    expect(sessions.nextExpiry).toBe(1_000 + table.lease);
+    expect(sessions.nextExpiry).toBe(1_000 + term);
   });
 
   it('waits until the jobs of the previous one are dead', () => {
@@ -179,7 +181,7 @@ describe('a session', () => {
     take(sessions.opening(who, other, 2, 0));
     take(sessions.linkEnded(who, other, 'silent', 1));
     expect(take(sessions.jobsGone(ended[0] as Session, 0, 2))).toEqual([]);
-    expect(take(sessions.expire(table.lease))).toEqual([]);
+    expect(take(sessions.expire(term))).toEqual([]);
     expect(sessions.nextExpiry).toBe(Infinity);
   });
 
@@ -196,18 +198,18 @@ describe('a lease', () => {
     const { sessions, take } = bench();
     take(sessions.opening(who, coordinator, 1, 0));
     take(sessions.renew(who, 1, 2_000, 2_100));
-    expect(take(sessions.expire(2_000 + table.lease - 1))).toEqual([]);
-    expect(take(sessions.expire(2_000 + table.lease))).toEqual(['end 1 lease_lost by lease', '1 closed 4010']);
+    expect(take(sessions.expire(2_000 + term - 1))).toEqual([]);
+    expect(take(sessions.expire(2_000 + term))).toEqual(['end 1 lease_lost by lease', '1 closed 4010']);
   });
 
   it('rule 8: is not extended by a delayed renewal', () => {
     const { sessions, take } = bench();
     take(sessions.opening(who, coordinator, 1, 0));
     take(sessions.renew(who, 1, 1_000, 1_000));
-    take(sessions.renew(who, 1, 500, 5_900));
-    expect(sessions.nextExpiry).toBe(1_000 + table.lease);
-    take(sessions.renew(who, 1, 1_000, 5_950));
-    expect(sessions.nextExpiry).toBe(1_000 + table.lease);
+    take(sessions.renew(who, 1, 500, 5_600));
+    expect(sessions.nextExpiry).toBe(1_000 + term);
+    take(sessions.renew(who, 1, 1_000, 5_700));
+    expect(sessions.nextExpiry).toBe(1_000 + term);
   });
 
   it('rule 8: is not revived by a renewal after its expiry', () => {
@@ -224,13 +226,13 @@ describe('a lease', () => {
     take(sessions.opening(who, coordinator, 1, 0));
     take(sessions.renew(who, 1, 9_000, 100));
     take(sessions.renew(who, 2, 90, 100));
-    expect(sessions.nextExpiry).toBe(table.lease);
+    expect(sessions.nextExpiry).toBe(term);
   });
 
   it('rule 8: ends the session, not the incarnation', () => {
     const { sessions, take } = bench();
     take(sessions.opening(who, coordinator, 1, 0));
-    take(sessions.expire(table.lease));
+    take(sessions.expire(term));
     expect(take(sessions.opening(who, other, 2, 6_000))).toEqual(['opened 2', '3 accepted 2 at 6000']);
   });
 
@@ -254,11 +256,11 @@ describe('a lease', () => {
         const { sessions, take } = bench();
         take(sessions.opening(who, coordinator, 1, 0));
         let now = 0;
-        let end = table.lease;
+        let end = term;
         for (const { after, age, session } of all) {
           now += after;
           const stamp = Math.max(0, now - age);
-          if (now < end && session === 1) end = Math.max(end, stamp + table.lease);
+          if (now < end && session === 1) end = Math.max(end, stamp + term);
           take(sessions.renew(who, session, stamp, now));
           expect(sessions.open(who) !== undefined).toBe(now < end);
         }
@@ -383,7 +385,7 @@ describe('links that the peer closes', () => {
   it('rule 11: end the session one second later if both are closed', () => {
     const { sessions, take } = guarded();
     take(sessions.linkEnded(who, coordinator, closed, 100));
-    expect(sessions.nextExpiry).toBe(table.lease);
+    expect(sessions.nextExpiry).toBe(term);
     take(sessions.linkEnded(who, guardian, closed, 200));
     expect(take(sessions.expire(200 + table.closedGrace - 1))).toEqual([]);
     expect(take(sessions.expire(200 + table.closedGrace))).toEqual(['end 1 down by closed links']);
@@ -410,8 +412,8 @@ describe('links that the peer closes', () => {
     const { sessions, take } = guarded();
     take(sessions.linkEnded(who, coordinator, first, 100));
     take(sessions.linkEnded(who, guardian, second, 100));
-    expect(take(sessions.expire(table.lease - 1))).toEqual([]);
-    expect(sessions.nextExpiry).toBe(table.lease);
+    expect(take(sessions.expire(term - 1))).toEqual([]);
+    expect(sessions.nextExpiry).toBe(term);
   });
 
   it('rule 11: do not end it if the guardian returns in time', () => {
@@ -419,7 +421,7 @@ describe('links that the peer closes', () => {
     take(sessions.linkEnded(who, coordinator, closed, 100));
     take(sessions.linkEnded(who, guardian, closed, 100));
     take(sessions.guard(who, other, 1, 900));
-    expect(take(sessions.expire(table.lease - 1))).toEqual([]);
+    expect(take(sessions.expire(term - 1))).toEqual([]);
   });
 
   it('rule 11: do not end it if the coordinator returns in time', () => {
@@ -456,8 +458,8 @@ describe('links that the peer closes', () => {
     const { sessions, take } = guarded();
     take(sessions.linkEnded(who, coordinator, closed, 100));
     take(sessions.renew(who, 1, 4_000, 4_000));
-    expect(take(sessions.expire(8_999))).toEqual([]);
-    expect(take(sessions.expire(9_000))).toEqual(['end 1 lease_lost by lease']);
+    expect(take(sessions.expire(4_000 + term - 1))).toEqual([]);
+    expect(take(sessions.expire(4_000 + term))).toEqual(['end 1 lease_lost by lease']);
   });
 });
 
@@ -477,7 +479,7 @@ describe('the memory of many incarnations', () => {
     }
     // If each message searched them all, this would take a minute.
     expect(processorTime() - since).toBeLessThan(3_000);
-    expect(soonest).toBeGreaterThan(table.lease);
+    expect(soonest).toBeGreaterThan(term);
   });
 
   it('is kept until none of their messages can arrive any more', () => {

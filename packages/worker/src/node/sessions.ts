@@ -1,5 +1,5 @@
 import type { Constants, JobManner, LinkEnd, Message, Role, Supports } from '@muster/rexi';
-import { CloseCode, mostListed } from '@muster/rexi';
+import { CloseCode, graceAtEnd, mostListed } from '@muster/rexi';
 import type { SessionView } from '../contract/views.ts';
 import { Agenda } from '../supervisor/agenda.ts';
 import type { Labels } from './labels.ts';
@@ -18,7 +18,7 @@ export type SessionEffect =
   | { readonly do: 'send'; readonly link: LinkId; readonly message: Message }
   | { readonly do: 'close'; readonly link: LinkId; readonly code: number; readonly reason: string }
   /**
-   * Kill the session's jobs without grace, release its objects, and then call `jobsGone`. `since`: when the cause came
+   * End the session's jobs, release its objects, and then call `jobsGone`. `since`: when the cause came
    * about, for a lost lease the last sign of life.
    */
   | {
@@ -31,6 +31,9 @@ export type SessionEffect =
   | { readonly do: 'opened'; readonly session: Session }
   /** The session continues over this link. Destroy the old one first. `read`: the last frame that the peer has read. */
   | { readonly do: 'move'; readonly session: Session; readonly link: LinkId; readonly read: number };
+
+/** The part of a lease that the grace of jobs may take. A short lease needs its time for renewals. */
+const maxGraceShare = 0.05;
 
 /** Who ended a session. */
 export type EndedBy = 'lease' | 'guardian' | 'fence' | 'newer session' | 'closed links';
@@ -193,6 +196,11 @@ export class Sessions {
     return session.isDirect === true ? Infinity : session.lastEcho + this.#constants.lease;
   }
 
+  /** A session ends so early that the grace of its jobs lies inside its lease. */
+  #expiry(session: Session): number {
+    return this.leaseEnd(session) - Math.min(graceAtEnd(this.#constants), maxGraceShare * this.#constants.lease);
+  }
+
   /** The coordinator or its guardian echoes a timestamp of this node. */
   renew(incarnation: string, number: number, stamp: number, now: number): SessionEffect[] {
     const effects = this.expire(now);
@@ -305,7 +313,7 @@ export class Sessions {
   #expireOne(one: Incarnation, now: number): SessionEffect[] {
     const { session } = one;
     if (session === undefined) return this.#planned(one, []);
-    const lost = now >= this.leaseEnd(session);
+    const lost = now >= this.#expiry(session);
     const effects = lost
       ? this.#end(one, session, 'lease_lost', 'lease', session.lastEcho)
       : this.#end(one, session, 'down', 'closed links', one.closedSince ?? now);
@@ -323,7 +331,7 @@ export class Sessions {
     if (session === undefined) this.#endings.delete(one);
     else {
       const closed = (closedSince ?? Infinity) + this.#constants.closedGrace;
-      this.#endings.set(one, Math.min(this.leaseEnd(session), closed));
+      this.#endings.set(one, Math.min(this.#expiry(session), closed));
     }
     if (this.#busy(one)) this.#forgettings.delete(one);
     else this.#forgettings.set(one, Math.max(one.fenced?.until ?? 0, one.seen + this.#constants.fence));

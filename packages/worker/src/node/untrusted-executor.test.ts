@@ -218,7 +218,7 @@ describe('An executor that sends', () => {
     rig.child.emit('exit', 70, null);
     rig.socket.emit('close');
     await rig.bench.clock.settle();
-    expect(rig.fits).toEqual(['x'.repeat(256)]);
+    expect(rig.fits).toEqual(['x'.repeat(512)]);
     expect(rig.gone).toBe(`it exited with code 70: ${'x'.repeat(256)}`);
     expect(rig.endsOf(1)).toEqual(['exit executor_lost']);
   });

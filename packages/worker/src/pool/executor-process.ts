@@ -100,6 +100,10 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #aborted: Map<number, string> = new Map();
   readonly #gone: Promise<void>;
   #killing: Promise<void> | undefined;
+  /** Whether user code listens for its end. */
+  #awaitsExit = false;
+  /** It was told to exit. */
+  #isExiting = false;
   #why = '';
   /** Who caused its end. Until the agent kills it, that is the executor itself. */
   #fault: Fault = 'died';
@@ -151,7 +155,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   get ending(): boolean {
-    return this.#killing !== undefined;
+    return this.#killing !== undefined || this.#isExiting;
   }
 
   lend(isolation: Isolation): void {
@@ -244,8 +248,19 @@ export class ExecutorProcess implements PooledExecutor {
       // The remaining output is read, so that a job that has ended is not reported as lost.
       this.resume();
       this.#killing = this.#treeKiller.kill(this.#tree);
-      this.#keeper.ending(why, true);
+      if (!this.#isExiting) this.#keeper.ending(why, true);
     }
+    return this.#gone;
+  }
+
+  retire(why: string, ms: number): Promise<void> {
+    if (this.ending) return this.#gone;
+    if (!this.#awaitsExit || this.#events.size + (this.ahead?.size ?? 0) > 0) return this.kill(why);
+    this.#isExiting = true;
+    this.#send({ type: 'exit', ms });
+    this.resume();
+    this.#clock.after(ms, () => void this.kill(why));
+    this.#keeper.ending(why, true);
     return this.#gone;
   }
 
@@ -304,7 +319,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.resume();
     if (this.#killing === undefined) {
       this.#killing = this.#treeKiller.kill(this.#tree);
-      this.#keeper.ending(cause, false);
+      if (!this.#isExiting) this.#keeper.ending(cause, false);
     } else this.#treeKiller.died();
     const timeout = this.#clock.after(maxOutputMs, () => socket.destroy());
     await Promise.all([this.#killing, closed]);
@@ -379,6 +394,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'busy') return this.#handleBusy(message.progress);
     if (message.type === 'stray') return this.#handleStray(message.runs);
     if (message.type === 'warning') return this.#warn?.(message);
+    if (message.type === 'awaits-exit') return void (this.#awaitsExit = true);
     if (message.type === 'answered') this.#keeper.delayed('asks');
     if (message.type === 'request' && this.soleKeys.handle(message))
       return this.answer(message.request, true, Buffer.of());
@@ -437,13 +453,13 @@ export class ExecutorProcess implements PooledExecutor {
 
   #handleFit(fit: Fit): void {
     const { verdict, why } = fit;
-    if (this.#spoiled) return;
+    if (this.#spoiled || this.#isExiting) return;
     if (verdict !== 'spoiled' && this.#events.size > 0 && (this.ahead?.size ?? 0) > 0)
       throw new InvalidMessage('a verdict on a job that has not ended');
     this.#spoiled = verdict === 'spoiled';
-    const short = why.slice(0, 256);
+    const short = why.slice(0, 512);
     // The text after the colon may be about another job, and the other jobs get this reason too.
-    if (this.#spoiled) this.#why ||= short.split(':', 1).join();
+    if (this.#spoiled) this.#why ||= short.slice(0, 256).split(':', 1).join();
     this.took = fit.took !== undefined && fit.took >= 0 && fit.took < Infinity ? fit.took : undefined;
     this.#keeper.timed(fit);
     if (verdict !== 'clean') this.#keeper.delayed('interrupted');

@@ -12,6 +12,7 @@ import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
 import type { Make } from '../contract/executor.ts';
 import { lostFiles } from '../contract/lost-files.ts';
+import type { ReuseOptions } from '../contract/reuse.ts';
 import type { RunMessage, Warning } from '../wire/messages.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';
@@ -22,7 +23,7 @@ import { writePortGuard } from './port-guard.ts';
 import { SocketPairs } from './socket-pairs.ts';
 import { currentDirectory, executorModule, spawnExecutor } from './spawn.ts';
 
-export interface LaunchOptions {
+export interface LaunchOptions extends ReuseOptions {
   /** The jobs module: a path or a `file:` URL. */
   readonly jobs: string;
   /** The node's id. */
@@ -59,6 +60,8 @@ export interface ServiceOptions {
   readonly hasPreloads: boolean;
   /** For how long it may block until the reaper ends its executors, in ms. */
   readonly patience: number;
+  /** How long its jobs may take to end after it has died, in ms. */
+  readonly graceMs: number;
   /** Whether another copy may take over a task of a blocked service, so that it must end with the lease. Undefined: there is no copy. */
   readonly isLeased: ((task: RunMessage) => boolean) | undefined;
 }
@@ -112,7 +115,12 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#addon = addon ?? writeAddon(life.scratch);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
     this.#guard = service?.hasPreloads === true ? writePortGuard(life.scratch) : undefined;
-    const ofService = service && { patience: service.patience, lock: service.lock, scratch: options.dataDir };
+    const ofService = service && {
+      patience: service.patience,
+      graceMs: service.graceMs,
+      lock: service.lock,
+      scratch: options.dataDir,
+    };
     this.#reaper = startReaper({ ...around, lease, ...life, ...ofService, addon, pathOf });
   }
 
@@ -183,7 +191,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
-    const { node, jobs, service } = this.#options;
+    const { node, jobs, service, leftovers, recycle } = this.#options;
     const { dataDir } = service ?? this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
@@ -193,7 +201,16 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     if (executor.ending) return;
     const imprint = anew ? join(this.#life.scratch, `imprint-${executor.id}`) : this.#imprint;
     this.#imprints.set(executor.id, imprint);
-    executor.init({ jobs: urlOf(jobs), node, dataDir: resolve(dataDir), imprint, anew });
+    const reuse = { keepsLeftovers: leftovers === 'keep', maxJobs: recycle?.jobs, maxMemory: recycle?.memory };
+    executor.init({
+      jobs: urlOf(jobs),
+      node,
+      dataDir: resolve(dataDir),
+      imprint,
+      anew,
+      ...reuse,
+      graceMs: service?.graceMs,
+    });
   }
 
   follow({ id }: ExecutorProcess): void {

@@ -1,6 +1,7 @@
 import type { Registry } from '@muster/metrics';
 import type { Clock } from '@muster/rexi';
 import type { Make } from '../contract/executor.ts';
+import type { ReuseOptions } from '../contract/reuse.ts';
 import { processes } from '../reaper/processes.ts';
 import { capacity } from './capacity.ts';
 import type { LaunchOptions } from './launcher.ts';
@@ -33,7 +34,7 @@ export interface PoolOptions extends LaunchOptions {
 }
 
 /** The pool's options with all defaults. */
-export interface PoolSettings {
+export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
   readonly jobs: string;
   readonly node: string;
   readonly limits: Limits;
@@ -47,6 +48,10 @@ export interface PoolSettings {
   /** Default: only `limits` bound the pool. */
   readonly memory?: Memory | undefined;
   readonly maxWaitingPerProcessor?: number | undefined;
+  /** Whether the service that has started this node has died. Default: no. */
+  readonly isOrphaned?: (() => boolean) | undefined;
+  /** Whether it outlives its clients, so that what their jobs have left must be ended for them. Default: no. */
+  readonly outlivesClients?: boolean;
   readonly make?: Make;
   readonly loadTimeout: number;
   readonly clock: Clock;
@@ -71,6 +76,17 @@ export function poolSettings({
   const { executors, shared } = capacity;
   const starts = Math.ceil(capacity.starts / (localNodes?.count ?? 1));
   return { limits: { executors, shared, ...limits }, spares, loadTimeout, starts };
+}
+
+/** What decides when executors end. */
+export function endSettings({
+  leftovers,
+  localNodes,
+  service,
+}: PoolOptions): Pick<PoolSettings, 'leftovers' | 'isOrphaned' | 'outlivesClients'> {
+  // oxlint-disable-next-line no-restricted-globals -- a local node has a channel to its service
+  const isOrphaned = localNodes && ((): boolean => !process.connected);
+  return { leftovers, isOrphaned, outlivesClients: service === undefined };
 }
 
 /** What bounds the growth of a pool on this machine. A given number of executors replaces all but the processors. */

@@ -20,6 +20,8 @@ export interface PooledExecutor extends Executor {
   /** Whether a large value is on its way to it or from it. It may sleep meanwhile, although its job does not. */
   readonly isTransferring?: boolean;
   lend(isolation: Isolation): void;
+  /** Like `kill`, but if it is idle, it first gets `ms` for its exit hooks. Absent: it has none. */
+  retire?(why: string, ms: number): Promise<void>;
   /** Undefined: the system does not tell. */
   times?(): ProcessorTimes | undefined;
   /** Lowers its priority for good. Undefined: all executors keep theirs. */
@@ -83,6 +85,10 @@ export class PoolSlot implements Slot {
   /** It is to be replaced as soon as fewer others are. */
   awaitsReplacement = false;
   hasRunJobs = false;
+  /** Work goes on in it that must not, so it has little time for its exit. */
+  isUnclean = false;
+  /** The clients whose jobs may have left something that stays. */
+  readonly clients: Set<string> = new Set();
   isLowered = false;
   /** Whether it computed when `Priorities` last looked at it. */
   wasComputing = false;
@@ -91,6 +97,8 @@ export class PoolSlot implements Slot {
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;
+  /** The reason that came with it. */
+  why = '';
   /** Those who wait until nothing of its last job is left. */
   awaited: (() => void)[] | undefined;
   idleSince = 0;

@@ -18,11 +18,12 @@ import { Load } from './load.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf } from './pool-slot.ts';
 import { Priorities } from './priorities.ts';
+import { ReplacementLog } from './replacement-log.ts';
 import { Starts } from './starts.ts';
 import { toErrorStream } from './error-stream.ts';
 import { oneLine } from '../log/log.ts';
 import type { PoolOptions, PoolSettings } from './pool-options.ts';
-import { growthSettings, poolSettings } from './pool-options.ts';
+import { endSettings, growthSettings, poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
@@ -49,7 +50,7 @@ const unheard: Waiter['applicant'] = { granted: () => undefined, refused: () => 
  */
 export async function startPool(options: PoolOptions): Promise<Executors> {
   const { jobs, node, make = {}, clock = systemClock, metrics = new Registry() } = options;
-  const settings = { ...poolSettings(options), ...growthSettings(options) };
+  const settings = { ...poolSettings(options), ...growthSettings(options), ...endSettings(options) };
   const tell = options.warn ?? toErrorStream();
   const warn = (line: string): void => tell(oneLine(line));
   const launcher = await Launcher.open(options, { clock, warn });
@@ -79,6 +80,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #hot: HotExecutors;
   readonly #priorities: Priorities;
   readonly #demand: Demand;
+  readonly #replacements: ReplacementLog;
   #closing: Promise<void> | undefined;
   /** A suspended executor resumed, so there may be too many. */
   #mayExceed = false;
@@ -88,6 +90,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   constructor(settings: PoolSettings, launcher: ExecutorSource<E>) {
     this.#settings = settings;
     this.#launcher = launcher;
+    this.#replacements = new ReplacementLog(settings);
     this.#metrics = new PoolMetrics(settings.clock, this.#slots, settings.metrics);
     this.#load = new Load({
       ...settings,
@@ -365,6 +368,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   retire(incarnation: string): void {
     const error = this.#starts.unavailable('The incarnation has ended.');
     this.#waiters.refuse(error, (wish) => wish.isolation === 'shared' && wish.incarnation === incarnation);
+    this.#spoil([...this.#slots].filter(({ clients }) => clients.has(incarnation)));
     for (const slot of this.#slots) {
       const { state } = slot;
       if (state.is !== 'shared' || state.incarnation !== incarnation) continue;
@@ -383,7 +387,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#trim.stop();
     this.#priorities.stop();
     await this.#starts.stop();
-    await Promise.all(Array.from(this.#slots, async (slot) => slot.executor?.kill('the node is closing')));
+    await Promise.all(Array.from(this.#slots, (slot) => this.#starts.retire(slot, 'the node is closing')));
     await this.#launcher.close();
   }
 
@@ -397,6 +401,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     slot.verdict = undefined;
     slot.job = wish.name;
     slot.yields = yields;
+    if (this.#settings.leftovers === 'keep' && this.#settings.outlivesClients === true) slot.clients.add(incarnation);
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
@@ -555,13 +560,17 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   #fit(slot: PoolSlot, verdict: Verdict, why: string): void {
     slot.verdict = verdict;
-    if (verdict === 'spoiled') {
-      slot.spoiled = true;
-      this.#settings.warn(`An executor is replaced: ${why}.`);
-    }
+    slot.why = why;
+    slot.spoiled ||= verdict === 'spoiled';
+    if (verdict === 'spoiled' && why !== '') this.#blame(slot, why);
     if (slot.state.is === 'settling') this.#settled(slot);
     else if (slot.spoiled) this.#endIfDone(slot);
     if (verdict === 'spoiled' && slot.state.is === 'shared') this.#replace(slot);
+  }
+
+  #blame(slot: PoolSlot, why: string): void {
+    slot.isUnclean = true;
+    this.#replacements.add(why);
   }
 
   /** Its other jobs may run for hours, and new ones must not be refused for that long. So there may be twice as many executors. */
@@ -600,16 +609,19 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       slot.settlesBy = undefined;
       if (slot.state.is !== 'settling') return;
       // After a stall of the agent, the verdict may be unread, and the next job running.
-      if ((slot.executor?.ahead?.size ?? 0) > 0) this.#settle(slot);
-      else this.#starts.end(slot, 'it was still busy after its job');
+      if ((slot.executor?.ahead?.size ?? 0) > 0) return this.#settle(slot);
+      slot.isUnclean = true;
+      this.#starts.end(slot, 'it was still busy after its job');
     });
   }
 
   #settled(slot: PoolSlot): void {
     const { executor, verdict, spoiled } = slot;
-    if (spoiled) return this.#starts.end(slot, 'a job has left something behind');
-    if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E))
+    if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E)) {
+      this.#blame(slot, slot.why || 'a job left a program behind');
       return this.#starts.end(slot, 'a job has left processes behind');
+    }
+    if (spoiled) return this.#starts.end(slot, 'a job has left something behind');
     this.#cleaned(slot);
     if (this.#demand.isTooMuch(slot)) return this.#starts.end(slot, 'memory is short');
     const next = this.#hot.successor(slot);

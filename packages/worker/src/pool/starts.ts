@@ -54,6 +54,9 @@ const firstSpareDelayMs = 250;
  */
 const checkMs = 500;
 
+/** How long an idle executor may take to exit, in ms: usually, and if its service has died or it has work that must end. */
+const exitMs = { usual: 2_500, urgent: 250 };
+
 /** Starts as many executors as needed, as fast as starts succeed. It knows which version of the jobs module they load. */
 export class Starts<E extends PooledExecutor> {
   readonly #options: StartsOptions<E>;
@@ -211,9 +214,15 @@ export class Starts<E extends PooledExecutor> {
   end(slot: PoolSlot, why: string): void {
     const unfinished = slot.state.is === 'starting';
     slot.state = { is: 'ending' };
-    void slot.executor?.kill(why);
+    void this.retire(slot, why);
     if (unfinished) this.#failed(this.unavailable(`An executor was given up: ${why}.`), slot);
     else this.#options.changed();
+  }
+
+  /** Lets an idle executor exit, and kills any other. Resolves when it is gone. */
+  async retire({ executor, isUnclean }: PoolSlot, why: string): Promise<void> {
+    const ms = isUnclean || this.#options.isOrphaned?.() === true ? exitMs.urgent : exitMs.usual;
+    await (executor?.retire?.(why, ms) ?? executor?.kill(why));
   }
 
   /** The executor accepts no more tasks. If nobody had used it yet, its start has failed. */

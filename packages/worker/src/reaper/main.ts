@@ -9,7 +9,7 @@ import { performance } from 'node:perf_hooks';
 import type { Clock } from '@muster/rexi';
 import { removeGroups } from './groups.ts';
 import { processes } from './processes.ts';
-import type { ReaperEffect, ReaperEvent, ReaperState } from './reaper-core.ts';
+import type { ReaperEffect, ReaperEvent, ReaperState, WatchedTree } from './reaper-core.ts';
 import { interval, newReaper, reap } from './reaper-core.ts';
 import type { ToReaper } from './messages.ts';
 import { lines } from './messages.ts';
@@ -31,6 +31,7 @@ const pipe = new Socket({ fd: 3, readable: true, writable: true });
 let state: ReaperState = newReaper(clock.now());
 let looking: NodeJS.Timeout | undefined;
 let hasEnded = false;
+let graceMs = 0;
 
 function handle(event: ReaperEvent): void {
   const [next, effects] = reap(state, event);
@@ -52,16 +53,33 @@ async function kill({ trees, why }: Exclude<ReaperEffect, { readonly do: 'answer
 }
 
 async function finish(effect: Extract<ReaperEffect, { readonly do: 'reap' }>): Promise<void> {
-  const { dirs } = effect;
+  const { dirs, trees } = effect;
+  if (hasEnded && trees.length > 0) await whenEnded(trees, clock.now() + graceMs);
   await kill(effect);
   // The quick way first, since nothing else is left to do. The next start of the node tries again, and says what stays.
   await Promise.allSettled(dirs.map((dir) => rm(dir, { recursive: true, force: true }).catch(() => removeTree(dir))));
   process.exit(0);
 }
 
+/** Most executors are idle, and end at once. Whoever waits for the service's output also waits for this process. */
+async function whenEnded(trees: readonly WatchedTree[], until: number): Promise<void> {
+  while (clock.now() < until && !haveEnded(trees))
+    await new Promise((go) => void setTimeout(go, Math.min(until - clock.now(), Math.max(5, processes.viewPauseMs))));
+}
+
+function haveEnded(trees: readonly WatchedTree[]): boolean {
+  try {
+    const view = processes.view();
+    return trees.every(({ prey }) => view.hasEnded(prey.pid));
+  } catch {
+    return false; // They get all of their time.
+  }
+}
+
 function handleMessage(word: ToReaper): void {
   handle({ type: 'message', message: word, now: clock.now() });
   if (word.type !== 'hello') return;
+  graceMs = word.graceMs ?? 0;
   clearInterval(looking);
   looking = setInterval(() => handle({ type: 'tick', now: clock.now() }), interval(word.lease));
 }

@@ -5,8 +5,17 @@ import type { ProcessTree } from './processes.ts';
  * upgrade, agent and reaper can be of different versions, so new fields must be optional, and existing ones stay.
  */
 export type ToReaper =
-  /** With `patience`, the agent is inside a service, which may block. Then only leased trees are killed after `lease`, the others after that. */
-  | { readonly type: 'hello'; readonly lease: number; readonly scratch: string; readonly patience?: number | undefined }
+  /**
+   * With `patience`, the agent is inside a service, which may block. Then only leased trees are killed after `lease`, the others after that.
+   * When the agent has ended, executors get `graceMs` to end by themselves.
+   */
+  | {
+      readonly type: 'hello';
+      readonly lease: number;
+      readonly scratch: string;
+      readonly patience?: number | undefined;
+      readonly graceMs?: number | undefined;
+    }
   | {
       readonly type: 'watch';
       readonly prey: ProcessTree;

@@ -17,6 +17,8 @@ export interface ReaperOptions {
   readonly lease: number;
   /** For an agent inside a service, see `hello`. Its reaper does not keep the process alive. */
   readonly patience?: number | undefined;
+  /** For such an agent too, see `hello`. */
+  readonly graceMs?: number | undefined;
   /** Identifies the process, see `Life`. */
   readonly mark: string;
   /** Removed when the agent has ended. */
@@ -170,8 +172,8 @@ class ReaperClient implements Reaper {
 
   /** Sends the state to a new reaper. It also confirms what the previous one has not. */
   #sendState(): void {
-    const { lease, patience, scratch } = this.#options;
-    this.#send({ type: 'hello', lease, patience, scratch });
+    const { lease, patience, graceMs, scratch } = this.#options;
+    this.#send({ type: 'hello', lease, patience, graceMs, scratch });
     for (const { prey, dir, isLeased } of this.#watched.values()) this.#send({ type: 'watch', prey, dir, isLeased });
     this.#send({ type: 'beat' });
     void this.#options.lock?.then((dir) => this.#send({ type: 'tidy', dir }));

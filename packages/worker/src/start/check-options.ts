@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { logKinds } from '../actor/log-code.ts';
 import { checkLimits } from '../contract/limits.ts';
+import { checkReuse } from '../contract/reuse.ts';
 import { flawOf } from '../node/labels.ts';
 import { bad, secretBytes } from '../node/options.ts';
 import type { NodeOptions } from './extensions.ts';
@@ -38,6 +39,7 @@ export function checkOptions(options: NodeOptions): void {
     throw bad('secret', 'This is the key of a role; a node needs the secret of the cluster.');
   if (secret.length < minSecret)
     throw bad('secret', `The cluster secret must have at least ${minSecret} bytes; got ${secret.length}.`);
+  checkReuse(options.pool ?? {}, 'pool of startNode');
   if (options.limits !== undefined) checkLimits(options.limits, 'The node');
   for (const [name, { limits }] of Object.entries(options.lanes ?? {}))
     if (limits !== undefined) checkLimits(limits, `The lane "${name}"`);
@@ -102,6 +104,8 @@ const names = [
 const ofPool = [
   'limits',
   'spares',
+  'leftovers',
+  'recycle',
   'execArgv',
   'env',
   'directory',

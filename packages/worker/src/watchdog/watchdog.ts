@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads';
+import { addon } from '../native/load-addon.ts';
 import type { ProcessTree } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import { markerName } from '../reaper/markers.ts';
@@ -8,6 +9,8 @@ export interface Watchdog {
   readonly watching: Promise<void>;
   /** Kills this process and all of its descendants. */
   readonly killProcess: () => void;
+  /** From now on, it waits so many ms after the end of the agent. A job object of Windows does not. */
+  readonly setGrace: (ms: number) => void;
 }
 
 let own: ProcessTree | undefined;
@@ -31,8 +34,8 @@ export function startWatchdog({
 }): Watchdog {
   const tree = (own = processes.ownTree(`${markerName}=${process.env[markerName] ?? ''}`, scratch));
   const killProcess = (): void => processes.killOwn(tree);
-  const watching = hasAddon ? Promise.resolve() : startWorker(tree, killProcess);
-  return { watching, killProcess };
+  if (!hasAddon) return startWorker(tree, killProcess);
+  return { watching: Promise.resolve(), killProcess, setGrace: (ms) => addon.setGrace?.(ms) };
 }
 
 /** This executor, as the watchdog has found it before user code could change the environment. */
@@ -41,12 +44,13 @@ export function ownTree(): ProcessTree {
   return own;
 }
 
-function startWorker(tree: ProcessTree, killProcess: () => void): Promise<void> {
+function startWorker(tree: ProcessTree, killProcess: () => void): Watchdog {
   // The thread gets neither the options nor the environment of this process.
   const worker = new Worker(workerThread, { workerData: tree, execArgv: [], env: processes.variables, resourceLimits });
   const watching = new Promise<void>((resolve) => void worker.once('message', () => resolve()));
   worker.on('error', killProcess).on('exit', killProcess);
   // It does not count as a leftover of a job, and does not keep the process alive.
   worker.unref();
-  return watching;
+  // oxlint-disable-next-line unicorn/require-post-message-target-origin -- it is no window
+  return { watching, killProcess, setGrace: (ms) => worker.postMessage(ms) };
 }

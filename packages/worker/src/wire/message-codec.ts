@@ -40,7 +40,20 @@ type Layouts<W extends { readonly type: string }> = {
 };
 
 export const toExecutor: Layouts<ToExecutor> = {
-  init: { fields: { jobs: text, node: text, dataDir: text, imprint: text, anew: flag, understands: atTheEnd(texts) } },
+  init: {
+    fields: {
+      jobs: text,
+      node: text,
+      dataDir: text,
+      imprint: text,
+      anew: flag,
+      understands: atTheEnd(texts),
+      keepsLeftovers: atTheEnd(flag),
+      maxJobs: atTheEnd(f64),
+      maxMemory: atTheEnd(f64),
+      graceMs: atTheEnd(f64),
+    },
+  },
   run: {
     fields: {
       task: u48,
@@ -68,6 +81,7 @@ export const toExecutor: Layouts<ToExecutor> = {
   hold: { since: 'ahead', fields: {} },
   drop: { since: 'ahead', fields: { count: u32 } },
   drained: { since: 'drained', fields: { task: u48 } },
+  exit: { since: 'orderly-exit', fields: { ms: f64 } },
 };
 
 export const fromExecutor: Layouts<FromExecutor> = {
@@ -114,6 +128,7 @@ export const fromExecutor: Layouts<FromExecutor> = {
   },
   answered: { since: 'late-work', fields: { task: u48, keys: texts }, payload: 'value' },
   warning: { since: 'late-work', fields: { text, once: text } },
+  'awaits-exit': { since: 'orderly-exit', fields: {} },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

@@ -36,7 +36,8 @@ const capabilities: Readonly<
     | 'computed'
     | 'drained'
     | 'spans'
-    | 'deep-values',
+    | 'deep-values'
+    | 'orderly-exit',
     string
   >
 > = {
@@ -62,6 +63,7 @@ const capabilities: Readonly<
   drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
   'deep-values': 'The agent accepts values beyond `shallowLimits`. An earlier one would kill the executor for them.',
   spans: 'The executor reads `traced` in `run`.',
+  'orderly-exit': 'The executor says `awaits-exit` once it has hooks or listeners for its end, and obeys `exit`.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -85,6 +87,12 @@ export interface Init {
   readonly anew: boolean;
   /** The capabilities of the agent, see capabilities.ts. */
   readonly understands?: readonly string[] | undefined;
+  /** These three are the `ReuseOptions`. Earlier executors ignore them. */
+  readonly keepsLeftovers?: boolean | undefined;
+  readonly maxJobs?: number | undefined;
+  readonly maxMemory?: number | undefined;
+  /** How long jobs may take to end after the agent has died. Absent: not at all. */
+  readonly graceMs?: number | undefined;
 }
 
 /** What comes with a trace that a tracer has made. */
@@ -175,8 +183,14 @@ export interface Drop {
   readonly count: number;
 }
 
+/** An idle executor is to run its exit hooks, and end. It is killed after `ms`. */
+interface ExitOrder {
+  readonly type: 'exit';
+  readonly ms: number;
+}
+
 export type ToExecutor =
-  Init | RunMessage | Start | Credit | Abort | Drained | AnswerMessage | Noted | Count | Hold | Drop;
+  ExitOrder | Init | RunMessage | Start | Credit | Abort | Drained | AnswerMessage | Noted | Count | Hold | Drop;
 
 /** The jobs module was loaded. `jobs` is its list of `JobEntry` as JSON. */
 export interface Loaded {
@@ -284,7 +298,7 @@ export interface Request {
 
 /**
  * Whether the executor can be reused. After each job without others: `clean`, or `forked` if it has started processes,
- * which the agent then checks. At any time: `spoiled` with the reason.
+ * which the agent then checks. At any time: `spoiled` with the reason, which is empty if it is merely due for `recycle`.
  */
 export interface Fit {
   readonly type: 'fit';
@@ -331,7 +345,13 @@ export interface Reported extends Report {
   readonly task: number;
 }
 
+/** User code listens for the end of the process, so a kill would lose something. */
+interface AwaitsExit {
+  readonly type: 'awaits-exit';
+}
+
 export type FromExecutor =
+  | AwaitsExit
   | Loaded
   | Broken
   | Taken

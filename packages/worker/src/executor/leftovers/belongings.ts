@@ -1,4 +1,6 @@
 import type { Holder } from '../job-contexts.ts';
+import type { Place } from './places.ts';
+import { withPlace } from './places.ts';
 
 /** Something that goes on by itself until it is closed: a timer, a request, a server, a thread or a program. */
 export interface Belonging {
@@ -15,6 +17,9 @@ export interface Belonging {
   readonly isRequest?: boolean;
   /** Whether it is a referenced timer that fires within its grace. Default: no. */
   isShort?(): boolean;
+  /** Whether it is a referenced timer. Absent: it is no timer. */
+  hasRef?(): boolean;
+  place?: Place | undefined;
   /** Once false, it is forgotten. */
   isOpen(): boolean;
   /** Whether it counts as work at the moment. Default: yes. */
@@ -27,6 +32,7 @@ export interface Activity {
   readonly what: string;
   /** It may be part of a late request, which has a grace of its own. Default: no. */
   readonly isTraffic?: boolean;
+  readonly place?: Place | undefined;
   /** Asked at the next look, since a timer may be unreferenced after its start. Default: yes. */
   counts?(): boolean;
 }
@@ -76,6 +82,17 @@ export class Belongings {
     return [...this.#all].some((each) => each.holder === holder && each.isShort?.() === true && each.isOpen());
   }
 
+  /** What ended holders were allowed to leave, without unreferenced timers. */
+  get allowed(): Belonging[] {
+    return [...this.#all].filter((each) => each.holder.mayLeave === true && each.isOpen() && each.hasRef?.() !== false);
+  }
+
+  /** Where the first thing began that is left. */
+  get place(): Place | undefined {
+    const isLeft = (each: Belonging): boolean => isDue(each.holder) && each.isOpen();
+    return [...this.#all].find((each) => isLeft(each) && (each.hasRef?.() ?? each.counts?.() ?? true))?.place;
+  }
+
   /** A holder that has ended does something. */
   note(holder: Holder, activity: Activity): void {
     const noted = this.#activities.get(holder) ?? [];
@@ -123,7 +140,8 @@ export class Belongings {
       );
       if (activity === undefined) continue;
       const first = this.#firstActive.get(holder) ?? now;
-      if (now - first >= occasionMs) return `${holder.title} has ended, but still ${activity.what}`;
+      if (now - first >= occasionMs)
+        return withPlace(`${holder.title} has ended, but still ${activity.what}`, activity.place);
       this.#firstActive.set(holder, first);
     }
     return undefined;
@@ -131,7 +149,7 @@ export class Belongings {
 
   #ofEnded(): Belonging[] {
     this.#sweep();
-    return [...this.#all].filter((belonging) => belonging.holder.isOver && (belonging.counts?.() ?? true));
+    return [...this.#all].filter((belonging) => isDue(belonging.holder) && (belonging.counts?.() ?? true));
   }
 
   #sweep(): void {
@@ -144,8 +162,13 @@ export class Belongings {
   }
 }
 
-function leftBehind({ holder, what }: Belonging): string {
-  return `${holder.title} left ${what} behind`;
+/** Whether nothing of the holder may go on. */
+export function isDue({ isOver, mayLeave }: Holder): boolean {
+  return isOver && mayLeave !== true;
+}
+
+function leftBehind({ holder, what, place }: Belonging): string {
+  return withPlace(`${holder.title} left ${what} behind`, place);
 }
 
 /** Receives what user code starts in this process. */

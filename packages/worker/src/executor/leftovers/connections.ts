@@ -100,6 +100,13 @@ export class Connections {
     );
   }
 
+  /** Whether a running job may wait for a connection that this holder has opened. */
+  isLent(holder: Holder): boolean {
+    return [...this.#all.values()].some(
+      ({ opener, user, isShared }) => opener === holder && isShared && user?.isOver === false,
+    );
+  }
+
   /** The stream belongs to the executor. */
   ignore(stream: object): void {
     this.#ignored.add(stream);
@@ -127,7 +134,7 @@ export class Connections {
     connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
     connection.user = holder;
     connection.needsAnswer = socket.bytesRead > 0 ? needsAnswer(chunk) : undefined;
-    if (isJob(holder)) this.askedAt = connection.askedAt = this.#now();
+    if (isJob(holder) && holder?.mayLeave !== true) this.askedAt = connection.askedAt = this.#now();
     if (!isJob(connection.opener)) this.#followQueue(socket, connection, holder);
     if (connection.hasWritten !== true) connection.redis = RedisCommands.beginningWith(chunk);
     connection.hasWritten = true;

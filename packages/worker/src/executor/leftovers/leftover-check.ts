@@ -10,12 +10,13 @@ import type { Holder } from '../job-contexts.ts';
 import { currentHolder, isNoJob, outside, resumeTracking } from '../job-contexts.ts';
 import type { Turn } from '../turn.ts';
 import type { Follower } from './belongings.ts';
-import { Belongings } from './belongings.ts';
+import { Belongings, isDue } from './belongings.ts';
 import { Connections } from './connections.ts';
 import { writeLogsAtOnce } from './log-writes.ts';
 import { followRequests, mayRequest } from './requests.ts';
 import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
+import { Places, withPlace } from './places.ts';
 import { Programs } from './programs.ts';
 import type { Surroundings } from './surroundings.ts';
 import type { Suspects } from './thread-pool.ts';
@@ -40,6 +41,15 @@ const afterFailureMs = 3_000;
 
 /** A program that was told to end may be found by so many looks. */
 const maxProgramLooks = 3;
+
+/** What successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
+const maxAllowed = { belongings: 10_000, handles: 256, threads: 32 };
+
+/** For so many ms after a job that may leave nothing, work of unknown origin counts as that job's. */
+const suspicionMs = 5_000;
+
+/** To count resources takes as long as there are timers. So one check is left out for each so many. */
+const timersPerSkip = 64;
 
 const jobsModule: Holder = { title: 'the jobs module', isOver: false, isKept: true };
 
@@ -78,7 +88,7 @@ export type Report = (verdict: Verdict, why: string, hasOpened: boolean) => void
 /**
  * Finds work that goes on after its job, in two ways. While no job runs, `check` counts everything that keeps the process alive, and
  * compares the surroundings. Regular looks ask who has started what (`Belongings`): they also work beside other jobs, and tell an idle
- * pool of connections from one that is in use.
+ * pool of connections from one that is in use. What a job `mayLeave` is only counted, and becomes a part of the baseline.
  */
 export class LeftoverCheck {
   readonly #options: LeftoverOptions;
@@ -95,7 +105,15 @@ export class LeftoverCheck {
   readonly #follower: Follower;
   /** Undefined: the process also runs other code than jobs. */
   #threadPool: ThreadPool | undefined;
+  readonly #places: Places;
   #failedAt = -Infinity;
+  /** Whether any job was allowed to leave something. */
+  #allows = false;
+  /** When the last job ended that was not. */
+  #suspectedAt = -Infinity;
+  /** That job, until a check has found nothing. */
+  #suspect: Holder | undefined;
+  #skips = 0;
   /** The holder of work that any job may have caused. */
   readonly #anybody: Holder;
   #look: { readonly timer: Timer; readonly ms: number } | undefined;
@@ -113,23 +131,28 @@ export class LeftoverCheck {
   constructor(options: LeftoverOptions) {
     const { tenants, descendants, detached } = options;
     this.#options = options;
+    this.#places = new Places(options.clock);
+    const isTrusted = (): boolean => this.#allows && options.clock.now() - this.#suspectedAt > suspicionMs;
     this.#anybody = {
       title: 'a job',
       get isOver() {
         return tenants()?.isIdle === true;
       },
+      get mayLeave() {
+        return this.isOver && isTrusted();
+      },
     };
     this.#follower = {
       holder: () => this.#holder(),
-      add: (belonging) => this.#belongings.add(belonging),
+      add: (belonging) => this.#belongings.add(Object.assign(belonging, { place: this.#places.here() })),
       note: (holder, activity) => {
-        if (!holder.isOver || isLoadingNativeStrings()) return;
+        if (!isDue(holder) || isLoadingNativeStrings()) return;
         if (holder.hasFailed === true) this.#failedAt = options.clock.now();
-        this.#belongings.note(holder, activity);
+        this.#belongings.note(holder, { ...activity, place: this.#places.here() });
         this.#lookAfter(lookMs.soon);
       },
     };
-    this.#programs = new Programs({ descendants, detached, started: () => this.#forks.note() });
+    this.#programs = new Programs({ descendants, detached, started: () => (this.#forks.note(), this.#places.here()) });
     this.#connections = new Connections(this.#follower, this.#anybody, () => options.clock.now());
     subscribe('worker_threads', (made) => this.#followThread((made as { readonly worker: Worker }).worker));
   }
@@ -176,9 +199,16 @@ export class LeftoverCheck {
     return this.#resources.hasConnections(this.#open());
   }
 
+  /** Whether a running job may wait for a connection that this one has opened. */
+  isLent(job: Holder): boolean {
+    return this.#connections.isLent(job);
+  }
+
   /** A job has ended. `isChecked`: `check` will be called for it. */
-  ended(isChecked: boolean, hasFailed: boolean): void {
-    if (hasFailed) this.#failedAt = this.#options.clock.now();
+  ended(job: Holder, isChecked: boolean): void {
+    if (job.hasFailed === true) this.#failedAt = this.#options.clock.now();
+    if (job.mayLeave === true) this.#allows = true;
+    else [this.#suspect, this.#suspectedAt] = [job, this.#options.clock.now()];
     this.#ends += 1;
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
@@ -205,7 +235,7 @@ export class LeftoverCheck {
     try {
       if (this.#programs.kill(holder)) {
         // A library may have kept the program for later jobs, and would now fail them all.
-        found(`${holder.title} left a program behind`);
+        found(this.#programs.leftBy(holder));
         return void outside(() =>
           clock.after(Math.max(killedMs, processes.viewPauseMs), () => this.endPrograms(holder, then)),
         );
@@ -258,16 +288,33 @@ export class LeftoverCheck {
     const { clock, surroundings, tenants } = this.#options;
     if (surroundings.areChanged)
       return tell('spoiled', 'a job has changed the working directory, the environment, the umask or the user', false);
+    if (this.#allows && this.#suspect === undefined) return this.#checkBounds(tell);
     const { left, hasOpened = false } = this.#resources.find(this.#open());
     const why = left === '' ? this.#belongings.left() : `a job left ${left} behind`;
     if (why === undefined) return this.#checkPrograms(tell, hasOpened);
     const isBusy = tenants()?.isReleasing === true || isLoadingNativeStrings();
     const [wait, ...rest] = isBusy ? [releaseMs, ...retryDelaysMs] : tries;
-    if (wait === undefined) return tell('spoiled', why, false);
+    if (wait === undefined) return tell('spoiled', left === '' ? why : withPlace(why, this.#belongings.place), false);
     const ends = this.#ends;
     clock.after(wait, () => {
       if (ends === this.#ends && tenants()?.isIdle !== false) this.check(tell, rest);
     });
+  }
+
+  #checkBounds(tell: Report): void {
+    if ((this.#skips -= 1) >= 0) return tell('clean', '', false);
+    this.#skips = Math.floor(this.#belongings.allowed.length / timersPerSkip);
+    const { handles, threads } = maxAllowed;
+    if (this.#workers.size > threads) tell('spoiled', `jobs have left more than ${threads} threads behind`, false);
+    else if (this.#resources.allow(this.#open()) <= handles) tell('clean', '', false);
+    else tell('spoiled', `jobs have left more than ${handles} open handles behind`, false);
+  }
+
+  #lookAtBounds(): string | undefined {
+    const allowed = this.#allows ? this.#belongings.allowed : [];
+    const last = allowed.findLast(({ place }) => place !== undefined);
+    if (allowed.length <= maxAllowed.belongings) return undefined;
+    return withPlace(`jobs have left more than ${maxAllowed.belongings} timers and requests behind`, last?.place);
   }
 
   /**
@@ -297,10 +344,11 @@ export class LeftoverCheck {
 
   /** The agent also knows the executor's cgroup, but not which programs may stay. */
   #checkPrograms(tell: Report, hasOpened: boolean): void {
-    const programs = this.#programs;
+    const [programs, suspect] = [this.#programs, this.#suspect];
+    this.#suspect = undefined;
     const isKept = (pid: number): boolean => programs.isKept(pid);
     if (!this.#forks.happened(isKept, programs.hasKeptThreads)) return tell('clean', '', hasOpened);
-    if (!programs.hasKept) return tell('forked', '', hasOpened);
+    if (!programs.hasKept) return tell('forked', programs.leftBy(suspect), hasOpened);
     const why = programs.left(true);
     tell(why === undefined ? 'clean' : 'spoiled', why ?? '', hasOpened);
   }
@@ -320,7 +368,7 @@ export class LeftoverCheck {
     const hasConnections = isIdle && this.#lookAtConnections();
     this.#look = undefined;
     if (this.#suspects !== 'none') this.#threadPool?.follow();
-    const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms();
+    const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms() ?? this.#lookAtBounds();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();
     if (this.#belongings.hasSuspects || this.#programs.isDue) this.#lookAfter(lookMs.soon);
@@ -356,7 +404,7 @@ export class LeftoverCheck {
 
   #followThread(worker: Worker): void {
     const holder = this.#holder();
-    if (holder !== undefined) this.#belongings.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
+    if (holder !== undefined) this.#follower.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
     const threads = isNoJob() ? this.#keptWorkers : this.#workers;
     threads.add(worker);
     if (!isNoJob()) this.#forks.note();
@@ -369,6 +417,9 @@ export class LeftoverCheck {
     const counts = new Map<string, number>();
     for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     for (const kind of this.#watchers.open) counts.set(kind, (counts.get(kind) ?? 1) - 1);
+    // They come and go, so a baseline could not hold them.
+    const timers = this.#allows ? this.#belongings.allowed.filter((each) => each.hasRef !== undefined).length : 0;
+    if (timers > 0) counts.set('Timeout', (counts.get('Timeout') ?? 0) - timers);
     if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
     else if (this.#keptWorkers.size > 0) counts.delete('MessagePort');
     if (this.#programs.areAllKept) counts.delete('ProcessWrap');

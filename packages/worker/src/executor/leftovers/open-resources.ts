@@ -44,6 +44,13 @@ export class OpenResources {
     this.#base = sum(this.#base, more);
   }
 
+  /** What jobs have opened so far may stay. Returns the number of those resources. */
+  allow(open: Open): number {
+    const more = lasting(excess(open, this.#own));
+    this.#base = sum(this.#own, more);
+    return [...more.values()].reduce((all, count) => all + count, 0);
+  }
+
   /** Whether a value was closed since the last check. */
   get hasClosedValues(): boolean {
     return [...this.#adopted.keys()].some(({ isOver }) => isOver);

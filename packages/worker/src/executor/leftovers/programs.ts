@@ -10,6 +10,9 @@ import type { ProcessView } from '../../reaper/processes.ts';
 import { processes, statOf } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
+import { isDue } from './belongings.ts';
+import type { Place } from './places.ts';
+import { withPlace } from './places.ts';
 
 /** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
 const starterName = 'MUSTER_STARTED_BY';
@@ -20,14 +23,17 @@ const serverFactor = 5;
 /** Bytes that idle servers may read and write meanwhile. */
 const idleBytes = 256 * 1024;
 
+/** Processes that successful jobs may leave in one executor. A browser has about ten. */
+const maxAllowed = 32;
+
 /** The method of Node that starts a child. Its types do not contain it. */
 type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?: boolean }): unknown };
 
 export interface ProgramsOptions {
   /** Finds all processes that this one has started, however indirectly, and may throw. */
   readonly descendants: (view: ProcessView) => number[];
-  /** Somebody starts a program. */
-  readonly started: () => void;
+  /** Somebody starts a program. Returns where. */
+  readonly started: () => Place | undefined;
   /** A child leads a group of its own, or has done so until now. */
   readonly detached?: ((pid: number, hasEnded: boolean) => void) | undefined;
 }
@@ -44,6 +50,10 @@ export class Programs {
   readonly #threads: Map<Worker, Holder> = new Map();
   /** Daemons of the jobs module and of loaded values, by PID. They may have neither a parent nor an environment that tells so. */
   readonly #daemons: Map<number, Holder> = new Map();
+  /** Starters whose programs may stay, and were counted. */
+  readonly #counted: WeakSet<Holder> = new WeakSet();
+  /** Where each holder has last started one. */
+  readonly #places: WeakMap<Holder, Place | undefined> = new WeakMap();
   #lastNumber = 0;
 
   constructor(options: ProgramsOptions) {
@@ -99,8 +109,9 @@ export class Programs {
   /** Follows all children from now on. `starter`: who starts one now, if that is known. */
   follow(follower: Pick<Follower, 'note'>, starter: () => Holder | undefined): void {
     const marked = (): { readonly holder: Holder; readonly number: number } | undefined => {
-      this.#options.started();
+      const place = this.#options.started();
       const holder = starter();
+      if (holder !== undefined) this.#places.set(holder, place);
       if (holder !== undefined) follower.note(holder, { what: 'starts programs' });
       return holder && { holder, number: this.#numberOf(holder) };
     };
@@ -128,21 +139,32 @@ export class Programs {
   /** A program of an ended holder. `isIdle`: no job runs, so programs of unknown origin count too. Undefined: there is none. */
   left(isIdle: boolean): string | undefined {
     const ended = [...this.#starters].filter(([, holder]) => holder.isOver);
-    if (ended.length === 0 && !isIdle) return undefined;
+    if (!this.isDue && !isIdle) return undefined;
+    let holders: (Holder | undefined)[];
     try {
-      const holders = [...this.#holders().values()];
-      const at = holders.findIndex((holder) => holder?.isOver ?? isIdle);
-      if (at >= 0) return `${holders[at]?.title ?? 'a job'} left a program behind`;
+      holders = [...this.#holders().values()];
     } catch {
       return 'the programs of a job cannot be listed';
     }
-    for (const [number] of ended) this.#starters.delete(number);
+    const at = holders.findIndex((holder) => (holder === undefined ? isIdle : isDue(holder)));
+    if (at >= 0) return this.leftBy(holders[at]);
+    if (holders.filter((holder) => holder?.mayLeave).length > maxAllowed)
+      return `jobs have left more than ${maxAllowed} programs behind`;
+    for (const [number, holder] of ended) {
+      if (holders.includes(holder)) this.#counted.add(holder);
+      else this.#starters.delete(number);
+    }
     return undefined;
+  }
+
+  /** What to say if a program of this holder is found. */
+  leftBy(holder: Holder | undefined): string {
+    return withPlace(`${holder?.title ?? 'a job'} left a program behind`, holder && this.#places.get(holder));
   }
 
   /** Whether a holder has ended whose programs were not searched yet. */
   get isDue(): boolean {
-    return [...this.#starters.values()].some(({ isOver }) => isOver);
+    return [...this.#starters.values()].some((holder) => holder.isOver && !this.#counted.has(holder));
   }
 
   hasStarted(holder: Holder): boolean {
@@ -196,6 +218,7 @@ export class Programs {
     const number = this.#numbers.get(holder) ?? (this.#lastNumber += 2) + Number(holder.isKept === true);
     this.#numbers.set(holder, number);
     this.#starters.set(number, holder);
+    this.#counted.delete(holder);
     return number;
   }
 
@@ -263,7 +286,7 @@ function isServer(pids: readonly number[]): boolean {
 }
 
 function mayStay(holder: Holder | undefined): boolean {
-  return holder?.isKept === true && !holder.isOver;
+  return holder?.mayLeave === true || (holder?.isKept === true && !holder.isOver);
 }
 
 /** Marks an environment among a program's options, unless the caller has made it from nothing. */

@@ -24,7 +24,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     if (holder === undefined) return;
     follower.note(holder, { what: startsTimers, counts: hasRef });
     const isShort = (): boolean => ms <= timeoutGrace && hasRef();
-    if (repeats) follower.add({ holder, what: 'an interval', isOpen, isShort, counts: hasRef });
+    if (repeats) follower.add({ holder, what: 'an interval', isOpen, isShort, hasRef, counts: hasRef });
     else
       follower.add({
         holder,
@@ -32,6 +32,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
         grace: timeoutGrace,
         isOpen,
         isShort,
+        hasRef,
         counts: () => hasRef() && !hasPool(),
       });
   };

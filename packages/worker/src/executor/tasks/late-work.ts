@@ -48,7 +48,7 @@ export class LateWork {
     this.#done = done;
     if (this.hasPromises) return;
     const text = `An HTTP request was in flight when ${title} returned, and is killed unless it ends within ${graceMs / 1_000} s. Await it and read its response, or pass it to ctx.waitUntil.`;
-    host.send({ type: 'warning', text, once: title });
+    if (!this.#task.keepsLeftovers) host.send({ type: 'warning', text, once: title });
     this.#look();
   }
 

@@ -57,7 +57,8 @@ export abstract class RunningTask implements HostedTask {
   /** It is a queued job or descends from one, so another attempt may follow it. */
   readonly isBackground: boolean;
   protected readonly inlineUpTo: number | undefined;
-  protected readonly args: unknown;
+  /** Dropped at the end, since a timer that the job has left keeps the task. */
+  protected args: unknown;
   #notices: Notices | undefined;
   /** Printed lines that the agent does not know about yet. */
   #unreportedLines = 0;
@@ -69,6 +70,7 @@ export abstract class RunningTask implements HostedTask {
   #goesOn = false;
   /** It reports its own attempts, and has its own rules for what it leaves behind. */
   #isCheckpoint = false;
+  #hasFailedItem = false;
 
   constructor({ host, message, job, args, part, resident }: RunOptions) {
     this.host = host;
@@ -94,6 +96,16 @@ export abstract class RunningTask implements HostedTask {
 
   get isOver(): boolean {
     return this.state === 'ended' && !this.#goesOn;
+  }
+
+  /** The next attempt of a queued job or a step must not meet the work of this one. */
+  get keepsLeftovers(): boolean {
+    const isPlain = this.job.kind === undefined && !this.isBackground && !this.#isCheckpoint && !this.#hasFailedItem;
+    return this.host.keepsLeftovers && isPlain;
+  }
+
+  get mayLeave(): boolean {
+    return this.isOver && !this.hasFailed && this.keepsLeftovers;
   }
 
   get hasLatePromises(): boolean {
@@ -205,6 +217,7 @@ export abstract class RunningTask implements HostedTask {
   /** Nothing is reported after an abort, which is no failure. */
   report(report: Pick<Report, 'is'> & Partial<Report>): void {
     this.#isCheckpoint ||= report.is === 'began';
+    this.#hasFailedItem ||= report.is === 'item';
     if (this.state === 'open') this.host.send({ type: 'report', task: this.id, ...emptyReport, ...report });
   }
 
@@ -259,6 +272,7 @@ export abstract class RunningTask implements HostedTask {
 
   #leave(outcome: FromExecutor): void {
     this.#goesOn = false;
+    if (this.job.kind === undefined) this.args = undefined;
     this.#notices?.close();
     this.context.removeFiles();
     this.host.send(outcome);

@@ -454,19 +454,36 @@ describe.each(Object.entries(states))('a job that is %s', (state, arrange) => {
 });
 
 describe('the end of a session', () => {
-  it('kills all of its jobs at once, also in shared executors, and reports when they have ended', async () => {
+  it('kills all of its jobs after their grace, also in shared executors, and reports when they have ended', async () => {
     const b = bench({ dies: 20 });
     await b.cast('deafNeighbour', [1, 2]);
     await b.cast('deaf', 3);
     await b.cast('answer', 4);
     b.jobs.termination.endSession(b.session, 'fenced', 'fence');
+    await b.clock.pass(250 + 19);
     expect(b.gone).toEqual([]);
-    await b.clock.pass(20);
+    await b.clock.pass(1);
     expect(b.gone).toEqual([{ session: 1, killed: 3 }]);
     expect([1, 2, 3].flatMap((counter) => b.ends(counter))).toEqual(
       Array.from({ length: 3 }, () => 'exit fenced fence'),
     );
     expect(b.executors.retired).toEqual(['aaaaaaaaaaaaaaaa']);
+  });
+
+  it.each([
+    ['the rest of its lease', 4_900, 100],
+    ['no grace if its lease is over', 6_000, 0],
+    ['no more than the grace', 0, 250],
+  ])('gives its jobs %s, even one that has got a longer grace before', async (_, silentMs, graceMs) => {
+    const b = bench({ dies: 20 });
+    await b.cast('deaf', [1, 2]);
+    void b.jobs.termination.kill(b.session, { type: 'kill', counters: [1], grace: 60_000, confirm: 0 });
+    b.session.lastEcho = b.clock.now() - silentMs;
+    b.jobs.termination.endSession(b.session, 'lease_lost', 'lease');
+    await b.clock.pass(graceMs + 19);
+    expect(b.jobs.all).toHaveLength(2);
+    await b.clock.pass(1);
+    expect(b.jobs.all).toEqual([]);
   });
 
   it('is reported once, even if no job ran', () => {

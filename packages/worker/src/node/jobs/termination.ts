@@ -1,5 +1,5 @@
 import type { Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
-import { ClusterError, formatRef, largeMemory } from '@muster/rexi';
+import { ClusterError, formatRef, graceAtEnd, largeMemory } from '@muster/rexi';
 import { soleMark } from '@muster/store';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
@@ -197,6 +197,13 @@ export class Termination {
     this.#stopping.ask(job, job.executor, options, begun);
   }
 
+  /** Ends a job whose session or node is over. No neighbour, and no grace that it got before, keeps it for longer. */
+  endAtLast(job: Job, reason?: Reason, grace: number = graceAtEnd(this.#jobs.constants)): void {
+    const wasAsked = job.state === 'dying' && job.kind.host === undefined;
+    this.end(job, reason, grace, true);
+    if (wasAsked) this.#jobs.clock.after(grace, () => void (job.isOver || this.end(job, reason, 0)));
+  }
+
   /** A dying job has got its turn in the executor to which it was sent ahead. */
   notRecalled(job: Job, executor: Executor): void {
     const { reason, grace = 0 } = this.#recalled.get(job) ?? {};
@@ -304,7 +311,7 @@ export class Termination {
         const { host } = job.kind;
         // The detail tells its caller that a job may have begun.
         const isWaiting = !isHandedOver(job) && host === undefined;
-        if (host?.outlastsDrain(job) !== true) this.end(job, isWaiting ? { ...drained, detail: '' } : drained, 0);
+        if (host?.outlastsDrain(job) !== true) this.endAtLast(job, isWaiting ? { ...drained, detail: '' } : drained);
       }
       for (const extension of extensions) extension.drainEnded?.();
     });
@@ -312,14 +319,17 @@ export class Termination {
 
   /** The session has ended: kills all its jobs. `since`: when the cause came about. */
   endSession(session: Session, code: SessionEndCode, by: EndedBy, since: number = this.#jobs.clock.now()): void {
-    const { admission, backpressure, executors, extensions, history, port, table } = this.#jobs;
+    const { admission, backpressure, clock, constants, executors, extensions, history, port, table } = this.#jobs;
     const own = table.open(session);
     own.ended = { code, by };
     history.ending(session, own.jobs.size);
     admission.late.close(session);
     port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
+    // Others count on the end of the lease, also if this node has stood still.
+    const left = session.isDirect === true ? Infinity : session.lastEcho + constants.lease - clock.now();
+    const grace = Math.max(0, Math.min(graceAtEnd(constants), left));
     for (const job of [...own.jobs.values()])
-      this.end(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0);
+      this.endAtLast(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, grace);
     for (const extension of extensions) extension.sessionEnded?.(session);
     backpressure.drained(session);
     executors.retire(session.incarnation);

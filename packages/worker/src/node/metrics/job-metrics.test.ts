@@ -106,6 +106,6 @@ describe('the time of a clean-up', () => {
     b.jobs.termination.endSession(b.session, 'lease_lost', 'lease', b.clock.now() - 5_000);
     await b.clock.pass(50);
     expect(seen(b, 'muster_kills_total')).toEqual({ deadline: 1, operator: 1, lease: 2 });
-    expect(seen(b, 'muster_cleanup_duration_seconds')).toMatchObject({ lease: [2, 10.02] });
+    expect(seen(b, 'muster_cleanup_duration_seconds')).toMatchObject({ lease: [2, 10] });
   });
 });

@@ -108,7 +108,7 @@ describe('how long the clean-up took after the end of a service', () => {
     const { own, guardian } = await service();
     for (const { link } of [own, guardian]) link.pause();
     await clock.pass(8_000);
-    expect(took('lease')).toBeGreaterThanOrEqual(constants.lease / 1_000);
+    expect(took('lease')).toBeGreaterThanOrEqual((constants.lease - constants.killGrace) / 1_000);
     expect(took('lease')).toBeLessThan(5.5);
   });
 });

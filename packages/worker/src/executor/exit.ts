@@ -1,0 +1,103 @@
+/* oxlint-disable no-restricted-globals -- a part of the shell of an executor */
+import type { EventEmitter } from 'node:events';
+import { holdProcess, within } from '@muster/base';
+import type { Clock } from '@muster/rexi';
+import { exitHookEvent } from '../job/exit-hook.ts';
+import { asNoJob, outside } from './job-contexts.ts';
+import { described } from './tasks/failure.ts';
+
+export interface ExitOptions {
+  readonly clock: Clock;
+  /** Ends this process and its descendants. */
+  readonly kill: () => void;
+  readonly warn: (text: string) => void;
+}
+
+const events: EventEmitter = process;
+
+/** The part of the time for asynchronous work. The rest is for the listeners of `exit`. */
+const asyncShare = 0.8;
+
+/** Work is over after so many looks in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
+const looks = { quiet: 3, ms: 4 };
+
+/** Ends an executor as Node ends a program that has nothing left to do. Its own sockets would keep Node from ever noticing that. */
+export class Exit {
+  readonly #options: ExitOptions;
+  #hasBegun = false;
+
+  constructor(options: ExitOptions) {
+    this.#options = options;
+  }
+
+  get hasBegun(): boolean {
+    return this.#hasBegun;
+  }
+
+  /** Calls `tell` once, as soon as anybody but `own` listens for the end. Until then, a kill is as good as an exit, and quicker. */
+  whenAwaited(own: unknown, tell: () => void): void {
+    const names = [exitHookEvent, 'beforeExit', 'exit'];
+    if (names.some((name) => events.listeners(name).some((listener) => listener !== own))) return tell();
+    const added = (name: string): void => void (names.includes(name) && (events.off('newListener', added), tell()));
+    events.on('newListener', added);
+  }
+
+  /** Runs hooks and listeners, and ends the process. Somebody else kills it after `ms`. `isReady`: whether its jobs have ended. */
+  async run(ms: number, isReady: () => boolean = () => true): Promise<void> {
+    if (this.#hasBegun) return;
+    this.#hasBegun = true;
+    const { clock, kill, warn } = this.#options;
+    // Also if a hook calls `process.exit`: the agent may not be there to end what is left.
+    events.on('exit', kill);
+    outside(holdProcess); // Its socket may be closed.
+    const until = clock.now() + ms;
+    while (!isReady()) await this.#pause();
+    const left = asyncShare * (until - clock.now());
+    const isDone = await within(
+      asNoJob(() => this.#flush()),
+      { ms: Math.max(0, left), clock },
+    );
+    if (isDone !== true) warn(`Exit hooks and listeners of beforeExit were cut off after ${Math.round(left)} ms.`);
+    try {
+      events.off('exit', kill).on('exit', kill); // Behind those that were added meanwhile.
+      process.exit(0);
+    } finally {
+      kill();
+    }
+  }
+
+  /** Waits for the promises of hooks and listeners, and for what listeners have begun without returning one. */
+  async #flush(): Promise<true> {
+    const before = process.getActiveResourcesInfo();
+    const [hooks, listeners] = [events.rawListeners(exitHookEvent), events.rawListeners('beforeExit')];
+    events.removeAllListeners('beforeExit');
+    const calls = [...hooks, ...listeners].map(async (listener) => {
+      try {
+        await listener.call(process, 0);
+      } catch (error) {
+        this.failed(error);
+      }
+    });
+    await Promise.all(calls);
+    for (let quiet = 0; listeners.length > 0 && quiet < looks.quiet; quiet = hasMoreThan(before) ? 0 : quiet + 1)
+      await this.#pause();
+    return true;
+  }
+
+  failed(error: unknown): void {
+    this.#options.warn(`An executor got an error while it exited: ${described(error).stack}`);
+  }
+
+  /** The look that follows is outside the timer, which would count as work. */
+  #pause(): Promise<void> {
+    const { clock } = this.#options;
+    return new Promise((go) => void outside(() => clock.after(looks.ms, () => clock.soon(go))));
+  }
+}
+
+/** Whether more resources of any kind keep the process alive than before. */
+function hasMoreThan(before: readonly string[]): boolean {
+  const [now, earlier] = [process.getActiveResourcesInfo(), before];
+  const count = (all: readonly string[], kind: string): number => all.filter((each) => each === kind).length;
+  return [...new Set(now)].some((kind) => count(now, kind) > count(earlier, kind));
+}

@@ -1,0 +1,47 @@
+import type { Clock } from '@muster/rexi';
+
+/** Where user code has started something. Its stack is formatted only when it is read. */
+export type Place = Pick<Error, 'stack'>;
+
+/** A stack costs some microseconds, so only this many are taken in so many ms. */
+const budget = { count: 64, ms: 100 };
+
+/** Enough to get through Muster, Node and a library. */
+const frames = 24;
+
+/** The package of this file, without its scheme. A source map makes a path of a URL. */
+const ownFolder = decodeURI(import.meta.url.replace(/^file:\/+|(?:dist|src)\/(?!.*\/(?:dist|src)\/).*$/g, ''));
+
+/** Notes where things are started, for the warning if they are left behind. */
+export class Places {
+  readonly #clock: Clock;
+  #since = -Infinity;
+  #count = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Undefined: too much is being started. */
+  here(): Place | undefined {
+    const now = this.#clock.now();
+    if (now - this.#since > budget.ms) [this.#since, this.#count] = [now, 0];
+    if ((this.#count += 1) > budget.count) return undefined;
+    const limit = Error.stackTraceLimit;
+    Reflect.set(Error, 'stackTraceLimit', frames);
+    const place = new Error();
+    Reflect.set(Error, 'stackTraceLimit', limit);
+    return place;
+  }
+}
+
+/** Adds the first line of the project's code, or else of a library. The text after the colon is only for the node's log. */
+export function withPlace(why: string, place: Place | undefined): string {
+  const lines = Array.from(
+    String(place?.stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+):\d+\)?$/gm),
+    ([, line = '']) => line,
+  );
+  const foreign = lines.filter((line) => !line.startsWith('node:') && !line.replaceAll('%20', ' ').includes(ownFolder));
+  const line = foreign.find((each) => !each.includes('node_modules')) ?? foreign[0];
+  return line === undefined ? why : `${why}: it began at ${line}`;
+}
