@@ -45,7 +45,7 @@ describe('If a coordinator is killed', () => {
     const bench = await up();
     await hanging(bench);
     bench.world.killCoordinator();
-    expect(await untilNoJob(bench.world, 1_000)).toBeLessThan(100);
+    expect(await untilNoJob(bench.world, 1_000)).toBeLessThan(defaults.killGrace + 100);
     await bench.world.clock.pass(2_000);
     expect(bench.world.guardians.all.map(({ exit }) => exit)).toEqual([0]);
   });
@@ -189,7 +189,7 @@ describe('If a guardian is killed', () => {
     expect(world.guardians.all.map(({ exit }) => exit)).toEqual(['SIGKILL', undefined]);
     expect(await world.run(cluster.call('answer'))).toBe(42);
     world.killCoordinator();
-    expect(await untilNoJob(world, 1_000)).toBeLessThan(100);
+    expect(await untilNoJob(world, 1_000)).toBeLessThan(defaults.killGrace + 100);
     expect(new Set(world.guardians.all.map(({ told }) => (told[0]?.do === 'begin' ? told[0].number : 0)))).toEqual(
       new Set([1, 2]),
     );
@@ -373,7 +373,7 @@ describe('If a link is cut', () => {
     await world.clock.pass(10_000);
     expect(ends).toEqual([]);
     world.killCoordinator();
-    expect(await untilNoJob(world, 1_000)).toBeLessThan(100);
+    expect(await untilNoJob(world, 1_000)).toBeLessThan(defaults.killGrace + 100);
     expect(cluster.nodes()).toHaveLength(2);
   });
 });

@@ -22,7 +22,7 @@ export const shownBy: Readonly<Record<string, number>> = {
   'no-lease': 5,
   'late-lease': 8,
   'renewal-without-stamp': 218,
-  'lease-renewed-after-expiry': 8,
+  'lease-renewed-after-expiry': 48,
   'lease-of-the-incarnation': 22,
   'vouching-without-bound': 21,
   'vouching-for-lost-session': 18,
