@@ -116,6 +116,30 @@ describe('Cluster.local in a service', () => {
     await logged(/^error an actor has crashed too often/);
   });
 
+  it('warns that the state of actors is temporary, abandons a listener that left, and kills one that starves its process', async () => {
+    const { cluster, logged } = await embed(`
+      import { setTimeout as sleep } from 'node:timers/promises';
+      import { actor } from '${pathToFileURL(built('jobs.js')).href}';
+      const handlers = {
+        pid: async () => process.pid,
+        async *follow() { yield 'joined'; await new Promise(() => {}); },
+        async poll() { for (;;) await sleep(50); },
+        async starve() { for (;;) { for (const end = Date.now() + 20; Date.now() < end; ); await new Promise(setImmediate); } },
+      };
+      const kind = { init: () => ({}), handlers, concurrent: ['follow', 'poll', 'starve'] };
+      export const room = actor({ ...kind, snapshot: () => 1, restore: () => ({}) });
+      export const account = actor({ ...kind, durable: true, apply() {} });`);
+    const [room, account] = [cluster.actor('room', 'a'), cluster.actor('account', 'a')];
+    const [pid] = [await room.call('pid'), await account.call('pid')];
+    await logged(/^warn The snapshots of actors are temporary.*dataDir.*MUSTER_TEMPORARY/);
+    await logged(/^warn The logs of durable actors are temporary.*dataDir.*MUSTER_TEMPORARY/);
+    await failureOf(room.stream('follow', undefined, { signal: AbortSignal.timeout(1_000) }).toArray());
+    await failureOf(room.call('poll', undefined, { timeout: 1_000 }));
+    await failureOf(account.call('starve', undefined, { timeout: 1_000 }));
+    await logged(/^warn an actor has crashed.*account\/a/);
+    expect(await room.call('pid')).toBe(pid);
+  });
+
   it('applies the limits of a lane, and has a dashboard that closes with it', async () => {
     const { cluster } = await embed(plainJobs, {
       lanes: { default: { limits: { bytes: 100_000, cpu: 30.5, rows: Number.MAX_VALUE } } },

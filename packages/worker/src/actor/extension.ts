@@ -1,6 +1,6 @@
 import type { Registry } from '@muster/metrics';
 import type { JobManner, PartFacts, Peer } from '@muster/rexi';
-import { ClusterError, movingMark } from '@muster/rexi';
+import { ClusterError, movingMark, workHandler } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import { overtimeOf } from '../node/drain.ts';
@@ -12,9 +12,11 @@ import { type EventTexts, recordEvent } from '../node/record.ts';
 import { maxChildren } from '../node/requests/observations.ts';
 import { aSwitch, aText, fieldsOf, whole } from '../node/requests/question.ts';
 import { defaultLimit, limit } from '../node/requests/reports.ts';
+import { temporaryWarnings, type Vanishing } from '../node/temporary.ts';
 import type { Session } from '../node/sessions.ts';
 import type { ActorsHost } from './agent/actors-options.ts';
 import type { Actors } from './agent/actors.ts';
+import { hasSnapshots } from './define/actor-rules.ts';
 import { orderEntry } from './define/orders.ts';
 import { type LazyActors, Messages } from './messages.ts';
 
@@ -28,6 +30,7 @@ const logged: EventTexts = new Map([
   ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
   ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
   ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
+  ['reminder-failed', ['warn', 'a reminder of an actor has failed']],
   ['actor-said', ['warn', 'an actor reported a problem']],
   ['queue-said', ['warn', 'a queue reported a problem']],
   ['queued-job-failed', ['error', 'a background job has failed for good']],
@@ -37,6 +40,8 @@ interface Around {
   readonly jobs: Jobs;
   readonly log: Log;
   readonly metrics: Registry;
+  /** Default: nothing. */
+  readonly vanishing?: Vanishing;
 }
 
 /** Gives a node actors. Their code, in agent/, is loaded when the jobs module or a request needs it. */
@@ -46,6 +51,8 @@ export class ActorExtension implements Extension, LazyActors {
   readonly #jobs: Jobs;
   readonly #kind: JobKind;
   readonly #open: () => Actors | Promise<Actors>;
+  /** The kinds that have started an actor, and the warnings that were given for them. */
+  readonly #seen: Set<string> = new Set();
   #loading: Promise<Actors> | undefined;
 
   readonly requests: NonNullable<Extension['requests']> = {
@@ -74,7 +81,7 @@ export class ActorExtension implements Extension, LazyActors {
     abandon: () => this.loaded?.abandon(),
   };
 
-  constructor({ jobs, log, metrics }: Around, open: (host: ActorsHost) => Actors | Promise<Actors>) {
+  constructor({ jobs, log, metrics, vanishing }: Around, open: (host: ActorsHost) => Actors | Promise<Actors>) {
     const { clock, executors, port } = (this.#jobs = jobs);
     this.messages = new Messages(jobs, this);
     this.#kind = { host: this.messages };
@@ -99,9 +106,22 @@ export class ActorExtension implements Extension, LazyActors {
         port.note(event, facts);
         counters.get(event)?.of(String(facts['actor']).split('/', 1).join()).add();
         recordEvent(log, event, facts, logged);
+        if (event === 'actor-up' && vanishing?.files === true) this.#warnOfLoss(String(facts['actor']), vanishing, log);
       },
     };
     this.#open = () => open(host);
+  }
+
+  /** A queue warns by itself, since it starts without being used. */
+  #warnOfLoss(actor: string, { logs, snapshots }: Vanishing, log: Log): void {
+    const [kind, { jobs }] = [actor.split('/', 1).join(), this.#jobs.executors];
+    if (this.#seen.has(kind) || jobs.has(`${kind}.${workHandler}`)) return;
+    const rules = [...jobs.values()].find((entry) => entry.actor?.kind === kind)?.actor?.rules;
+    this.#seen.add(kind);
+    if (rules === undefined || !(rules.durable ? logs : snapshots && hasSnapshots(rules))) return;
+    const text = temporaryWarnings[rules.isOwn === true ? 'runs' : rules.durable ? 'durable' : 'snapshots'];
+    if (!this.#seen.has(text)) log.write('warn', text, { code: 'MUSTER_TEMPORARY' });
+    this.#seen.add(text);
   }
 
   /** Whether the jobs module has actors. Queues are some. */

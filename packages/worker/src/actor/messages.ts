@@ -1,9 +1,9 @@
 import { ValueCodec } from '@muster/rexi';
-import type { Executor, Failure, JobEntry } from '../contract/executor.ts';
+import { abandonIfWaiting, type Executor, type Failure, type JobEntry } from '../contract/executor.ts';
 import { JobEvents } from '../node/jobs/job-events.ts';
 import type { Job, JobHost, Reason } from '../node/jobs/job.ts';
 import type { Jobs } from '../node/jobs/jobs.ts';
-import { killExecutor } from '../node/jobs/stopping.ts';
+import { blockedLoop, blockWatch, killExecutor, lingerTime } from '../node/jobs/stopping.ts';
 import type { Session } from '../node/sessions.ts';
 import type { Actors } from './agent/actors.ts';
 import type { Turn } from './agent/life/message.ts';
@@ -90,8 +90,8 @@ export class Messages implements JobHost {
   /** A cancel may have come just before the node heard that it is to be lenient. */
   kill(job: Job, why: string): void {
     const ms = this.#lenientMs(job);
-    if (ms === undefined) this.#killAfterSnapshots(job, why);
-    else job.wait = this.#jobs.clock.after(ms, () => this.#killAfterSnapshots(job, why));
+    if (ms === undefined) this.#giveUp(job, why);
+    else job.wait = this.#jobs.clock.after(ms, () => this.#giveUp(job, why));
   }
 
   finished(job: Job, isAgain: boolean): void {
@@ -151,7 +151,25 @@ export class Messages implements JobHost {
   #killAfter(job: Job, ms: number): void {
     const { clock, constants } = this.#jobs;
     job.wait?.cancel();
-    job.wait = clock.after(Math.max(ms, constants.killGrace), () => this.#killAfterSnapshots(job, 'patience'));
+    job.wait = clock.after(Math.max(ms, constants.killGrace), () => this.#giveUp(job, 'patience'));
+  }
+
+  /**
+   * A concurrent message that only waits holds up nobody, so its executor is asked to forget it. That is repeated, since a busy executor
+   * cannot tell at once whether the message is to blame.
+   */
+  #giveUp(job: Job, why: string): void {
+    const [{ clock, constants }, { executor, entry, task }] = [this.#jobs, job];
+    const mayWait = entry.actor?.concurrent === true && why !== blockedLoop && job.outcome !== 'limit';
+    if (executor === undefined || !mayWait) return this.#killAfterSnapshots(job, why);
+    const [isBlocked, until] = [blockWatch(executor, constants.killGrace), clock.now() + lingerTime];
+    const ask = (): void => {
+      job.wait = clock.after(constants.killGrace, () =>
+        isBlocked() || clock.now() >= until ? this.#killAfterSnapshots(job, why) : ask(),
+      );
+      executor.abort(task.id, abandonIfWaiting);
+    };
+    ask();
   }
 
   /** A message may only be held up by the last snapshots of its process. After them it has its grace period once more. */

@@ -351,3 +351,6 @@ export interface Executors {
   /** Kills all executors. Resolves when they and their descendants have ended. */
   close(): Promise<void>;
 }
+
+/** The reason of a further abort: the executor reports the task as stopped if that only waits, and drops what it does later. */
+export const abandonIfWaiting = 'abandoned';

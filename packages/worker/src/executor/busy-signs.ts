@@ -1,5 +1,6 @@
 import type { AsyncHook } from 'node:async_hooks';
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
+import type { EventLoopUtilization } from 'node:perf_hooks';
 import { types } from 'node:util';
 import type { Clock } from '@muster/rexi';
 import type { HostedTask } from './host.ts';
@@ -13,6 +14,9 @@ const tickMs = 100;
 
 /** When the event loop has not turned for so much CPU time in ms, only the first step of each job counts: the others may never end. */
 const maxTurnMs = 10_000;
+
+/** An event loop that is busy for this part of the time is starved. */
+const starved = 0.8;
 
 /** The jobs of an executor. */
 export interface Crowd {
@@ -41,6 +45,8 @@ export class BusySigns {
   readonly #hook: AsyncHook = createHook({
     before: () => this.#before(executionAsyncResource()),
   });
+  /** The use of the event loop when `mayStarve` was last asked about a job. */
+  readonly #uses: WeakMap<HostedTask, EventLoopUtilization> = new WeakMap();
   #ticks = 0;
   #last: HostedTask | undefined;
   #signAt = 0;
@@ -64,6 +70,16 @@ export class BusySigns {
       this.#scheduleTick();
     }
     this.#count(task ?? this.#crowd.current);
+  }
+
+  /** Whether the job still takes steps, and the event loop has not been seen to rest since the last such question. */
+  mayStarve(task: HostedTask): boolean {
+    if (this.#ticks - task.steppedAt > 1) return false;
+    const before = this.#uses.get(task);
+    // oxlint-disable-next-line no-restricted-globals -- the module would be loaded by every executor
+    const { eventLoopUtilization } = performance;
+    this.#uses.set(task, eventLoopUtilization());
+    return before === undefined || eventLoopUtilization(before).utilization > starved;
   }
 
   #before(resource: object): void {

@@ -28,6 +28,7 @@ import type { Turn } from './turn.ts';
 import type { FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
 import type { AsyncResource } from 'node:async_hooks';
 import { childResults } from './child-results.ts';
+import { abandonIfWaiting } from '../contract/executor.ts';
 
 /** A validation of arguments. The schema's code may be asynchronous and cause uncaught errors. */
 class Validation implements Owner {
@@ -472,9 +473,10 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   }
 
   #abort(id: number, reason: string): void {
-    const checking = this.#validations.get(id);
+    const [checking, task] = [this.#validations.get(id), this.#tasks.get(id)];
     if (checking !== undefined) checking.isAborted = true;
-    else this.#tasks.get(id)?.abort(reason);
+    else task?.abort(reason);
+    if (reason === abandonIfWaiting && task !== undefined && !this.#signs.mayStarve(task)) task.skip();
     if (this.#validations.has(id) || this.#tasks.has(id)) this.send({ type: 'heard', task: id });
   }
 

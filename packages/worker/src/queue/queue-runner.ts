@@ -29,6 +29,7 @@ import { FormerQueues } from './former-queues.ts';
 import type { QueueGate } from './queue-gate.ts';
 import type { StorageOptions } from '../actor/options.ts';
 import { type BaseNodeOptions, type RunnerChild, secretBytes } from '../node/options.ts';
+import { temporaryWarnings, vanishing } from '../node/temporary.ts';
 
 export type RunnerOptions = BaseNodeOptions & StorageOptions;
 type Table = ReadonlyMap<string, JobEntry>;
@@ -83,8 +84,6 @@ const inboxWords = {
   over: 'a queue reads its inbox again',
   warning: 'A queue cannot read its inbox; see the log.',
 } as const;
-const temporaryWarning =
-  "The queue is temporary, so its jobs are lost when this program ends. Set dataDir or logs to keep them (muster dev: --data). In tests, say logs: { kind: 'memory' }.";
 
 /** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
 export class QueueRunner {
@@ -174,11 +173,11 @@ export class QueueRunner {
       throw new ClusterError('bad_options', text, { detail: 'peers' });
     }
     this.#tls = await certificateOf(this.#options, queue);
-    const { dataDir, logs, isTemporary = false } = this.#options;
+    const { dataDir, logs } = this.#options;
     const mark = join(dataDir, temporaryMark);
     // Whoever has chosen memory needs no warning.
-    if (logs === undefined ? isTemporary : logs.kind === 'memory')
-      await writeFile(mark, logs ? '' : temporaryWarning, { mode: 0o600 });
+    if (vanishing(this.#options).logs || logs?.kind === 'memory')
+      await writeFile(mark, logs ? '' : temporaryWarnings.queue, { mode: 0o600 });
     else await rm(mark, { force: true });
   }
 

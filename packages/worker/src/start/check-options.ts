@@ -10,6 +10,7 @@ import { checkReuse } from '../contract/reuse.ts';
 import { flawOf } from '../node/labels.ts';
 import { bad, secretBytes } from '../node/options.ts';
 import type { NodeOptions } from './extensions.ts';
+import { vanishing } from '../node/temporary.ts';
 
 const minSecret = 16;
 
@@ -191,14 +192,15 @@ function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
  * Checks the jobs module and creates the node's directory.
  * @throws ClusterError `bad_options` with the option's name as `detail`.
  */
-export async function prepareFiles({ jobs, dataDir, pool, seams, isTemporary }: NodeOptions): Promise<void> {
+export async function prepareFiles(options: NodeOptions): Promise<void> {
+  const { jobs, dataDir, pool, seams } = options;
   await findJobFiles(seams?.executors === undefined ? jobs : undefined, pool?.directory);
   await makeDirectory(dataDir).catch((error: unknown) => {
     throw bad('dataDir', `"${dataDir}" cannot be used as the node's directory: ${reason(error)}.`, error);
   });
   const mark = join(dataDir, temporaryDataMark);
   // It only serves a warning, which is not worth a failed start.
-  await (isTemporary ? mkdir(mark) : rmdir(mark)).catch(() => {});
+  await (vanishing(options).files ? mkdir(mark) : rmdir(mark)).catch(() => {});
 }
 
 /** @throws ClusterError `bad_options` if the jobs module or the jobs' directory is not there */

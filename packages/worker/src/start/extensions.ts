@@ -6,6 +6,7 @@ import type { StorageOptions } from '../actor/options.ts';
 import type { BaseNodeOptions } from '../node/options.ts';
 import type { NodeParts } from '../node/tree.ts';
 import { QueueExtension } from '../queue/extension.ts';
+import { vanishing } from '../node/temporary.ts';
 
 export interface NodeOptions extends BaseNodeOptions, StorageOptions {}
 
@@ -22,7 +23,7 @@ export async function extend(options: NodeOptions, node: NodeParts): Promise<Ext
       'Snapshots can be in the logs only if "logs" is PostgreSQL, Redis or NATS, and "snapshots" is not given.';
     throw new ClusterError('bad_options', text, { detail: 'snapshots' });
   }
-  const actors = new ActorExtension(node, async (host) =>
+  const actors = new ActorExtension({ ...node, vanishing: vanishing(options) }, async (host) =>
     (await import('../actor/agent/open.ts')).openActors(options, host, node.entropy, node.log),
   );
   // A mistake in the options of such a store must stop the start.

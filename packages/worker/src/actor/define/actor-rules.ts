@@ -20,7 +20,7 @@ export interface ActorManner {
    */
   readonly limits?: Omit<JobLimits, 'heap'>;
   readonly mailbox?: {
-    /** Maximum number of waiting messages, and of running concurrent ones. Default: 1000. */
+    /** Maximum number of waiting messages, and of running concurrent calls. Twice as many concurrent streams may be open. Default: 1000. */
     readonly size?: number;
     /**
      * `reject` (default): a new message is refused with `overloaded`. `drop-oldest`: the oldest waiting one is refused

@@ -216,12 +216,20 @@ export class ActorTask extends RunningTask implements HostedActor {
   /** Starts a message when no other message runs that excludes it. */
   admit(message: RunningTask, concurrent: boolean, begin: () => void): void {
     this.#messages.add(message);
-    if (concurrent) return begin();
+    if (concurrent) return (this.#durable?.stray?.begin(message.job), begin());
     this.#gate.enter(message, () => {
       if (message.state !== 'open') return message.skip();
       if (this.#isTrap(message)) this.#reportOwnWork(true);
+      this.#durable?.stray?.begin(message.job);
       begin();
     });
+  }
+
+  /** Its requests and its store fail with these codes only because it was cancelled. */
+  unheard({ job }: HostedTask, error: unknown): void {
+    const { code, name } = Object(error) as { readonly code?: unknown; readonly name?: unknown };
+    if (code === 'cancelled' || code === 'closed' || name === 'AbortError') return;
+    this.#log(`"${job.name}" has failed after its caller had left`, { error: described(error).message });
   }
 
   keepsWaiting(message: RunningTask): boolean {
@@ -237,6 +245,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   left(message: RunningTask): void {
     if (!this.#messages.delete(message)) return;
     if (this.#isTrap(message)) this.#reportOwnWork(false);
+    this.#durable?.stray?.end(message.job);
     this.#gate.leave(message);
   }
 

@@ -10,6 +10,7 @@ import type { HostedTask } from '../../executor/host.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { KeyedMessages } from './keyed-messages.ts';
 import { Replay } from './replay.ts';
+import { StrayChanges } from './stray-changes.ts';
 
 const newKey = 'Use another key for the actor, or remove its log so that it begins with `init`.';
 
@@ -82,6 +83,8 @@ const overdueEntries = 32;
 export class DurableState {
   readonly output: ActorOutput;
   readonly keyed: KeyedMessages;
+  /** Only for a user's kind with events. */
+  readonly stray: StrayChanges | undefined;
   readonly #check: ApplyCheck;
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
@@ -102,6 +105,8 @@ export class DurableState {
     this.output = new ActorOutput(actor);
     this.keyed = new KeyedMessages(actor, this.output);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
+    const isChecked = options.apply !== undefined && actor.job.actor?.rules.isOwn !== true;
+    this.stray = isChecked ? new StrayChanges(() => this.#state, warn) : undefined;
     this.#actor = actor;
     this.#options = options;
   }
@@ -289,6 +294,7 @@ export class DurableState {
     const verdicts: Promise<void>[] = [];
     let isUntouched = true;
     this.#check.pay();
+    const watched = this.stray?.end();
     try {
       for (const event of this.#unpack(packed)) {
         const verdict = this.#check.apply(this.#state, event);
@@ -301,6 +307,8 @@ export class DurableState {
     } finally {
       if (verdicts.length > 0) this.output.waitFor(Promise.all(verdicts));
     }
+    // An async `apply` may go on.
+    if (watched !== undefined && verdicts.length === 0) this.stray?.begin(watched);
   }
 
   #unpack(packed: Uint8Array): readonly unknown[] {

@@ -30,5 +30,8 @@ export class FunctionTask extends RunningTask {
     this.conclude('reply', value);
   };
 
-  readonly #threw = (error: unknown): void => this.fail(thrown(error, this.host.codec));
+  readonly #threw = (error: unknown): void => {
+    if (this.state !== 'open' && !this.context.isAbortError(error)) this.resident?.unheard(this, error);
+    this.fail(thrown(error, this.host.codec));
+  };
 }

@@ -21,6 +21,8 @@ const maxGraces = 4;
 /** On a busy machine `lingerTime` lasts until the executor has had so many ms in which it did not wait for a processor. */
 const minOwnTime = 2_000;
 
+export const blockedLoop = 'blocked event loop';
+
 /** How a job must end. */
 export interface StopOptions {
   /** Time between the request to end and the kill, in ms. */
@@ -56,7 +58,7 @@ export class Stopping {
     const { clock, constants, table } = this.#jobs;
     const { killGrace } = constants;
     const asked = clock.now();
-    const isBlocked = blockWatch(executor, (busyPart * killGrace) / 1_000);
+    const isBlocked = blockWatch(executor, killGrace);
     let { steps } = executor;
     if (surely) this.#sure.add(job);
     const check = (): void => {
@@ -68,7 +70,7 @@ export class Stopping {
       if (!hasBegun) job.wait = clock.after(killGrace, check);
       else if (this.#sure.has(job)) this.#kill(job, 'grace');
       else if (job.isAborting) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
-      else if (isBlocked()) this.#kill(job, 'blocked event loop');
+      else if (isBlocked()) this.#kill(job, blockedLoop);
       else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
       else job.wait = clock.after(killGrace, check);
     };
@@ -142,7 +144,8 @@ function baseline(usage: Usage | undefined): number | undefined {
 }
 
 /** Returns a function that is called after each grace period, and says whether the executor is blocked. */
-function blockWatch(executor: Executor, busySeconds: number): () => boolean {
+export function blockWatch(executor: Executor, killGrace: number): () => boolean {
+  const busySeconds = (busyPart * killGrace) / 1_000;
   let last = { steps: executor.steps, cpu: baseline(executor.usage()), graces: 0 };
   return () => {
     const usage = executor.usage();

@@ -14,7 +14,7 @@ export interface Refusal {
     ErrorCode,
     'overloaded' | 'unavailable' | 'maintenance' | 'executor_lost' | 'not_serializable'
   >;
-  /** The reason as one word: `mailbox`, `dropped`, `executors`, `crashed`, `gave up`, `moved`, `closing`, `snapshot`. */
+  /** The reason as one word: `mailbox`, `listeners`, `dropped`, `executors`, `crashed`, `gave up`, `moved`, `closing`, `snapshot`. */
   readonly detail: string;
   /** The error of the actor, if it failed. */
   readonly cause?: string | undefined;
@@ -51,6 +51,8 @@ export class ActorCore<M extends Letter> {
   #exclusive: M | undefined;
   /** The running concurrent messages. */
   readonly #concurrent: Set<M> = new Set();
+  /** How many of them are listeners. */
+  #listeners = 0;
   #phase: ActorPhase = 'starting';
   /** Why it should end as soon as no message is running. */
   #ending: ActorEnd | undefined;
@@ -146,6 +148,10 @@ export class ActorCore<M extends Letter> {
       this.#unsaved = {};
       return [refuse(message, { code: 'not_serializable', detail: 'snapshot', cause })];
     }
+    const { size, overflow } = this.#rules;
+    // Listeners also get the places of the mailbox, in which they would wait for ever.
+    if (message.isListener === true && this.#listeners >= 2 * size && overflow !== 'wait')
+      return [refuse(message, { code: 'overloaded', detail: 'listeners' })];
     this.#idleSince = undefined;
     // A message that can start at once needs no room in the mailbox.
     if (this.#mayRun(message)) return [this.#run(message)];
@@ -162,7 +168,8 @@ export class ActorCore<M extends Letter> {
   /** The message has ended or was cancelled. */
   left(message: M, now: number): ActorEffect<M>[] {
     if (this.#exclusive === message) this.#exclusive = undefined;
-    else if (!this.#concurrent.delete(message) && !this.#mailbox.remove(message)) return [];
+    else if (this.#concurrent.delete(message)) this.#listeners -= Number(message.isListener === true);
+    else if (!this.#mailbox.remove(message)) return [];
     return this.#next(now);
   }
 
@@ -309,6 +316,7 @@ export class ActorCore<M extends Letter> {
   }
 
   #run(message: M): ActorEffect<M> {
+    if (message.isListener === true) this.#listeners += 1;
     if (message.concurrent) this.#concurrent.add(message);
     else this.#exclusive = message;
     return { do: 'run', message };
@@ -317,15 +325,19 @@ export class ActorCore<M extends Letter> {
   #mayJoin({ concurrent }: Letter): boolean {
     const isBesideOne = this.#phase === 'ready' && this.#exclusive !== undefined && concurrent;
     const goesOn = this.#ending !== undefined && this.#ending !== 'deleted';
-    return isBesideOne && goesOn && this.#concurrent.size < this.#rules.size;
+    return isBesideOne && goesOn && this.#hasPlace;
   }
 
-  /** One non-concurrent message at a time, and as many concurrent ones as the mailbox can hold. */
-  #mayRun({ concurrent }: Letter): boolean {
+  get #hasPlace(): boolean {
+    return this.#concurrent.size - this.#listeners < this.#rules.size;
+  }
+
+  /** One non-concurrent message at a time, and as many concurrent calls as the mailbox can hold. */
+  #mayRun({ concurrent, isListener = false }: Letter): boolean {
     if (this.#move === 'preparing' || this.#move === 'ready' || this.#check === 'running') return false;
     // No message starts in an actor that should end.
     if (this.#phase !== 'ready' || (this.#ending !== undefined && this.#ending !== 'idle')) return false;
-    return concurrent ? this.#concurrent.size < this.#rules.size : this.#exclusive === undefined;
+    return concurrent ? isListener || this.#hasPlace : this.#exclusive === undefined;
   }
 }
 
@@ -348,6 +360,7 @@ export function errorFor(
 ): ClusterError {
   const says: Readonly<Record<string, string>> = {
     mailbox: `The mailbox of actor ${name} is full: ${size} messages are waiting.`,
+    listeners: `The actor ${name} has ${2 * size} open streams, which is twice its mailbox.size. Raise that, or try again later.`,
     dropped: `The message was dropped from the full mailbox of actor ${name} for a newer one.`,
     executors: `The actor ${name} cannot start now: ${cause}`,
     crashed: `The actor ${name} crashed while the message was waiting: ${cause}`,

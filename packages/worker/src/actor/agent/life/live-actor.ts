@@ -135,7 +135,8 @@ export class LiveActor {
 
   enter(job: JobView, listener: MessageListener, joins: boolean = false): void {
     const { concurrent = false, order } = job.entry.actor ?? {};
-    const message = { job, ...listener, concurrent: concurrent && order === undefined };
+    const isListener = concurrent && order === undefined && job.entry.stream;
+    const message = { job, ...listener, concurrent: concurrent && order === undefined, isListener };
     this.#messages.set(job, message);
     this.#checkExecutor();
     this.#perform(this.#core.arrive(message, joins && this.#instance?.hasAlike(job.entry) !== false));
@@ -421,14 +422,21 @@ export class LiveActor {
     // A message that started at the same moment may have crashed it.
     if (instance === undefined || instance.executor.ending)
       return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
-    const failed = (failure: Failure): void => this.#failed(instance, failure);
+    const failed = (failure: Failure): void => this.#failed(instance, message, failure);
     const handlerEnded = (): void => this.#perform(this.#core.left(message, this.#now));
     this.#persistence.deliver(message, { executor: instance.executor, actor: instance.task, failed }, handlerEnded);
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
-  #failed(instance: Instance, { code, message }: Failure): void {
+  #failed(instance: Instance, failed: Message, { code, message }: Failure): void {
     if (this.#rules.throws === 'crash' && code === 'job_failed') this.#crash(instance, message);
+    else if (code !== 'executor_lost') this.#noteReminder(failed, message);
+  }
+
+  /** No caller gets the error of a reminder. A crash has its own line in the log. */
+  #noteReminder({ job }: Message, cause: string): void {
+    const { kind, note } = this.#options;
+    if (job.entry.name === remindOf(kind)) note('reminder-failed', { actor: this.name, cause });
   }
 
   /** Its state may be damaged. */
@@ -489,6 +497,8 @@ export class LiveActor {
   }
 
   #refuse(message: Message, refusal: Refusal): void {
+    if (refusal.detail === 'gave up' && !this.#isUnheard)
+      this.#noteReminder(message, `It cannot run: ${refusal.cause}`);
     const moved = refusal.detail === 'moved' ? this.#persistence.redirection() : undefined;
     message.refuse(moved ?? errorFor(this.name, this.#rules, refusal, this.#fatal));
   }

@@ -4,6 +4,8 @@ import type { Overflow } from '../../../contract/actor-table.ts';
 export interface Letter {
   /** Whether it may run at the same time as others. */
   readonly concurrent: boolean;
+  /** A concurrent stream. It may last for ever, so nothing waits for its place. */
+  readonly isListener?: boolean;
 }
 
 /** Waiting messages in order of arrival. */
