@@ -96,7 +96,7 @@ it('A durable handler that changes its state without an event causes one warning
     init: () => ({ balance: 0, flags: new Set<string>(), live: new EventEmitter(), waiters: [] as (() => void)[] }),
     apply: (state, amount: number) => void (state.balance += amount),
     handlers: {
-      deposit: async (_state, _args, ctx) => (ctx.record(1), await null, ctx.record(2)),
+      deposit: async (_state, _args, ctx) => (ctx.record(1), await Promise.resolve(), ctx.record(2)),
       listen: async ({ live, waiters }) => void (live.on('line', forever), waiters.push(() => {})),
       alone: async ({ flags }) => flags.add('frozen').size,
       before: async (state, _args, ctx) => ((state.balance += 1), ctx.record(1)),

@@ -1,6 +1,5 @@
 import type { AsyncHook } from 'node:async_hooks';
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
-import type { EventLoopUtilization } from 'node:perf_hooks';
 import { types } from 'node:util';
 import type { Clock } from '@muster/rexi';
 import type { HostedTask } from './host.ts';
@@ -46,7 +45,7 @@ export class BusySigns {
     before: () => this.#before(executionAsyncResource()),
   });
   /** The use of the event loop when `mayStarve` was last asked about a job. */
-  readonly #uses: WeakMap<HostedTask, EventLoopUtilization> = new WeakMap();
+  readonly #uses: WeakMap<HostedTask, ReturnType<typeof globalThis.performance.eventLoopUtilization>> = new WeakMap();
   #ticks = 0;
   #last: HostedTask | undefined;
   #signAt = 0;

@@ -129,10 +129,10 @@ export class Relay {
         `(${relayVersion}, ${literalOf(to)}, ${sqlOf(Buffer.from(JSON.stringify({ ...head, notifier: address })))}, ${sqlOf(body)})`,
     );
     const notices = [...new Set(letters.map(({ to }) => to))].map((to) => connection.notifying(to));
+    const insert = `insert into ${name} (version, recipient, head, body) values ${values.join()} returning ${notices.join()}`;
     return `${reading}
       ${sweeps ? `delete from ${name} where at < ${oldest};` : ''}
-      ${values.length > 0 ? `insert into ${name} (version, recipient, head, body) values ${values.join()}; select ${notices.join()};` : ''}
-      with taken as (
+      with ${values.length > 0 ? `sent as (${insert}),` : ''} taken as (
         delete from ${name} where recipient = ${literalOf(address)} and at >= ${oldest} and version = ${relayVersion}
         returning n, head, body
       ) select encode(head, 'base64'), encode(body, 'base64') from taken order by n`;

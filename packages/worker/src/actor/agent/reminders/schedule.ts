@@ -82,10 +82,9 @@ export class Schedule {
     if (receipt !== undefined) this.#received(receipt);
     const deliveries = this.#handOut(takes);
     const isDue = (journal.agenda.first?.dueAt ?? Infinity) <= now();
+    // The receipt of a delivery corrects the index. If that takes long, the mark names the actor once more.
     if (!isDue && deliveries.length === 0) await this.#settle(erase);
     else if (receipt !== undefined || deliveries.length > 0) await journal.saved();
-    // Deliveries need not wait for the index: a mark that stays only names the actor once more.
-    if (!isDue && deliveries.length > 0) this.#settle(() => undefined).catch(() => undefined);
     return { reason: isDue ? 'due' : 'none', ...(deliveries.length > 0 && { deliveries }) };
   }
 
