@@ -1,15 +1,15 @@
 import { createServer } from 'node:http';
 import { type ClusterError, connect } from 'muster';
-import type { counter } from './jobs.js';
+import type * as jobs from './jobs.js';
 
 const { PORT = '8080' } = process.env;
-const cluster = await connect(); // reads MUSTER_NODES and MUSTER_SECRET_FILE
+const cluster = await connect<typeof jobs>(); // reads MUSTER_NODES and MUSTER_SECRET_FILE
 
 /** `POST /home` counts a visit of that page, `GET /home` reads its counter. */
 const server = createServer(async (req, res) => {
-  const visits = cluster.actor<typeof counter>('counter', req.url ?? '/');
+  const visits = cluster.actors.counter(req.url ?? '/');
   try {
-    const { count, node } = await (req.method === 'POST' ? visits.call('add', 1) : visits.call('read'));
+    const { count, node } = await (req.method === 'POST' ? visits.add(1) : visits.read());
     res.end(`${count} on node ${node}\n`);
   } catch (error) {
     const { message, retryable } = error as ClusterError;

@@ -1,5 +1,5 @@
 import { expectTypeOf } from 'vitest';
-import type { Cluster, JobContext, RowStream } from './index.ts';
+import type { ActorContext, Cluster, JobContext, MessageContext, RowStream } from './index.ts';
 import { z } from 'zod';
 import { actor } from './index.ts';
 
@@ -74,3 +74,51 @@ actor({ init: () => 1, args: { put: z.number() }, handlers: { async add() {} } }
 
 // @ts-expect-error -- there is no such handler that could be concurrent
 actor({ init: () => 1, handlers: { async one() {} }, concurrent: ['two'] });
+
+const room = actor({
+  durable: true,
+  init: () => ({ lines: [] as string[] }),
+  handlers: {
+    async say({ lines }, text: string, ctx) {
+      expectTypeOf(ctx.key).toEqualTypeOf<string>();
+      // @ts-expect-error -- it has no events
+      ctx.record(text);
+      return lines.push(text);
+    },
+    // oxlint-disable-next-line unicorn/no-thenable -- `await` must not find it
+    async then() {},
+  },
+});
+type Jobs = { room: typeof room; index: typeof index; counter: typeof counter; add: () => Promise<number> };
+declare const typed: Cluster<Jobs>;
+const { actors } = typed;
+expectTypeOf<keyof typeof actors>().toEqualTypeOf<'room' | 'index' | 'counter'>();
+expectTypeOf<keyof ReturnType<typeof actors.room>>().toEqualTypeOf<'say'>();
+expectTypeOf(actors.room('lobby').say('Hello', { timeout: 1 })).toEqualTypeOf<Promise<number>>();
+expectTypeOf(actors.counter('one', { node: 'a' }).add('2')).toEqualTypeOf<Promise<number>>();
+expectTypeOf(actors.index('one').clear()).toEqualTypeOf<Promise<undefined>>();
+expectTypeOf(actors.index('one').search.stream({ prefix: 'a' })).toEqualTypeOf<RowStream<{ id: string }>>();
+for await (const { message, missed } of await actors.room.subscribe<string>('lobby'))
+  if (missed === undefined) expectTypeOf(message).toEqualTypeOf<string>();
+// @ts-expect-error -- there is no such kind
+void actors.hall('lobby');
+// @ts-expect-error -- there is no such handler
+void actors.room('lobby').shout('Hello');
+// @ts-expect-error -- it takes a string
+void actors.room('lobby').say(1);
+// @ts-expect-error -- it needs its argument
+void actors.room('lobby').say();
+// @ts-expect-error -- it is streamed, not called
+void actors.index('one').search({ prefix: 'a' });
+expectTypeOf(typed).toExtend<Cluster>();
+expectTypeOf(typed).toExtend<Cluster<Pick<Jobs, 'add'>>>();
+
+declare const inJob: JobContext<Jobs>;
+expectTypeOf(inJob.cluster.actors.room('lobby').say('Hello')).toEqualTypeOf<Promise<number>>();
+// @ts-expect-error -- it takes a string
+void inJob.cluster.actors.room('lobby').say(1);
+
+// Unit tests may write contexts by hand, without what was added later.
+declare const byHand: { actor: ActorContext; message: MessageContext };
+void room.options.init('lobby', byHand.actor);
+expectTypeOf(room.options.handlers.say({ lines: [] }, 'Hello', byHand.message)).toEqualTypeOf<Promise<number>>();

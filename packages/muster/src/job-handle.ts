@@ -17,11 +17,21 @@ type Verb =
   | 'reduce'
   | 'map';
 
+/** `cluster.actors` without subscriptions. */
+type Callable<Kinds> = {
+  readonly [Name in keyof Kinds]: Kinds[Name] extends (...given: infer Given) => infer Actor
+    ? (...given: Given) => Actor
+    : never;
+};
+
 /** A job's handle on its own cluster, `ctx.cluster`: what a coordinator's handle does with jobs and actors. */
 export interface JobHandle<Jobs> extends Pick<Cluster, Verb> {
   /** The jobs of `typeof jobs`, by name. */
   // oxlint-disable-next-line typescript/no-explicit-any -- where nothing is known of the jobs, any may be asked for
   readonly jobs: unknown extends Jobs ? any : ClusterJobs<Jobs>;
+  /** The actors of `typeof jobs`, by kind and key. Their handlers are methods. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- as for `jobs`
+  readonly actors: unknown extends Jobs ? any : Callable<Cluster<Jobs>['actors']>;
   /** The queue of this name. Jobs that are added to it outlive this one. */
   // oxlint-disable-next-line typescript/no-explicit-any -- as for `jobs`
   queue(name: string, options?: QueueHandleOptions): Queue<unknown extends Jobs ? any : QueuedJobs<Jobs>>;

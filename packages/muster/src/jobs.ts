@@ -9,6 +9,7 @@ export type {
   JobContext,
   JobLimits,
   LinkedEnd,
+  HandlerContext,
   MessageContext,
 } from '@muster/worker/jobs';
 

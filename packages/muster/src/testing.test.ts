@@ -131,3 +131,13 @@ describe('The context of a unit test', () => {
     expect([attempt, (await document.one('/')).fields]).toEqual([1, { version: 2 }]);
   });
 });
+
+it('A test context lists what is published, and recurring reminders', () => {
+  const ctx = testContext();
+  ctx.publish({ line: 1 });
+  ctx.remind('tick', { every: 5 }, 'now');
+  expect([ctx.seen.published, ...ctx.seen.reminders]).toEqual([
+    [{ line: 1 }],
+    ['tick', { when: 5, every: 5, message: 'now' }],
+  ]);
+});

@@ -4,10 +4,10 @@ import type { Transaction } from '@muster/engine';
 import { Document } from '@muster/engine';
 import type { CheckpointContext } from '@muster/engine/jobs';
 import type { Caller } from '@muster/rexi';
-import { JobError, RowReader, rowsName, ValueCodec, verbsOf, withConversion } from '@muster/rexi';
+import { JobError, RowReader, rowsName, ValueCodec, kindsOf, verbsOf, withConversion } from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals, loadJobs } from '@muster/worker';
-import type { ActorContext, JobContext, MessageContext } from '@muster/worker/jobs';
+import type { ActorContext, JobContext, HandlerContext, MessageContext } from '@muster/worker/jobs';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,8 +36,10 @@ interface Seen {
   readonly events: unknown[];
   /** The promises of `ctx.waitUntil`, for the test to await. */
   readonly lateWork: PromiseLike<unknown>[];
-  /** Those that are set now, by name. */
-  readonly reminders: Map<string, { readonly when: number | Date; readonly message: unknown }>;
+  /** Those that are set now, by name. Of a recurring one, `when` is the first time. */
+  readonly reminders: Map<string, { readonly when: number | Date; readonly every?: number; readonly message: unknown }>;
+  /** The messages of `ctx.publish`. */
+  readonly published: unknown[];
   /** The messages of `ctx.send`. */
   readonly sent: { readonly kind: string; readonly key: string; readonly handler: string; readonly args: unknown }[];
   /** What `ctx.after` has planned, and nobody has cancelled. The test calls `run`. */
@@ -51,6 +53,8 @@ export type TestContext<Part = never, Row = never> = JobContext<any, { part: Par
   Omit<MessageContext<unknown>, keyof JobContext> &
   ActorContext &
   Omit<CheckpointContext, Exclude<keyof JobContext, 'log' | 'progress'>> & { readonly seen: Seen };
+
+type Publisher = Pick<HandlerContext, 'publish'>;
 
 /**
  * Makes a context with which a test calls a job, a handler of an actor or a checkpoint in its own process. `ctx.seen` has what that has logged,
@@ -67,12 +71,12 @@ export type TestContext<Part = never, Row = never> = JobContext<any, { part: Par
  */
 export function testContext<Part = never, Row = never>(
   options: TestContextOptions<Part, Row> = {},
-): TestContext<Part, Row> {
+): TestContext<Part, Row> & Publisher {
   const connector = new MemoryConnector();
   const store = new Store({ name: 'test', connector });
   const given = checked(options);
   const node = { store, locals: new Locals(systemClock), dataDir: given.dataDir };
-  return contextOf(given, node) as TestContext<Part, Row>;
+  return contextOf(given, node) as TestContext<Part, Row> & Publisher;
 }
 
 /** What a job shares with those that it asks for. */
@@ -104,7 +108,7 @@ function checked(options: TestContextOptions): TestContextOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
-function contextOf(options: TestContextOptions, node: Node): TestContext<unknown, unknown> {
+function contextOf(options: TestContextOptions, node: Node): TestContext<unknown, unknown> & Publisher {
   const { jobs, apply, signal = new AbortController().signal, ...given } = options;
   const { store, locals } = node;
   const seen: Seen = {
@@ -113,6 +117,7 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
     events: [],
     lateWork: [],
     reminders: new Map(),
+    published: [],
     sent: [],
     timers: [],
     isDeleted: false,
@@ -149,7 +154,12 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
       for (const event of stored(events)) apply?.(event as never);
     },
     saved: () => Promise.resolve(),
-    remind: (name, when, message) => void seen.reminders.set(name, { when, message: stored(message) }),
+    remind(name, when, message) {
+      const times =
+        typeof when === 'object' && 'every' in when ? { when: when.first ?? when.every, every: when.every } : { when };
+      seen.reminders.set(name, { ...times, message: stored(message) });
+    },
+    publish: (message) => void seen.published.push(sent(message)),
     send: ({ kind, key }, handler, args) => void seen.sent.push({ kind, key, handler, args: stored(args) }),
     cancelReminder: (name) => void seen.reminders.delete(name),
     delete() {
@@ -217,7 +227,11 @@ function clusterOf(jobs: object | undefined, child: () => JobContext, sent: Sent
   };
   const others = 'hedged quorum all broadcast scatter cover merge unordered groups reduce map actor queue'.split(' ');
   const caller = { ...Object.fromEntries(others.map((verb) => [verb, refusing(verb)])), call, stream };
-  return { ...caller, jobs: verbsOf(caller as unknown as Caller) } as unknown as JobContext['cluster'];
+  return {
+    ...caller,
+    actors: kindsOf(refusing('actors')),
+    jobs: verbsOf(caller as unknown as Caller),
+  } as unknown as JobContext['cluster'];
 }
 
 /** Throws what the caller of a job gets for its error. */

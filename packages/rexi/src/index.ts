@@ -33,9 +33,17 @@ export type { Chance, Failpoint } from './failpoint/points.ts';
 export { ClusterError, codes, JobError, ProtocolError } from '@muster/base';
 export type { ErrorCode, ErrorContext, Rule, Rules } from '@muster/base';
 export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from '@muster/base';
-export { isOwnName, isReservedName, rowsName, shownJobs, shownName, valueExpected } from './job-name.ts';
+export {
+  isOwnName,
+  isReservedName,
+  rowsName,
+  shownJobs,
+  shownName,
+  subscribeHandler,
+  valueExpected,
+} from './job-name.ts';
 export type { ReservedName } from './job-name.ts';
-export { verbsOf } from './verbs.ts';
+export { kindsOf, verbsOf } from './verbs.ts';
 export type { Caller } from './verbs.ts';
 export { childVerbs } from './nested/child-messages.ts';
 export type { ChildActor, ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ChildVerb } from './nested/child-messages.ts';
@@ -203,7 +211,7 @@ export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-p
 export { isFoundBy } from './failure-search.ts';
 export { failureCodes, verdictOf } from './verdict.ts';
 export type { AttemptEnd } from './verdict.ts';
-export type { Delivery, Receipt, WakeArgs } from './parts/actor-mail.ts';
+export type { Delivery, Receipt, SubscriptionPlace, SubscriptionRow, WakeArgs } from './parts/actor-mail.ts';
 export { featuresOfKinds, firstQuestions } from './own-actors.ts';
 export { movingMark } from './snapshot-orders.ts';
 export type { SnapshotAnswer, SnapshotOrder, SnapshotPiece, SnapshotState } from './snapshot-orders.ts';

@@ -7,6 +7,9 @@ const mark = '[]';
 /** The `code` of the error that ends a call whose job gives rows. */
 export const valueExpected = 'ERR_MUSTER_ROWS';
 
+/** The stream of what an actor publishes. Users' handlers cannot have this name. */
+export const subscribeHandler = '$subscribe';
+
 /** The name under which a job is asked for rows that may also have one value. */
 export function rowsName(job: string): string {
   return job + mark;
@@ -24,7 +27,7 @@ export function isOwnName(name: string): boolean {
 
 /** The names that people are shown. */
 export function shownJobs(names: Iterable<string>): string[] {
-  return [...names].filter((name) => !name.endsWith(mark));
+  return [...names].filter((name) => !name.endsWith(mark) && !name.endsWith(`.${subscribeHandler}`));
 }
 
 /** Properties that `await`, JSON, printing and test runners look up on any value, and call if they exist. */

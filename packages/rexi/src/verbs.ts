@@ -29,16 +29,36 @@ type Verbs = ((args?: unknown, options?: never) => unknown) & Record<string, unk
  * not run a job. The node rejects unknown jobs.
  */
 export function verbsOf(caller: Caller): unknown {
-  const made = new Map<string, Verbs>();
-  const plain = Object.freeze({});
+  return byName((job) => verbsOfJob(caller, job));
+}
+
+type ActorAt = (kind: string, key: string, options: never) => { readonly call: Ask; readonly stream: Ask };
+
+/** The same for `cluster.actors`: each name is a kind, and each name on one of its actors a handler. `more`: the methods of a kind. */
+export function kindsOf(actorAt: ActorAt, more?: (kind: string) => object): unknown {
+  const handlersOf = (actor: ReturnType<ActorAt>): unknown =>
+    byName((handler) =>
+      Object.assign((args: unknown, options: never) => actor.call(handler, args, options), {
+        stream: (args: unknown, options: never) => actor.stream(handler, args, options),
+      }),
+    );
+  return byName((kind) =>
+    Object.assign((key: string, options: never) => handlersOf(actorAt(kind, key, options)), more?.(kind)),
+  );
+}
+
+const plain = Object.freeze({});
+
+function byName(make: (name: string) => object): unknown {
+  const made = new Map<string, object>();
   return new Proxy(plain, {
-    get: (_target, job) => {
-      const known = made.get(job as string);
+    get: (_target, name) => {
+      const known = made.get(name as string);
       if (known !== undefined) return known;
-      if (typeof job !== 'string' || isReservedName(job)) return Reflect.get(plain, job) as unknown;
-      const all = verbsOfJob(caller, job);
-      made.set(job, all);
-      return all;
+      if (typeof name !== 'string' || isReservedName(name)) return Reflect.get(plain, name) as unknown;
+      const value = make(name);
+      made.set(name, value);
+      return value;
     },
   });
 }

@@ -1,6 +1,14 @@
 // The exports that a jobs module needs. Executors that load nothing else start faster.
 export { actor } from './actor/define/actor.ts';
-export type { Actor, ActorContext, ActorEnd, ActorOptions, LinkedEnd, MessageContext } from './actor/define/actor.ts';
+export type {
+  Actor,
+  ActorContext,
+  ActorEnd,
+  ActorOptions,
+  LinkedEnd,
+  HandlerContext,
+  MessageContext,
+} from './actor/define/actor.ts';
 export type { ActorManner } from './actor/define/actor-rules.ts';
 export { onExecutorExit } from './job/exit-hook.ts';
 export { job } from './job/job.ts';

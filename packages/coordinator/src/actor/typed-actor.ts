@@ -1,3 +1,4 @@
+import type { ReservedName, RowReader } from '@muster/rexi';
 import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
 import type { FirstOf, Sendable, Wire } from '../contract/sendable.ts';
 import type { RowStream } from '../request/row-stream.ts';
@@ -75,3 +76,46 @@ export interface PlainActor extends ActorHandle {
 }
 
 export type ActorOf<A> = unknown extends A ? PlainActor : TypedActor<A>;
+
+/** What a subscriber reads: a message, or how many it has missed at this point. `Infinity`: an actor that is not durable has started again, so the number is unknown. */
+export type Published<Message> =
+  | { readonly message: Message; readonly missed?: undefined }
+  | { readonly missed: number; readonly message?: undefined };
+
+/** The handlers of one actor as methods. Those with a name that every value has, such as `then`, need `cluster.actor`. */
+type Methods<A, H = HandlersOf<A>> = {
+  readonly [Name in keyof H as Exclude<Name & string, ReservedName>]: [RowOf<H[Name]>] extends [never]
+    ? (
+        ...given: ArgsAndOptions<ArgsOf<A, Name & keyof HandlersOf<A>>, ActorCallOptions>
+      ) => Promise<Wire<Awaited<ReturnOf<H[Name]>>>>
+    : {
+        readonly stream: (
+          ...given: ArgsAndOptions<ArgsOf<A, Name & keyof HandlersOf<A>>, ActorStreamOptions>
+        ) => RowStream<Wire<RowOf<H[Name]>>>;
+      };
+};
+
+/** The actors of one kind. */
+interface Kind<A> {
+  /** The actor with this key, wherever it lives. Its first message starts it. With `node`, it lives on that node. */
+  (key: string, options?: { readonly node?: string }): Methods<A>;
+  /**
+   * Subscribes to what the actor with this key publishes, and keeps it running. Resolves when every later message will arrive or be reported as
+   * `missed`. The subscription follows the actor through moves and crashes. It ends when you leave the loop, when the actor is deleted, and when the
+   * cluster shuts down. An actor has at most `mailbox.size` subscribers.
+   * @example
+   * for await (const { message, missed } of await cluster.actors.room.subscribe<string>('lobby')) console.log(message ?? missed);
+   * @throws ClusterError, JobError
+   */
+  subscribe<Message = unknown>(
+    key: string,
+    options?: { readonly node?: string; readonly signal?: AbortSignal },
+  ): Promise<RowReader<Published<Message>>>;
+}
+
+type NameIfKind<Name, A> = [A] extends [never] ? never : '~handlers' extends keyof A ? Name : never;
+
+/** All kinds of actors of a module by name. */
+export type ActorKinds<Jobs> = {
+  readonly [Name in Exclude<keyof Jobs, ReservedName> as NameIfKind<Name, Jobs[Name]>]: Kind<Jobs[Name]>;
+};

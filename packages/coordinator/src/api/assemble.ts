@@ -5,6 +5,7 @@ import { lifeCheck } from '../actor/placement/life-check.ts';
 import { logMovesOf, rostersOf } from '../actor/placement/log-keepers.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { PlainActor } from '../actor/typed-actor.ts';
+import { subscribe } from '../actor/subscription.ts';
 import { WakeUps } from '../actor/wake-ups.ts';
 import type { ChildrenOptions } from '../children/children.ts';
 import { Children } from '../children/children.ts';
@@ -63,6 +64,7 @@ export interface ClusterParts {
   readonly coordinator: Coordinator;
   readonly operations: Operations;
   readonly actors: ClusterActors;
+  readonly subscribe: (kind: string, key: string, options?: object) => Promise<unknown>;
   readonly wakeUps: WakeUps;
   readonly queues: Queues;
   readonly children: Children;
@@ -129,5 +131,10 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
     unpack: (bytes) => coordinator.codec.unpack(bytes),
   });
   observeCluster(coordinator);
-  return { coordinator, operations, actors, wakeUps, queues, children };
+  const subscribeTo: ClusterParts['subscribe'] = (kind, key, given) => {
+    const { codec, leaving } = coordinator;
+    const actorAt = (node: string | undefined): PlainActor => actors.handle({ kind, key, node });
+    return subscribe({ actorAt, codec, clock: seams.clock, leaving: leaving.signal }, given);
+  };
+  return { coordinator, operations, actors, subscribe: subscribeTo, wakeUps, queues, children };
 }

@@ -2,13 +2,13 @@ import { badOptions, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions, Queues } from '@muster/queue/client';
 import type { MapStream } from '@muster/rexi';
-import { parseRef, verbsOf, withConversion } from '@muster/rexi';
+import { kindsOf, parseRef, verbsOf, withConversion } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
 import { EventEmitter } from 'node:events';
 import { checkActorOptions } from '../actor/placement/actor-place.ts';
 import type { ClusterActors } from '../actor/cluster-actors.ts';
-import type { ActorOf } from '../actor/typed-actor.ts';
+import type { ActorKinds, ActorOf } from '../actor/typed-actor.ts';
 import type { WakeUps } from '../actor/wake-ups.ts';
 import { checkName, checkRequest } from '../contract/check-options.ts';
 import type {
@@ -88,6 +88,12 @@ export interface ClusterLoad {
 export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterEvents> implements AsyncDisposable {
   /** The jobs of `typeof jobs`, by name: call, stream, scatter, reduce. */
   readonly jobs: ClusterJobs<Jobs>;
+  /**
+   * The actors of `typeof jobs`, by kind and key. Their handlers are methods.
+   * @example
+   * await cluster.actors.room('lobby').say('Hello');
+   */
+  readonly actors: ActorKinds<Jobs>;
   readonly #coordinator: Coordinator;
   readonly #operations: Operations;
   readonly #actors: ClusterActors;
@@ -110,6 +116,10 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     this.#children = parts.children;
     this.#queues = parts.queues;
     this.jobs = verbsOf(this) as ClusterJobs<Jobs>;
+    this.actors = kindsOf(
+      (kind, key, where) => this.actor(kind, key, where),
+      (kind) => ({ subscribe: (key: string, given?: object) => parts.subscribe(kind, key, given) }),
+    ) as ActorKinds<Jobs>;
   }
 
   /** The nodes, as they stand now. */

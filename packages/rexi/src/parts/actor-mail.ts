@@ -30,3 +30,16 @@ export interface WakeArgs {
   readonly takes?: number;
   readonly receipt?: Receipt;
 }
+
+/** How far a subscriber has read. */
+export interface SubscriptionPlace {
+  /** Messages are numbered within it. Empty for a durable actor, whose runs all share one. */
+  readonly series: string;
+  readonly seen: number;
+}
+
+/**
+ * A row of the stream `$subscribe`, whose arguments are the place at which it resumes, if any. It is the next message, packed, or says where
+ * the stream begins or continues. `first` is from `onSubscribe`.
+ */
+export type SubscriptionRow = Uint8Array | (SubscriptionPlace & { readonly first: readonly unknown[] });

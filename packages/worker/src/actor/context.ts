@@ -2,11 +2,11 @@ import { ClusterError } from '@muster/rexi';
 import type { HostedTask } from '../executor/host.ts';
 import { TaskContext } from '../executor/tasks/task-context.ts';
 import type { RunMessage } from '../wire/messages.ts';
-import type { MessageContext } from './define/actor.ts';
+import type { HandlerContext } from './define/actor.ts';
 import type { ActorTask } from './executor/actor-task.ts';
 
 /** Adds what handlers of actors can do to the context of a job. Other jobs get an error that says so. */
-export class RecordingContext extends TaskContext implements MessageContext<unknown> {
+export class RecordingContext extends TaskContext implements HandlerContext<unknown> {
   readonly #task: HostedTask;
 
   constructor(task: HostedTask, message: RunMessage, part?: unknown) {
@@ -14,28 +14,42 @@ export class RecordingContext extends TaskContext implements MessageContext<unkn
     this.#task = task;
   }
 
-  get record(): MessageContext<unknown>['record'] {
+  /** Only messages have it. */
+  get key(): string {
+    return (this.#task.resident as ActorTask | undefined)?.key as string;
+  }
+
+  get publish(): HandlerContext<unknown>['publish'] {
+    return (message) => this.#actorThatCan('publish').publish(this.#task, message);
+  }
+
+  get record(): HandlerContext<unknown>['record'] {
     return (...events) => this.#actorThatCan('record events').record(this.#task, events);
   }
 
-  get saved(): MessageContext<unknown>['saved'] {
+  get saved(): HandlerContext<unknown>['saved'] {
     return async () => this.#actorThatCan('wait for a log').saved(this.#task);
   }
 
-  get remind(): MessageContext<unknown>['remind'] {
+  get remind(): HandlerContext<unknown>['remind'] {
     return (name, when, message) => this.#actorThatCan('set reminders').remind(this.#task, name, when, message);
   }
 
-  get send(): MessageContext<unknown>['send'] {
+  get send(): HandlerContext<unknown>['send'] {
     return (to, handler, args) => this.#actorThatCan('use ctx.send').send(this.#task, to, handler, args);
   }
 
-  get cancelReminder(): MessageContext<unknown>['cancelReminder'] {
+  get cancelReminder(): HandlerContext<unknown>['cancelReminder'] {
     return (name) => this.#actorThatCan('cancel reminders').cancelReminder(this.#task, name);
   }
 
-  get delete(): MessageContext<unknown>['delete'] {
+  get delete(): HandlerContext<unknown>['delete'] {
     return () => this.#actorThatCan('delete an actor').delete(this.#task);
+  }
+
+  override drained(): void {
+    super.drained();
+    (this.#task.resident as ActorTask | undefined)?.endSubscriptions();
   }
 
   #actorThatCan(what: string): ActorTask {

@@ -64,6 +64,7 @@ describe('loading a jobs module', () => {
     expect([...table.values()].map(({ name, stream, actor: role }) => [name, stream, role?.concurrent])).toEqual([
       ['index.add', false, false],
       ['index.all', true, true],
+      ['index.$subscribe', true, true],
       ['bare', false, undefined],
     ]);
     expect(table.get('index.add')?.actor).toMatchObject({ kind: 'index', rules: { size: 1_000, overflow: 'reject' } });
@@ -97,7 +98,7 @@ describe('loading a jobs module', () => {
 
   it('accepts schemas for the arguments of handlers', () => {
     const index = actor({ init: () => 1, args: { add: schema }, handlers: { async add() {}, async clear() {} } });
-    expect([...loadJobs({ index }).values()].map((entry) => entry.schema)).toEqual([schema, undefined]);
+    expect([...loadJobs({ index }).values()].map((entry) => entry.schema)).toEqual([schema, undefined, undefined]);
   });
 
   it('refuses two jobs with the same name, and an actor with a dot or a slash in its name', () => {

@@ -5,6 +5,7 @@ import {
   ClusterError,
   isObject,
   keyOfItem,
+  kindsOf,
   mapRules,
   MapStream,
   noticesOf,
@@ -43,6 +44,7 @@ export class JobCluster implements Caller {
   /** The open calls of actors, but for those with a signal, whose caller reckons with their end. */
   readonly #openMessages: Set<ChildTarget> = new Set();
   readonly #port: ChildPort;
+  #actors: unknown;
   #requests = 0;
 
   constructor(port: ChildPort) {
@@ -130,6 +132,10 @@ export class JobCluster implements Caller {
       pack: (item) => repeatable(() => withConversion(true, () => this.#port.argsCodec.pack(item, 'args'))),
       unpack: (item) => this.#port.argsCodec.unpack(item),
     });
+  }
+
+  get actors(): unknown {
+    return (this.#actors ??= kindsOf((kind, key, options) => this.actor(kind, key, options)));
   }
 
   /** The actor with this kind and key, on any node. */

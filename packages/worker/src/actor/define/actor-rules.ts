@@ -7,11 +7,12 @@ import type { RestartPolicy } from '../../supervisor/spec.ts';
 /** The options of an actor kind that concern its operation. */
 export interface ActorManner {
   /**
-   * Stores recorded events in a log before replies are sent, so that the state survives crashes. Only `apply` can
-   * change it. Default: false.
+   * Saves each change before the reply is sent, so that the state survives crashes. With `apply`, only recorded events change the state.
+   * Without it, handlers change the state in place, and the state itself is stored: it must be serializable, and have at most 48 MiB. Each
+   * message then packs the whole state, and the log gets the bytes that differ. Default: false.
    */
   readonly durable?: boolean;
-  /** Whether each actor has its own executor, or shares one with others of its kind. Default: `exclusive`. */
+  /** Whether each actor has its own executor, or shares one with others of its kind. Default: `exclusive`; `shared` if it is durable without `apply`. */
   readonly isolation?: Exclude<Isolation, 'inline'>;
   /**
    * Limits for one message, and for the actor's process while it handles one. If a message exceeds one, it fails with
@@ -41,7 +42,7 @@ export interface ActorManner {
     /** Whether waiting messages survive a crash. Default: `keep`. */
     readonly waiting?: 'keep' | 'fail';
   };
-  /** Whether an error in a handler crashes the actor (default), or only fails the message. */
+  /** Whether an error in a handler crashes the actor (default), or only fails the message (default if it is durable without `apply`). */
   readonly throws?: 'crash' | 'reply';
   /**
    * Time without messages in ms after which the actor ends. The next message restarts it. `never`: it stays. Default:
@@ -103,6 +104,7 @@ const known = {
       'terminate',
       'trapExit',
       'onReminder',
+      'onSubscribe',
       'apply',
       'snapshot',
       'restore',

@@ -38,6 +38,9 @@ interface DueReminder {
   readonly attempt: number;
 }
 
+/** When a reminder is due: after so many ms, at that date, or `every` so many ms. `first` is such a delay or date; default: `every`. */
+type ReminderTime = number | Date | { readonly every: number; readonly first?: number | Date };
+
 /** The context of an actor. Each message has its own context in addition. */
 export interface ActorContext {
   /** The name of the actor within its kind. */
@@ -61,6 +64,17 @@ export interface ActorContext {
   warn?(what: 'failed' | 'trouble', fields: { readonly queue: string }): void;
 }
 
+/** What `init` and `restore` get. Tests write `ActorContext` by hand, so that cannot grow. */
+export interface InitContext extends ActorContext {
+  /**
+   * Sets a reminder, like `remind` in a handler. In `init`, it only counts when the actor has stored nothing yet. So a later start neither
+   * postpones the reminder, nor brings it back after it has fired or was cancelled.
+   */
+  remind(name: string, when: ReminderTime, message?: unknown): void;
+  /** Publishes outside of messages, like `publish` in a handler. Not allowed in `init`. */
+  publish(message: unknown): void;
+}
+
 /** Changes the state of a durable actor. */
 export interface Recorder<Event> {
   /**
@@ -79,9 +93,10 @@ export interface Recorder<Event> {
    * Has `onReminder` called with this message after so many milliseconds, or at that date: also after crashes and restarts, and if the actor
    * is not running then. It replaces a reminder of the same name, and is in the log before the reply is sent. A name may have
    * 512 bytes, a message 64 KiB, and an actor 10,000 reminders with 16 MiB; a handler that sets more fails with `overloaded`.
+   * With `every`, it recurs until it is cancelled or replaced. Its times do not drift, and those that pass while it is late are left out.
    * @throws ClusterError `bad_options`, `not_serializable`
    */
-  remind(name: string, when: number | Date, message?: unknown): void;
+  remind(name: string, when: ReminderTime, message?: unknown): void;
   /**
    * Sends a one-way message to a handler of a durable actor. It takes effect there once, after this actor's earlier messages to the same
    * receiver, whatever crashes. It is saved with the events that are recorded beside it, or not at all. A handler that has an
@@ -99,8 +114,23 @@ export interface Recorder<Event> {
   delete(): void;
 }
 
-/** The context of a handler: that of a job, and `record` for durable actors. */
+/** What the handlers of every actor have. */
+interface OfActor {
+  /** The name of the actor within its kind. */
+  readonly key: string;
+  /**
+   * Sends a copy of the message to all subscribers, and waits for none of them. A durable actor first saves its changes. The message may
+   * have 1 MiB. It is not stored: for subscribers that are behind, the actor keeps at most 10,000 messages with 8 MiB in memory.
+   * @throws ClusterError `not_serializable`
+   */
+  publish(message: unknown): void;
+}
+
+/** The context of a job, and `record` for durable actors. A handler that asks for no more can be tested with one that is written by hand. */
 export type MessageContext<Event = never> = JobContext & Recorder<Event>;
+
+/** The context of a handler: a `MessageContext` with `key` and `publish`. */
+export type HandlerContext<Event = never> = JobContext & Recorder<Event> & OfActor;
 
 /** Handles one kind of message: a function that returns a value, or an async generator of rows. */
 export type Handler<State, Args = never, Event = never> = (
@@ -108,6 +138,8 @@ export type Handler<State, Args = never, Event = never> = (
   args: Args,
   ctx: MessageContext<Event>,
 ) => unknown;
+
+type FullHandler<State, Args, Event> = (state: State, args: Args, ctx: HandlerContext<Event>) => unknown;
 
 /** The arguments of a handler after validation by its schema. */
 type Checked<Schemas, Name> = Name extends keyof Schemas
@@ -120,9 +152,9 @@ type Checked<Schemas, Name> = Name extends keyof Schemas
 export interface ActorOptions<State, Handlers, Schemas = object, Event = never, Snapshot = never> extends ActorManner {
   /**
    * Creates the state for this key, at the first message and after each crash. For a durable actor, recorded events are
-   * applied to it afterwards, so it must always return the same state.
+   * applied to it afterwards, so it must always return the same state. Without `apply`, it runs at each start until a handler has changed the state.
    */
-  readonly init: (key: string, ctx: ActorContext) => State | Promise<State>;
+  readonly init: (key: string, ctx: InitContext) => State | Promise<State>;
   /**
    * Schemas for the arguments of handlers, by handler name. Any Standard Schema works (Zod, Valibot, ArkType, …).
    * Invalid arguments cause `invalid_args`, without any effect on the actor. Default: no validation.
@@ -135,16 +167,19 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never, 
    */
   readonly apply?: (state: State, event: Event) => void;
   /** The handlers by name. */
-  readonly handlers: Handlers & { readonly [Name in keyof Handlers]: Handler<State, Checked<Schemas, Name>, Event> } & {
+  readonly handlers: Handlers & {
+    readonly [Name in keyof Handlers]: FullHandler<State, Checked<Schemas, Name>, Event>;
+  } & {
     readonly [Name in keyof NoInfer<Schemas>]: unknown;
   };
   /**
    * Returns a serializable copy of the state. It is stored every `snapshotMs`, and when the actor ends without a crash.
    * `undefined`: removes the snapshot, so that the actor starts with `init` next time; a durable one has `ctx.delete()` for that. Requires `restore`.
+   * In a durable kind without `apply`, it chooses what is stored: it runs after each message, and must not be `async`.
    */
   readonly snapshot?: (state: State) => unknown;
   /** Creates the state from the latest snapshot instead of `init`. Its type is the result of `snapshot`. */
-  readonly restore?: (key: string, snapshot: Snapshot, ctx: ActorContext) => State | Promise<State>;
+  readonly restore?: (key: string, snapshot: Snapshot, ctx: InitContext) => State | Promise<State>;
   /** Returns a snapshot of the earlier version `from` as `restore` expects it now. Requires `version`. Default: it stays as it is. */
   readonly migrate?: (snapshot: never, from: number) => unknown;
   /** The same for an event and `apply`. It runs at each start, so it must depend only on its arguments. */
@@ -155,11 +190,29 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never, 
    */
   readonly trapExit?: (state: State, ended: LinkedEnd) => unknown;
   /** Handles the reminders that `ctx.remind` has set, like messages. If it throws before it records, it is called again later. Requires `durable`. */
-  readonly onReminder?: (state: State, reminder: DueReminder, ctx: MessageContext<Event>) => unknown;
+  readonly onReminder?: (state: State, reminder: DueReminder, ctx: HandlerContext<Event>) => unknown;
+  /** Returns the messages that a new subscriber gets first, such as a history. It only reads, and may run while a handler awaits. */
+  readonly onSubscribe?: (state: State) => readonly unknown[];
   /** Called once at the end of the actor, even after an error in a handler, but not if its process died. */
   readonly terminate?: (state: State, reason: ActorEnd) => unknown;
   /** Handlers that may run at the same time as others. Default: none. */
   readonly concurrent?: readonly (keyof Handlers & string)[];
+}
+
+/** The same functions as unit tests may call them: with a context that is written by hand. */
+interface Testable<State, Handlers, Event, Snapshot> {
+  readonly init: (key: string, ctx: ActorContext) => State | Promise<State>;
+  readonly restore?: (key: string, snapshot: Snapshot, ctx: ActorContext) => State | Promise<State>;
+  readonly onReminder?: (state: State, reminder: DueReminder, ctx: MessageContext<Event>) => unknown;
+  readonly handlers: {
+    readonly [Name in keyof Handlers]: Handlers[Name] extends (
+      state: infer S,
+      args: infer Args,
+      ctx: never,
+    ) => infer Result
+      ? (state: S, args: Args, ctx: MessageContext<Event>) => Result
+      : unknown;
+  };
 }
 
 /** A kind of actors, exported from a jobs module. */
@@ -170,7 +223,8 @@ export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown, E
   /** The same for the callers' arguments if a schema transforms them. */
   readonly '~args'?: Schemas;
   /** What `actor` was given. Unit tests call `init`, `apply` and the `handlers` here. */
-  readonly options: ActorOptions<State, Handlers, Schemas, Event, Snapshot>;
+  readonly options: Testable<State, Handlers, Event, Snapshot> &
+    ActorOptions<State, Handlers, Schemas, Event, Snapshot>;
 }
 
 /**
@@ -178,10 +232,11 @@ export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown, E
  * module.
  * @example
  * export const counter = actor({
+ *   durable: true,
  *   init: () => ({ count: 0 }),
  *   handlers: { add: async (state, by: number) => (state.count += by) },
  * });
- * // In a service: await cluster.actor<typeof counter>('counter', '/home').call('add', 1);
+ * // In a service: await cluster.actors.counter('/home').add(1);
  */
 export function actor<State, Handlers, Schemas = object, Event = never, Snapshot = never>(
   options: ActorOptions<State, Handlers, Schemas, Event, Snapshot>,
@@ -191,5 +246,5 @@ export function actor<State, Handlers, Schemas = object, Event = never>(
   options: ActorOptions<State, Handlers, Schemas, Event>,
 ): Actor<State, Handlers, Schemas>;
 export function actor(options: ActorOptions<unknown, unknown, unknown>): Actor {
-  return Object.freeze({ [actorMark]: true as const, options });
+  return Object.freeze({ [actorMark]: true as const, options }) as Actor;
 }

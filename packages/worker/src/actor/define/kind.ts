@@ -1,7 +1,10 @@
 import { badOptions } from '@muster/base';
+import { subscribeHandler } from '@muster/rexi';
+import { ofProcesses, type JobLimits } from '../../contract/limits.ts';
 import type { StandardSchema } from '../../job/standard-schema.ts';
-import type { ActorOptions, Handler } from './actor.ts';
+import type { ActorOptions, Handler, HandlerContext } from './actor.ts';
 import type { ActorRules } from '../../contract/actor-table.ts';
+import type { ActorManner } from './actor-rules.ts';
 import { rulesOf, wakes } from './actor-rules.ts';
 
 /** The validated definition of an actor kind. */
@@ -23,6 +26,7 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     terminate,
     trapExit,
     onReminder,
+    onSubscribe,
     apply,
     snapshot,
     restore,
@@ -31,11 +35,10 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     args = {},
     ...manner
   } = options;
-  checkHooks(kind, { init, terminate, trapExit, onReminder, apply, snapshot, restore });
+  checkHooks(kind, { init, terminate, trapExit, onReminder, onSubscribe, apply, snapshot, restore });
   if (manner.durable !== true && (onReminder ?? manner.expireMs) !== undefined)
     throw badOptions(`The actor "${kind}": ${onReminder ? 'onReminder' : 'expireMs'} requires "durable: true".`);
-  if ((apply !== undefined) !== (manner.durable === true))
-    throw badOptions(`The actor "${kind}" needs both "durable: true" and "apply", or neither.`);
+  const keeps = snapshot !== undefined || storesState(options);
   checkStoring(kind, options);
   const all = handlersOf(kind, handlers ?? {});
   const schemas = schemasOf(kind, args);
@@ -45,27 +48,52 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
   };
   check(concurrent, 'be concurrent');
   check(schemas.keys(), 'take "args"');
-  if (manner.snapshotMs !== undefined && snapshot === undefined)
+  if (manner.snapshotMs !== undefined && !keeps)
     throw badOptions(`The actor "${kind}": snapshotMs requires "snapshot" and "restore".`);
-  const rules = rulesOf(kind, manner, {
-    keeps: snapshot !== undefined,
+  const rules = rulesOf(kind, storesState(options) ? withSimpleDefaults(manner) : manner, {
+    keeps,
     traps: trapExit !== undefined,
     reminds: onReminder !== undefined,
   });
-  const handlersAndOwn = wakes(rules) ? new Map([...all, ['$remind', reminderHandler(kind, options)]]) : all;
-  return { rules, handlers: handlersAndOwn, concurrent: new Set(concurrent), schemas };
+  const handlersAndOwn = new Map(all);
+  if (wakes(rules)) handlersAndOwn.set('$remind', reminderHandler(kind, options));
+  if (rules.isOwn !== true && Buffer.byteLength(kind) <= maxPublisherBytes)
+    handlersAndOwn.set(subscribeHandler, subscriptionHandler);
+  return { rules, handlers: handlersAndOwn, concurrent: new Set([...concurrent, subscribeHandler]), schemas };
+}
+
+/** Whether the state itself is in the log, and not events. */
+export function storesState({ durable, apply }: ActorOptions<unknown, unknown, unknown>): boolean {
+  return durable === true && apply === undefined;
+}
+
+/** Limits of a process need an actor that has its own. */
+function withSimpleDefaults(manner: ActorManner): ActorManner {
+  const { limits = {} } = manner;
+  const isAlone = ofProcesses.some((limit) => (limits as JobLimits)[limit] !== undefined);
+  const { isolation = isAlone ? 'exclusive' : 'shared', throws = 'reply' } = manner;
+  return { ...manner, isolation, throws };
+}
+
+/** A longer name of a kind leaves no room for that of its subscriptions in the name of a job. */
+const maxPublisherBytes = 127 - subscribeHandler.length;
+
+/** The executor passes the rows in place of the state. */
+async function* subscriptionHandler(rows: unknown): AsyncGenerator {
+  yield* rows as AsyncGenerator;
 }
 
 function checkStoring(kind: string, options: ActorOptions<unknown, unknown, unknown>): void {
-  const { init, durable, snapshot, sends, version, migrate, migrateEvent } = options;
+  const { init, durable, apply, snapshot, sends, version, migrate, migrateEvent } = options;
   checkHooks(kind, { init, migrate, migrateEvent });
   const needs = (option: string, given: unknown, what: string, has: unknown): void => {
     if (given && !has) throw badOptions(`The actor "${kind}": ${option} requires ${what}.`);
   };
+  needs('apply', apply, '"durable: true"', durable);
   needs('sends', sends, '"durable: true"', durable);
   needs('version', version, '"durable: true" or "snapshot"', snapshot ?? durable);
-  needs('migrate', migrate, '"version" and "snapshot"', version && snapshot);
-  needs('migrateEvent', migrateEvent, '"version" and "durable: true"', version && durable);
+  needs('migrate', migrate, '"version" and "snapshot"', version && (snapshot ?? storesState(options)));
+  needs('migrateEvent', migrateEvent, '"version", "durable: true" and "apply"', version && apply);
 }
 
 /** The agent chooses the reminder, and passes it as the arguments. */
@@ -73,7 +101,7 @@ function reminderHandler(kind: string, options: ActorOptions<unknown, unknown, u
   return async (state, reminder, ctx) => {
     if (options.onReminder === undefined)
       throw badOptions(`The actor "${kind}" has a due reminder, but no "onReminder".`);
-    await options.onReminder(state, reminder, ctx);
+    await options.onReminder(state, reminder, ctx as HandlerContext);
   };
 }
 

@@ -1,6 +1,6 @@
 import type { ActorOrder } from '../../contract/actor-order.ts';
 import { actorOrders, logOrders } from '../../contract/actor-order.ts';
-import { ValueCodec, valueLimits } from '@muster/rexi';
+import { subscribeHandler, ValueCodec, valueLimits } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';
 import { rulesOf } from './actor-rules.ts';
 
@@ -29,6 +29,10 @@ export function trapOf(kind: string): string {
 /** The job that delivers a due reminder. A kind has it if coordinators should wake its actors. */
 export function remindOf(kind: string): string {
   return `${kind}.$remind`;
+}
+
+export function isSubscription({ name }: Pick<JobEntry, 'name'>): boolean {
+  return name.endsWith(`.${subscribeHandler}`);
 }
 
 const orders: ReadonlySet<string> = new Set(actorOrders);

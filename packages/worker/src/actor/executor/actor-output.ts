@@ -24,11 +24,16 @@ export class ActorOutput {
   /** Why the state has events that never reach the log. */
   #spoiled: string | undefined;
 
+  /** Called before a task that still runs lets others see the state. Returns whether it may. */
+  beforeShowing: ((task: number) => boolean) | undefined;
+
   constructor(actor: HostedActor) {
     this.#actor = actor;
   }
 
   send(message: FromExecutor): void {
+    const isMidway = message.type === 'rows' || (message.type === 'request' && message.operation === 'ask');
+    if (isMidway && this.beforeShowing?.(message.task) === false) return;
     const endsHolder = message.type === 'stopped' && message.task === this.#holder;
     if (this.#catchUp !== undefined && (endsHolder || showsState(message))) this.catchUp();
     if (this.#waiting.length === 0) return this.#transmit(message);

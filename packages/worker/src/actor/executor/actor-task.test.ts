@@ -417,8 +417,8 @@ describe('a durable actor', () => {
     await bench.tell('a.one', 2);
     const failed = bench.said.find((word) => word.type === 'failed');
     expect(failed).toMatchObject({ message: expect.stringContaining('it is not durable') as string });
-    expect(() => loadJobs({ a: actor({ durable: true, init: () => 0, handlers: { async one() {} } }) })).toThrow(
-      'needs both "durable: true" and "apply"',
-    );
+    expect(() =>
+      loadJobs({ a: actor({ apply: () => undefined, init: () => 0, handlers: { async one() {} } }) }),
+    ).toThrow('apply requires "durable: true"');
   });
 });

@@ -1,19 +1,22 @@
-import { within } from '@muster/base';
-import type { ChildBegin, Timer } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
-import type { ActorContext, ActorEnd, ActorOptions, Handler } from '../define/actor.ts';
-import { overdue, remindOf, trapOf } from '../define/orders.ts';
+import { shown, systemEntropy, within } from '@muster/base';
+import type { ChildBegin, SubscriptionPlace, Timer } from '@muster/rexi';
+import { ClusterError, withConversion } from '@muster/rexi';
+import type { InitContext, ActorEnd, ActorOptions, Handler } from '../define/actor.ts';
+import { isSubscription, overdue, remindOf, trapOf } from '../define/orders.ts';
 import type { LoadedJob } from '../../job/load.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { packCancellation, packOutgoing, packReminder } from './reminders.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
+import { readChange } from '../agent/reminders/agenda.ts';
+import { authorOf, Changes } from './changes.ts';
 import { Gate } from './gate.ts';
 import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
 import { packLine } from '../../wire/notice.ts';
 import type { HostedTask, RunOptions } from '../../executor/host.ts';
 import { RunningTask } from '../../executor/tasks/running-task.ts';
+import { Publications } from './publications.ts';
 import { SharedTime } from './shared-time.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
 import { carrierFrom } from '../../executor/tasks/task-span.ts';
@@ -23,6 +26,7 @@ import { carrierFrom } from '../../executor/tasks/task-span.ts';
 //   begin    makes the state, with `init`, from a snapshot, or through `Replay`
 //   admit    lets a message in
 //   record   passes events to `DurableState`, which applies them and sends them to the agent
+//   publish  passes a message to `Publications`, which subscribers read
 //   unwind   ends the actor, with a last snapshot if its kind has snapshots
 
 /** The start arguments of an actor. */
@@ -40,6 +44,8 @@ interface ActorArgs {
   readonly checks?: boolean;
   /** Whether it knows the request `send`, and entries of the kind `step`. */
   readonly steps?: boolean;
+  /** Whether it knows recurring reminders, and takes reminders outside of messages. */
+  readonly recurs?: boolean;
 }
 
 /** The job of one handler. */
@@ -51,6 +57,7 @@ const empty = new Uint8Array(0);
 /** How long an idle durable actor may write its last snapshot, in ms. The agent waits twice as long. */
 const maxLastSnapshotMs = 30_000;
 const one = Uint8Array.of(1);
+const maxPublishedBytes = 1024 * 1024;
 
 /**
  * An actor from `init` to `terminate`. It is `taken` when `init` has returned its state. It ends when it is asked to or
@@ -61,7 +68,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   readonly concurrent: readonly string[];
   readonly #options: ActorOptions<unknown, unknown>;
   readonly #gate: Gate = new Gate();
-  readonly #messages: Set<RunningTask> = new Set();
+  readonly #messages: Map<number, RunningTask> = new Map();
   readonly #timers: Set<Timer> = new Set();
   /** The handlers with the actor's state as first argument, created when needed. */
   readonly #bound: Map<string, LoadedJob> = new Map();
@@ -88,12 +95,20 @@ export class ActorTask extends RunningTask implements HostedActor {
   #writing: Promise<void> = Promise.resolve();
   /** Only for actors whose state is in a log. */
   readonly #durable: DurableState | undefined;
+  /** Only if that has the state itself, and no events. */
+  readonly #changes: Changes | undefined;
+  #publications: Publications | undefined;
+  /** The reminders that `init` or `restore` has set. */
+  readonly #firstReminders: Uint8Array[] = [];
 
   constructor(order: RunOptions, options: ActorOptions<unknown, unknown>) {
     super(order);
     this.#options = options;
     this.concurrent = [...(options.concurrent ?? [])];
     if (options.durable === true) this.#durable = new DurableState(this, options, (text) => this.#log(text, {}));
+    const [durable, crash] = [this.#durable, (error: unknown): void => super.blame(error)];
+    if (durable?.stored)
+      this.#changes = new Changes({ actor: this, durable, gate: this.#gate, messages: this.#messages, crash });
   }
 
   get durable(): DurableState | undefined {
@@ -147,7 +162,10 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (known !== undefined) return known;
     const { handlers } = this.#options;
     const handler = (job as MessageJob).handler as unknown as (...all: unknown[]) => unknown;
-    const run: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#state, args, ctx]);
+    const plain: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#state, args, ctx]);
+    const follow: LoadedJob['run'] = (from, { signal }) =>
+      handler(this.#published.follow(from as SubscriptionPlace | undefined, () => this.#greeting(), signal));
+    const run = isSubscription(job) ? follow : (this.#changes?.around(plain, job.stream) ?? plain);
     const remind: LoadedJob['run'] = (args, ctx) => {
       const reminder = args as { readonly message: Uint8Array };
       return run({ ...reminder, message: this.host.plainCodec.unpack(reminder.message) }, ctx);
@@ -155,6 +173,48 @@ export class ActorTask extends RunningTask implements HostedActor {
     const made = { ...job, run: job.name === remindOf(job.actor?.kind ?? '') ? remind : run };
     this.#bound.set(job.name, made);
     return made;
+  }
+
+  /** The handler may change the state in its next line, so subscribers get the message when it awaits or returns. */
+  publish(by: HostedTask, message: unknown): void {
+    if (!this.#made) throw new ClusterError('bad_options', `The actor "${this.job.name}" cannot publish in init.`);
+    if (this.state === 'ended') throw new ClusterError('closed', 'The actor has ended and cannot publish.');
+    const packed = withConversion(true, () => this.host.plainCodec.pack(message, 'message'));
+    if (packed.length > maxPublishedBytes) {
+      const text = `A published message may have at most ${maxPublishedBytes} bytes; got ${packed.length}. Let subscribers ask for large data.`;
+      throw new ClusterError('not_serializable', text, { detail: 'message' });
+    }
+    const published = this.#published;
+    if (!published.add(Uint8Array.prototype.slice.call(packed))) return;
+    queueMicrotask(() => {
+      if (this.state === 'ended') return;
+      this.#durable?.published(authorOf(this.#gate, by) ?? this, published.count);
+      if (this.#changes?.capture(by) !== false) published.release();
+    });
+  }
+
+  get #published(): Publications {
+    return (this.#publications ??= new Publications(this.host.clock, {
+      series: this.#durable ? '' : Buffer.from(systemEntropy.bytes(8)).toString('hex'),
+      seen: this.#durable?.keyed.published ?? 0,
+    }));
+  }
+
+  #greeting(): readonly unknown[] {
+    const { onSubscribe } = this.#options;
+    if (onSubscribe === undefined || this.#changes?.capture(undefined) === false) return [];
+    const messages: unknown = onSubscribe(this.#state);
+    // A copy, since it is packed a moment later.
+    if (Array.isArray(messages)) return [...(messages as unknown[])];
+    throw new ClusterError(
+      'bad_options',
+      `onSubscribe must return a list of messages at once; got ${shown(messages)}.`,
+    );
+  }
+
+  /** One of its messages has heard that it must end soon. */
+  endSubscriptions(): void {
+    this.#published.close();
   }
 
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
@@ -166,19 +226,22 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#durableTo('use ctx.send').send(by, () =>
       packOutgoing(this.host.plainCodec, to, handler, args, carrierFrom(by.context)),
     );
+    // Any output would save the message, so the state must be there first.
+    if (this.#changes !== undefined) queueMicrotask(() => this.#changes?.capture(by));
   }
 
   async saved(by: HostedTask): Promise<void> {
     this.#durableTo('wait for its log');
     if ((this.args as ActorArgs).confirms !== true)
       throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.saved(); restart it.');
+    this.#changes?.capture(by);
     // The agent forgets a message at its end, and would not answer.
     const asker = by.state === 'ended' ? this : by;
     if (asker.state === 'ended') throw new ClusterError('closed', 'The actor has ended.');
     await this.host.ask(asker, 'saved', empty);
   }
 
-  remind(by: HostedTask, name: string, when: number | Date, message: unknown): void {
+  remind(by: HostedTask, name: string, when: unknown, message: unknown): void {
     this.#change(by, 'remind', packReminder(this.host.plainCodec, name, when, message));
   }
 
@@ -193,13 +256,28 @@ export class ActorTask extends RunningTask implements HostedActor {
   #change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
     const durable = this.#durableTo(operation === 'delete' ? 'be deleted' : 'have reminders');
     this.#expectPlans(`ctx.${operation}()`);
-    if (operation === 'remind' && this.#options.onReminder === undefined)
-      throw new ClusterError(
-        'bad_options',
-        `The actor "${this.job.actor?.kind}" needs "onReminder" to have reminders.`,
-      );
+    if (operation === 'remind') {
+      this.#expectReminders(by, payload);
+      this.#changes?.capture(by);
+    }
     durable.change(by, operation, payload);
     if (operation === 'delete') for (const timer of this.#timers) timer.cancel();
+  }
+
+  #expectReminders(by: HostedTask, wish: Uint8Array): void {
+    if (this.#options.onReminder === undefined) {
+      const text = `The actor "${this.job.actor?.kind}" needs "onReminder" to have reminders.`;
+      throw new ClusterError('bad_options', text);
+    }
+    if ((this.args as ActorArgs).recurs !== true && (by === this || 'every' in readChange(wish)))
+      throw new ClusterError('version_mismatch', 'The node runs an older version without such reminders; restart it.');
+  }
+
+  /** `ctx.remind` outside of messages. Only the end of the log shows whether those of `init` count. */
+  #remind(wish: Uint8Array): void {
+    if (this.#made) return this.#change(this, 'remind', wish);
+    this.#expectReminders(this, wish);
+    this.#firstReminders.push(wish);
   }
 
   #expectPlans(what: string): void {
@@ -215,7 +293,8 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** Starts a message when no other message runs that excludes it. */
   admit(message: RunningTask, concurrent: boolean, begin: () => void): void {
-    this.#messages.add(message);
+    this.#messages.set(message.id, message);
+    if (isSubscription(message.job)) return begin();
     if (concurrent) return (this.#durable?.stray?.begin(message.job), begin());
     this.#gate.enter(message, () => {
       if (message.state !== 'open') return message.skip();
@@ -243,9 +322,9 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** A message has ended. */
   left(message: RunningTask): void {
-    if (!this.#messages.delete(message)) return;
+    if (!this.#messages.delete(message.id)) return;
     if (this.#isTrap(message)) this.#reportOwnWork(false);
-    this.#durable?.stray?.end(message.job);
+    if (!isSubscription(message.job)) this.#durable?.stray?.end(message.job);
     this.#gate.leave(message);
   }
 
@@ -312,12 +391,13 @@ export class ActorTask extends RunningTask implements HostedActor {
   protected override finish(word: FromExecutor): void {
     if (this.state === 'ended') return;
     this.#durable?.keyed.drop();
+    this.#publications?.close();
     for (const timer of this.#timers) timer.cancel();
     const lost = failure(
       'executor_lost',
       `The actor ended while this message was running: ${'message' in word ? word.message : this.#why}`,
     );
-    for (const message of [...this.#messages]) message.lose(lost);
+    for (const message of [...this.#messages.values()]) message.lose(lost);
     super.finish(word);
   }
 
@@ -330,6 +410,7 @@ export class ActorTask extends RunningTask implements HostedActor {
         this.#trials = new Trials(this, this.#gate, () => snapshot?.(state));
       void this.#trials?.answer();
       this.host.send({ type: 'taken', task: this.id });
+      for (const wish of this.#firstReminders.splice(0)) if (this.#durable?.isNew === true) this.#remind(wish);
       this.#planSnapshot(this.#durable?.isOverdue);
       if (this.host.isSpoiled) this.offerMove();
       this.#gate.leave(this);
@@ -486,7 +567,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.host.send({ type: 'notice', task: this.id, ping: false, lines: [line], value: empty });
   }
 
-  #actorContext(key: string): ActorContext {
+  #actorContext(key: string): InitContext {
     const { host, context } = this;
     // Queues and runs write no files there.
     const isOwn = this.job.actor?.rules.isOwn === true;
@@ -500,6 +581,8 @@ export class ActorTask extends RunningTask implements HostedActor {
       after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
       saved: () => this.saved(this),
+      remind: (name, when, message) => this.#remind(packReminder(host.plainCodec, name, when, message)),
+      publish: (message) => this.publish(this, message),
       warn: (message, fields) => this.#log(message, fields),
     };
   }
@@ -531,6 +614,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#reportOwnWork(true);
     try {
       await this.host.inside(this, run);
+      this.#changes?.capture(this);
     } catch (error) {
       this.blame(asError(error));
     }

@@ -4,6 +4,7 @@ import type { Definitions, LoadedJob } from '../../job/load.ts';
 import { checkName, entry, hasMark, isRun, limitsProcess } from '../../job/load.ts';
 import { type Actor, actorMark } from '../define/actor.ts';
 import { readKind } from '../define/kind.ts';
+import { isSubscription } from '../define/orders.ts';
 import { ActorKind } from './actor-kind.ts';
 import type { MessageJob } from './actor-task.ts';
 
@@ -26,7 +27,7 @@ function messages(kind: string, actor: Actor): LoadedJob[] {
 /** Limits of messages are an option of their actor kind. */
 function withLimits(kind: string, { options: said }: Actor, message: MessageJob): MessageJob {
   const { limits } = said as { readonly limits?: JobLimits };
-  if (limits === undefined) return message;
+  if (limits === undefined || isSubscription(message)) return message;
   if (limits.heap !== undefined)
     throw badOptions(
       `The actor "${kind}" limits heap, which is fixed when a process starts; limit its memory instead.`,

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
-import type { ActorContext, ActorOptions } from '../define/actor.ts';
+import type { InitContext, ActorOptions } from '../define/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../agent/journal/journal-entry.ts';
 import { readVersion, withVersion } from '../agent/journal/state-version.ts';
 import { ActorOutput } from './actor-output.ts';
@@ -9,7 +9,10 @@ import { ApplyCheck, NextStateError } from './apply-check.ts';
 import type { HostedTask } from '../../executor/host.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { KeyedMessages } from './keyed-messages.ts';
-import { Replay } from './replay.ts';
+import { Replay, type StateFactory } from './replay.ts';
+import { StoredState } from './stored-state.ts';
+import { storesState } from '../define/kind.ts';
+import { isChange } from '../agent/journal/state-change.ts';
 import { StrayChanges } from './stray-changes.ts';
 
 const newKey = 'Use another key for the actor, or remove its log so that it begins with `init`.';
@@ -30,6 +33,11 @@ export function unpackState(
   kind: ActorOptions<unknown, unknown>,
 ): unknown {
   const { version = 1, migrate, migrateEvent } = kind;
+  if (isChange(stored)) {
+    const text =
+      'The log of the actor has its state and no events, so its kind cannot have "apply". Give a kind with events a new name.';
+    throw new ClusterError('bad_options', text);
+  }
   const { version: from, packed } = readVersion(stored);
   if (from > version) {
     const text = `The state of the actor has version ${from}, and this code has version ${version}. The state is kept: deploy code with version ${from} or later.`;
@@ -85,6 +93,10 @@ export class DurableState {
   readonly keyed: KeyedMessages;
   /** Only for a user's kind with events. */
   readonly stray: StrayChanges | undefined;
+  /** Only for a kind without `apply`. */
+  readonly stored: StoredState | undefined;
+  /** Whether the log had nothing of the actor at its start. */
+  isNew = false;
   readonly #check: ApplyCheck;
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
@@ -103,7 +115,8 @@ export class DurableState {
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
     const { apply = () => undefined } = options;
     this.output = new ActorOutput(actor);
-    this.keyed = new KeyedMessages(actor, this.output);
+    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options) : undefined;
+    this.keyed = new KeyedMessages(actor, this.output, this.stored !== undefined);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
     const isChecked = options.apply !== undefined && actor.job.actor?.rules.isOwn !== true;
     this.stray = isChecked ? new StrayChanges(() => this.#state, warn) : undefined;
@@ -112,11 +125,42 @@ export class DurableState {
   }
 
   /** Restores the state from the log. */
-  async make(key: string, ctx: ActorContext): Promise<unknown> {
+  async make(key: string, ctx: InitContext): Promise<unknown> {
+    const { host } = this.#actor;
+    const { stored } = this;
+    const replay = new Replay({
+      ...(stored === undefined ? this.#fromEvents(key, ctx) : this.#fromChanges(stored)),
+      deleted: () => this.keyed.clear(),
+      keyed: (entry, isMade) => {
+        const lists = this.keyed.replay(entry, isMade);
+        if (lists?.length === 0) this.replied();
+        return lists ?? [];
+      },
+    });
+    for (;;) {
+      const page = await host.ask(this.#actor, 'replay', empty);
+      if (page.length === 0) break;
+      const { first, values } = readPage(page);
+      await replay.take(first, values);
+    }
+    this.keyed.replayed();
+    this.isOverdue = replay.sinceSnapshot >= overdueEntries;
+    this.isNew = replay.isNew;
+    this.#state = replay.state;
+    if (stored === undefined) return this.#state;
+    const { init, restore = (_key, value): unknown => value } = this.#options;
+    const unpacked = (): unknown => unpackState(host.snapshotCodec, stored.bytes, 'snapshot in the log', this.#options);
+    this.#state = await (stored.bytes.length === 0 ? init(key, ctx) : restore(key, unpacked() as never, ctx));
+    stored.begin(this.#state);
+    return this.#state;
+  }
+
+  #fromEvents(key: string, ctx: InitContext): StateFactory {
     const { host } = this.#actor;
     const { init, restore, apply } = this.#options;
-    this.#rehearse = (snapshot) => restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse });
-    const replay = new Replay({
+    this.#rehearse = (snapshot) =>
+      restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse, remind: refuse });
+    return {
       init: () => init(key, ctx),
       restore: (snapshot) => {
         if (restore === undefined)
@@ -134,28 +178,38 @@ export class DurableState {
         this.#recorded += 1;
         for (const event of this.#unpack(events)) apply?.(state, event as never);
       },
-      deleted: () => this.keyed.clear(),
-      keyed: (entry, isMade) => {
-        const lists = this.keyed.replay(entry, isMade);
-        if (lists?.length === 0) this.replied();
-        return lists ?? [];
-      },
-    });
-    for (;;) {
-      const page = await host.ask(this.#actor, 'replay', empty);
-      if (page.length === 0) break;
-      const { first, values } = readPage(page);
-      await replay.take(first, values);
-    }
-    this.keyed.replayed();
-    this.isOverdue = replay.sinceSnapshot >= overdueEntries;
-    return (this.#state = replay.state);
+    };
+  }
+
+  /** The state is made afterwards, from the bytes. */
+  #fromChanges(stored: StoredState): StateFactory {
+    const replay = (change: Uint8Array): void => stored.replay(change);
+    return {
+      init: () => stored.clear(),
+      restore: replay,
+      apply: (_, change) => ((this.#recorded += 1), replay(change)),
+    };
+  }
+
+  /** Records what handlers have changed in a state that is stored itself. @throws ClusterError `not_serializable`; errors of `snapshot` */
+  capture(by: HostedTask): void {
+    const change = this.#isDeleted ? undefined : this.stored?.changeOf(this.#state);
+    if (change === undefined) return;
+    this.#recorded += 1;
+    this.keyed.record(by, change);
+  }
+
+  /** The actor has published so many messages in all its runs. */
+  published(by: HostedTask, count: number): void {
+    if (this.#isDeleted) return;
+    this.#replies += 1;
+    this.keyed.publish(by, count);
   }
 
   /** Whether a snapshot would shorten the log, or one is half written. */
   get needsSnapshot(): boolean {
     return (
-      this.#options.snapshot !== undefined &&
+      (this.stored ?? this.#options.snapshot) !== undefined &&
       (this.#recorded + this.#replies > 0 || this.isOverdue || this.#writing === 'yes')
     );
   }
@@ -180,6 +234,11 @@ export class DurableState {
    */
   record(by: HostedTask, events: readonly unknown[]): void {
     this.#expectOpen(by, 'record more events');
+    if (this.stored !== undefined)
+      throw new ClusterError(
+        'bad_options',
+        `The actor "${by.job.actor?.kind}" needs "apply" for ctx.record. Without it, change the state itself.`,
+      );
     const { host } = this.#actor;
     const packed = withVersion(this.#pack(events), this.#options.version);
     this.#apply(packed);
@@ -238,13 +297,15 @@ export class DurableState {
    */
   async snapshot(): Promise<(() => Promise<void>) | undefined> {
     const { snapshot } = this.#options;
-    if ((this.#recorded + this.#replies === 0 && !this.isOverdue) || snapshot === undefined || !this.#mayWrite)
-      return undefined;
+    const hasNews = this.#recorded + this.#replies > 0 || this.isOverdue;
+    if (!hasNews || (this.stored ?? snapshot) === undefined || !this.#mayWrite) return undefined;
     const { host } = this.#actor;
     this.#recorded = this.#replies = 0;
     this.isOverdue = false;
     this.#tell(packEntry(entryKinds.snapshotBegin));
-    const value = await host.inside(this.#actor, () => snapshot(this.#state));
+    const whole = this.stored?.snapshot;
+    if (whole !== undefined) return () => this.#write(whole);
+    const value = await host.inside(this.#actor, () => snapshot?.(this.#state));
     const isWhole = value !== undefined || (await this.#needsNothing());
     if (this.#recorded > 0 || !isWhole) return undefined;
     const bytes = withVersion(host.snapshotCodec.pack(value, 'snapshot'), this.#options.version);

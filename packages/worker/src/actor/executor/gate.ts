@@ -12,6 +12,10 @@ export class Gate {
     return this.#inside !== undefined;
   }
 
+  get inside(): object | undefined {
+    return this.#inside;
+  }
+
   isWaiting(who: object): boolean {
     return this.#waiting.some((waiting) => waiting.who === who);
   }

@@ -22,6 +22,7 @@ interface Unsent {
   /** Changes of reminders, which must neither overtake the events nor part them from the messages. */
   readonly reminders: Uint8Array[];
   bytes: number;
+  published?: number;
 }
 
 /** A message with a key whose handler runs. */
@@ -44,6 +45,8 @@ interface Deeds {
 /** Events are kept back up to this size in bytes, so that they fit into one entry with a reply. */
 const maxUnsentBytes = 8 * 1024 * 1024;
 const serialsPerEntry = 5_000;
+/** The number of published messages is kept like that of a sender's messages. No sender has this name. */
+const publisher = '$published';
 
 /**
  * The messages with idempotency keys of one durable actor. The events of such a message stay here until its handler ends, and go to the log in one
@@ -55,6 +58,7 @@ export class KeyedMessages {
   /** Whether all its entries are of the kind `step`. */
   readonly writesSteps: boolean;
   readonly #sends: boolean;
+  readonly #storesState: boolean;
   /** By sender: the number of its last message that has taken effect. Unlike a key, it stays, however long the sender is away. */
   #serials: Map<string, number> | undefined;
   readonly #actor: HostedActor;
@@ -70,10 +74,11 @@ export class KeyedMessages {
   /** Milliseconds since 1970 at the zero of the clock. */
   readonly #epoch: number;
 
-  constructor(actor: HostedActor, output: ActorOutput) {
+  constructor(actor: HostedActor, output: ActorOutput, storesState: boolean) {
     const { sends = false, version = 1 } = actor.job.actor?.rules ?? {};
     this.#sends = sends;
-    this.writesSteps = sends || version > 1;
+    this.#storesState = storesState;
+    this.writesSteps = sends || version > 1 || storesState;
     this.#actor = actor;
     this.#output = output;
     // oxlint-disable-next-line no-restricted-globals -- the age of a key must count in later processes
@@ -153,17 +158,27 @@ export class KeyedMessages {
     this.#hold(by, 'send').outgoing.push(outgoing);
   }
 
+  /** How many messages the actor has published, as far as the log knows or is being told. */
+  get published(): number {
+    return this.#serials?.get(publisher) ?? 0;
+  }
+
+  /** Saves that number with the next events, or before the next output. */
+  publish(by: HostedTask, count: number): void {
+    this.#hold(by).published = count;
+  }
+
   holdsFor(by: HostedTask): boolean {
     return this.#unsent?.by === by;
   }
 
-  #hold(by: HostedTask, deed: 'record' | 'send'): Unsent {
+  #hold(by: HostedTask, deed?: 'record' | 'send'): Unsent {
     const running = this.#running.get(by);
     if (running !== undefined) running.hasRecorded = true;
     if (!this.holdsFor(by)) this.#output.catchUp();
     this.#output.beforeNext(() => this.#save(by, running, { is: 'begun' }), by.id);
     const unsent = (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
-    if (!this.#sends) return unsent;
+    if (!this.#sends || this.#storesState || deed === undefined) return unsent;
     const deeds: Deeds = this.#deeds?.get(by) ?? { first: unsent, now: new Set() };
     (this.#deeds ??= new WeakMap()).set(by, deeds);
     if (deeds.now.size === 0) queueMicrotask(() => this.#expectTogether(by, deeds));
@@ -185,6 +200,9 @@ export class KeyedMessages {
   /** Sets or cancels a reminder. */
   remind(by: HostedTask, payload: Uint8Array): void {
     if (this.#sends && this.#unsent?.by === by) return void this.#unsent.reminders.push(payload);
+    // No message would fail if there is no room.
+    if (by === this.#actor)
+      return void by.host.ask(by, 'remind', payload).catch((error: unknown) => this.#actor.blame(error));
     const running = this.#running.get(by);
     if (running === undefined) return this.#tell(by, 'remind', payload);
     const refusal = this.#actor.host.ask(by, 'remind', payload).then(
@@ -231,15 +249,16 @@ export class KeyedMessages {
   }
 
   #save(by: HostedTask, running: Running | undefined, outcome: Pick<Reply, 'is' | 'bytes'>): void {
-    const { lists = [], outgoing = [], reminders = [] } = this.#unsent ?? {};
+    const { lists = [], outgoing = [], reminders = [], published } = this.#unsent ?? {};
     const serial = running?.serial;
     const reply = running && !serial ? { id: running.id, at: this.#now, ...outcome } : undefined;
     this.#unsent = undefined;
     this.#output.beforeNext(undefined);
     if (reply !== undefined) this.#replies.add(reply);
-    if (serial !== undefined) this.#count(serial);
+    const serials = [serial, published && ([publisher, published] as const)].filter((one) => typeof one === 'object');
+    for (const one of serials) this.#count(one);
     for (const payload of outgoing) this.#tell(by, 'send', payload);
-    this.#tell(by, 'record', this.#pack({ lists, ...(reply && { reply }), ...(serial && { serials: [serial] }) }));
+    this.#tell(by, 'record', this.#pack({ lists, ...(reply && { reply }), ...(serials.length > 0 && { serials }) }));
     for (const payload of reminders) this.remind(by, payload);
   }
 

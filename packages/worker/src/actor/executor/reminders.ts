@@ -1,5 +1,5 @@
 import { isDate } from 'node:util/types';
-import { shown, type Carrier } from '@muster/base';
+import { anything, checkOptions, isObject, shown, type Carrier } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import { packChange } from '../agent/reminders/agenda.ts';
 
@@ -8,8 +8,23 @@ const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
 const maxMs = 8.64e15;
 
 /** What the agent gets for `ctx.remind`. @throws ClusterError `bad_options`, `not_serializable` */
-export function packReminder(codec: ValueCodec, name: string, when: number | Date, value: unknown): Uint8Array {
+export function packReminder(codec: ValueCodec, name: string, when: unknown, value: unknown): Uint8Array {
   checkName(name);
+  const times = isObject(when) && !isDate(when) ? recurrenceOf(when) : timeOf(when);
+  return packChange({ name, message: packMessage(codec, value, 'a reminder'), ...times });
+}
+
+function recurrenceOf(when: object): object {
+  const { every, first = every } = when as { readonly every?: unknown; readonly first?: unknown };
+  if (!(typeof every === 'number' && every >= 1 && every <= 1e12)) {
+    const text = `The time of a reminder must be a delay in milliseconds, a Date, or { every } with 1 ms or more; got ${shown(when)}.`;
+    throw new ClusterError('bad_options', text);
+  }
+  checkOptions(when, { every: anything, first: anything }, { of: 'ctx.remind' });
+  return { every, ...timeOf(first) };
+}
+
+function timeOf(when: unknown): object {
   const time = isDate(when) ? when.getTime() : when;
   if (typeof time !== 'number' || !(Math.abs(time) <= maxMs)) {
     const text = `The time of a reminder must be a delay in milliseconds or a valid Date; got ${shown(when)}.`;
@@ -20,8 +35,7 @@ export function packReminder(codec: ValueCodec, name: string, when: number | Dat
     const text = `The delay of a reminder looks like a point in time; got ${time}. Pass a Date for that.`;
     throw new ClusterError('bad_options', text);
   }
-  const message = packMessage(codec, value, 'a reminder');
-  return packChange({ name, message, ...(isDate(when) ? { at: time } : { ms: time }) });
+  return isDate(when) ? { at: time } : { ms: time };
 }
 
 /** What the agent gets for `ctx.cancelReminder`. @throws ClusterError `bad_options` */

@@ -1,6 +1,7 @@
 import { ClusterError } from '@muster/rexi';
-import type { EntryKind } from '../agent/journal/journal-entry.ts';
+import type { EntryKind, JournalEntry } from '../agent/journal/journal-entry.ts';
 import { entryKinds, readEntry } from '../agent/journal/journal-entry.ts';
+import { readChange } from '../agent/reminders/agenda.ts';
 
 /** How a kind of actors creates and changes its state. */
 export interface StateFactory {
@@ -31,6 +32,8 @@ export class Replay {
   #isBegun = false;
   /** Number of entries behind the newest complete snapshot. */
   sinceSnapshot = 0;
+  /** Whether the actor has stored nothing, or nothing since its deletion. */
+  isNew = true;
   /** Pieces of an incomplete event list. */
   #pieces: Uint8Array[] = [];
   #snapshot: FoundSnapshot | undefined;
@@ -52,6 +55,7 @@ export class Replay {
           'A later version has written the log of the actor. Upgrade this node.',
         );
       this.sinceSnapshot = entry.kind === entryKinds.snapshotEnd ? 0 : this.sinceSnapshot + 1;
+      this.isNew = entry.kind === entryKinds.deleted || (this.isNew && outlivesActor(entry));
       if (entry.kind === entryKinds.snapshotEnd) await this.#restore();
       else if (entry.kind === entryKinds.deleted) await this.#beginAnew();
       else this.#handle(entry.kind, entry.bytes);
@@ -106,6 +110,13 @@ export class Replay {
     this.#state = await state;
     this.#isMade = true;
   }
+}
+
+/** A log has these entries for every run, and for the messages that a deleted actor has sent. */
+function outlivesActor({ kind, bytes }: JournalEntry): boolean {
+  if (kind !== entryKinds.agenda) return kind === entryKinds.life || kind === entryKinds.outbox;
+  const { name, removed } = readChange(bytes) as { readonly name?: string; readonly removed?: string };
+  return (name ?? removed) === '';
 }
 
 function concat(pieces: readonly Uint8Array[], last?: Uint8Array): Uint8Array {

@@ -5,6 +5,7 @@ import { ValueCodec, valueLimits } from '@muster/rexi';
 import { readChange } from '../reminders/agenda.ts';
 import { Outbox, type OutboxChange } from '../reminders/outbox.ts';
 import { readVersion } from '../journal/state-version.ts';
+import { applyChange, isChange } from '../journal/state-change.ts';
 import { blankEndOf } from '../journal/blank-logs.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
 import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
@@ -137,23 +138,37 @@ const codec = new ValueCodec({
   refs: { encode: () => undefined, decode: (key) => ({ object: key }) },
 });
 
+type Line = { readonly is: string; readonly value: unknown };
+
 /** What the entries of a log say. Pieces are joined. */
 export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly is: string; readonly value?: unknown }> {
   const outbox = new Outbox();
   let [events, snapshot]: [Uint8Array[], Uint8Array[]] = [[], []];
+  // The state of a kind without events. It is unknown until the first snapshot if the log was trimmed.
+  let state: Uint8Array | undefined = entries[0]?.[0] === entryKinds.life ? new Uint8Array(0) : undefined;
+  /** The changes since the last snapshot began. */
+  const early: Uint8Array[] = [];
+  const recorded = (is: string, bytes: Uint8Array): Line[] => {
+    if (!isChange(bytes)) return [{ is, value: unpacked([bytes]) }];
+    if (is === 'snapshot') state = early.reduce(applyChange, applyChange(new Uint8Array(0), bytes));
+    else early.push(bytes);
+    if (is !== 'snapshot') state &&= applyChange(state, bytes);
+    return state === undefined || state.length === 0 ? [] : [{ is: 'state', value: unpacked([state]) }];
+  };
   for (const entry of entries) {
     const [kind, bytes] = [entry[0], entry.subarray(1)];
     if (kind === entryKinds.eventsPiece) events.push(bytes);
     else if (kind === entryKinds.snapshotPiece) snapshot.push(bytes);
-    else if (kind === entryKinds.snapshotEnd) yield { is: 'snapshot', value: unpacked(snapshot) };
+    else if (kind === entryKinds.snapshotEnd) yield* recorded('snapshot', Buffer.concat(snapshot));
     else if (kind === entryKinds.events) yield { is: 'events', value: unpacked([...events.splice(0), bytes]) };
     else if (kind === entryKinds.keyed || kind === entryKinds.step)
-      yield* keyedOf(unpacked([...events.splice(0), bytes]));
+      yield* keyedOf(unpacked([...events.splice(0), bytes]), (list) => recorded('events', list));
     else if (kind === entryKinds.agenda) yield* planOf(bytes);
     else if (kind === entryKinds.outbox) outbox.apply(readChange(bytes) as OutboxChange);
     else if (kind === entryKinds.trimmed) yield { is: 'trimmed' };
     else if (kind === entryKinds.snapshotBegin) {
       snapshot = [];
+      early.length = 0;
       yield { is: 'snapshot begins' };
     } else if (kind === entryKinds.life) {
       events = [];
@@ -177,9 +192,9 @@ function* waitingIn({ changes }: Outbox): Generator<{ readonly is: string; reado
 }
 
 /** The entry of a message with an idempotency key. */
-function* keyedOf(entry: unknown): Generator<{ readonly is: string; readonly value: unknown }> {
+function* keyedOf(entry: unknown, linesOf: (list: Uint8Array) => Line[]): Generator<Line> {
   const { lists = [], reply } = Object(entry) as { lists?: readonly Uint8Array[]; reply?: { readonly id: string } };
-  for (const list of lists) yield { is: 'events', value: unpacked([list]) };
+  for (const list of lists) yield* linesOf(list);
   if (reply !== undefined) yield { is: 'idempotency key', value: reply.id };
 }
 

@@ -10,6 +10,6 @@ export function withVersion(packed: Uint8Array, version: number = 1): Uint8Array
 }
 
 export function readVersion(stored: Uint8Array): { readonly version: number; readonly packed: Uint8Array } {
-  if (stored[0] !== mark || stored.length <= 5) return { version: 1, packed: stored };
+  if (stored[0] !== mark || stored.length < 5) return { version: 1, packed: stored };
   return { version: Buffer.from(stored.subarray(1, 5)).readUInt32BE(), packed: stored.subarray(5) };
 }

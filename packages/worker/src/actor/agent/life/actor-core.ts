@@ -115,6 +115,11 @@ export class ActorCore<M extends Letter> {
     return this.#ending !== undefined && this.#ending !== 'deleted' && this.waiting > 0 && this.running > 0;
   }
 
+  /** Whether it waits for its running messages, and will then run again, here or elsewhere. */
+  get isLeaving(): boolean {
+    return this.#ending !== undefined && this.#ending !== 'deleted' && this.running > 0;
+  }
+
   get waiting(): number {
     return this.#mailbox.length;
   }

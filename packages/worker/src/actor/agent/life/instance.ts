@@ -53,7 +53,7 @@ export const maxOwedMs = 300_000;
 const maxLineLength = 1_024;
 
 /** The log operations. */
-const logOperations: ReadonlySet<string> = new Set(['replay', 'record', 'append', 'saved']);
+const logOperations: ReadonlySet<string> = new Set(['replay', 'record', 'append', 'saved', 'remind']);
 
 const codec = new ValueCodec();
 const empty = new Uint8Array(0);
@@ -73,6 +73,8 @@ export class Instance implements Running {
   /** Rejects when it has crashed, and resolves when it was stopped. */
   readonly ended: Promise<void>;
   usesTimers = false;
+  /** Whether its subscriptions were told to end. */
+  isDraining = false;
   readonly #options: InstanceOptions;
   readonly #time: ProcessTime;
   /** The jobs of the module with which it has started. */

@@ -26,7 +26,7 @@ import { hasSnapshots, keepsState } from '../../define/actor-rules.ts';
 import type { Room } from '../room.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
-import { remindOf } from '../../define/orders.ts';
+import { isSubscription, remindOf } from '../../define/orders.ts';
 
 // An actor from its first message to its end:
 //
@@ -264,8 +264,20 @@ export class LiveActor {
   #perform(effects: readonly ActorEffect<Message>[]): void {
     for (const effect of effects) this.#do(effect);
     if (this.#core.isAwaited) this.#overstay.awaited(this.keeps);
+    if (this.#core.isLeaving) this.#endSubscriptions();
     this.#offer();
     this.#alarm.ringBy(this.#core.nextAt);
+  }
+
+  /** They end last, so that they get all that the other messages publish. Their readers go on with the next run. */
+  #endSubscriptions(): void {
+    const instance = this.#instance;
+    if (instance === undefined || instance.isDraining) return;
+    const running = this.#running();
+    if (running.length === 0 || !running.every(({ entry }) => isSubscription(entry))) return;
+    instance.isDraining = true;
+    for (const { task } of running) instance.executor.drained?.(task.id);
+    this.#overstay.awaited(true);
   }
 
   /** While it is idle and its state is stored, it offers its executor and its memory to others. */

@@ -78,7 +78,7 @@ export class Persistence {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
-    return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true });
+    return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true, recurs: true });
   }
 
   /** Handles a request of the actor's own task to its log. */
@@ -88,7 +88,9 @@ export class Persistence {
     if (operation === 'replay') return this.#former.replayed(await journal.page());
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
-    journal.record(payload, () => undefined);
+    const refusal = operation === 'remind' ? this.#life?.schedule?.remind(payload) : undefined;
+    if (refusal !== undefined) throw refusal;
+    if (operation !== 'remind') journal.record(payload, () => undefined);
     if (journal.agenda.usedUntil === undefined) this.#life?.schedule?.use();
     return payload;
   }
@@ -180,7 +182,8 @@ export class Persistence {
     const { lives, clock, fail, name } = this.#options;
     if (life.journal.isErased) return;
     lives.erase(name, life);
-    const error = new ClusterError('executor_lost', `The actor ${name} was deleted while this message was running.`);
+    const text = `The actor ${name} was deleted while this message was running.`;
+    const error = new ClusterError('executor_lost', text, { detail: 'deleted' });
     life.journal.whenSaved(() => {
       const endAfter = (ms: number, is: (job: JobView) => boolean): Timer =>
         clock.after(ms, () => this.#running(life.journal).forEach(({ job }) => is(job) && fail(job, error)));

@@ -10,6 +10,8 @@ export interface Reminder {
   readonly attempts: number;
   /** When the next delivery is due. */
   readonly dueAt: number;
+  /** It recurs after so many ms. */
+  readonly every?: number;
   /** Packed. */
   readonly message: Uint8Array;
 }

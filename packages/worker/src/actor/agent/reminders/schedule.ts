@@ -40,6 +40,7 @@ interface Wish {
   readonly name: string;
   readonly at?: number;
   readonly ms?: number;
+  readonly every?: number;
   readonly message: Uint8Array;
 }
 
@@ -167,6 +168,7 @@ export class Schedule {
     const {
       name,
       ms,
+      every,
       at = ms === undefined ? undefined : Math.ceil(now() + ms),
       message,
     } = readChange(payload) as Wish;
@@ -183,7 +185,7 @@ export class Schedule {
       const text = `An actor may have ${maxReminders} reminders with ${maxBytes} bytes, and has ${reminders.size} with ${bytes}. The reminder "${name}" was not set.`;
       return new ClusterError('overloaded', text, { detail: 'reminders' });
     }
-    const reminder = { name, at, attempts: 0, dueAt: at, message };
+    const reminder = { name, at, attempts: 0, dueAt: at, message, ...(every !== undefined && { every }) };
     if (running !== undefined && running === before) this.#successors.set(running, reminder);
     else this.#change(reminder, at);
     return undefined;
@@ -208,7 +210,7 @@ export class Schedule {
   useUp(reminder: Reminder | undefined, write: (change?: AgendaChange) => void): void {
     if (reminder === undefined || this.#options.journal.agenda.reminders.get(reminder.name) !== reminder)
       return write();
-    const successor = this.#successors.get(reminder);
+    const successor = this.#successors.get(reminder) ?? recurrenceOf(reminder, this.#options.now());
     write(successor ?? { removed: reminder.name });
     if (successor !== undefined) this.#cover(successor.dueAt);
   }
@@ -258,4 +260,12 @@ export class Schedule {
       -16,
     );
   }
+}
+
+/** The next time of a recurring reminder that is still to come. */
+function recurrenceOf(reminder: Reminder, now: number): Reminder | undefined {
+  const { at: last, every } = reminder;
+  if (every === undefined) return undefined;
+  const at = Math.ceil(last + every * (Math.floor(Math.max(0, now - last) / every) + 1));
+  return { ...reminder, at, dueAt: at, attempts: 0 };
 }

@@ -1,0 +1,64 @@
+import { ClusterError, type ValueCodec } from '@muster/rexi';
+import { maxListBytes } from '../agent/journal/journal-entry.ts';
+import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
+import { withVersion } from '../agent/journal/state-version.ts';
+import type { ActorOptions } from '../define/actor.ts';
+
+const nothing: Buffer = Buffer.alloc(0);
+
+/** The packed state of a durable actor without `apply`. It finds what handlers have changed by packing the state again. */
+export class StoredState {
+  /** What the log gives. Empty: no handler has changed the state. */
+  bytes: Buffer = nothing;
+  /** The state when it was last looked at. A start alone changes nothing in the log, even if it migrates the state. */
+  #seen: Buffer = nothing;
+  readonly #codec: ValueCodec;
+  readonly #options: ActorOptions<unknown, unknown>;
+
+  constructor(codec: ValueCodec, options: ActorOptions<unknown, unknown>) {
+    this.#codec = codec;
+    this.#options = options;
+  }
+
+  /** Takes a change or a snapshot from the log. @throws ClusterError `bad_options` */
+  replay(change: Uint8Array): void {
+    if (!isChange(change)) {
+      const text = 'The log of the actor has events, so its kind needs "apply". Give a kind without events a new name.';
+      throw new ClusterError('bad_options', text);
+    }
+    this.bytes = applyChange(this.bytes, change);
+  }
+
+  clear(): void {
+    this.bytes = nothing;
+  }
+
+  /** The actor begins with this state. @throws ClusterError `not_serializable` */
+  begin(state: unknown): void {
+    const packed = this.#pack(state);
+    this.#seen = packed.equals(this.bytes) ? this.bytes : packed;
+  }
+
+  /** What the log must get now. Undefined: the state is as it was. @throws ClusterError `not_serializable` */
+  changeOf(state: unknown): Uint8Array | undefined {
+    const packed = this.#pack(state);
+    if (packed.equals(this.#seen)) return undefined;
+    const change = changeBetween(this.bytes, packed);
+    this.bytes = this.#seen = packed;
+    return change;
+  }
+
+  /** A change that needs no earlier one. */
+  get snapshot(): Uint8Array {
+    return changeBetween(nothing, this.bytes);
+  }
+
+  #pack(state: unknown): Buffer {
+    const { snapshot, version } = this.#options;
+    const packed = withVersion(this.#codec.pack(snapshot === undefined ? state : snapshot(state), 'state'), version);
+    // The codec may return a part of a buffer that it shares.
+    if (packed.length <= maxListBytes) return Buffer.from(packed);
+    const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${packed.length}. Divide it among several actors, or record events.`;
+    throw new ClusterError('not_serializable', text, { detail: 'state' });
+  }
+}
