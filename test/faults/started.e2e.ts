@@ -156,7 +156,7 @@ describe('A service on Cluster.start', slow, () => {
   });
 
   it.skipIf(lacksPostgres())(
-    'loses only its queued jobs and durable actors while it is blocked, before another copy takes over',
+    'loses only its queued jobs and actors while it is blocked, when another copy takes over',
     async () => {
       const options = { database: await newDatabase(await lazyServer()), constants };
       const project = new Project(stateful);
@@ -170,7 +170,7 @@ describe('A service on Cluster.start', slow, () => {
       project.write('go');
       project.write('wake');
       await blocked.ended;
-      expect(blocked.output).toBe('done done false true\n');
+      expect(blocked.output).toBe('done done false false\n');
       project.write('end');
       expect([(await other.ended).code, existsSync(project.path('.muster'))]).toEqual([0, false]);
     },

@@ -9,7 +9,7 @@ import { files as windowsFiles } from './windows/files.ts';
 import { sockets as windowsSockets } from './windows/sockets.ts';
 
 export * from './given-files.ts';
-export { livenessOf, startMarkOf } from './liveness.ts';
+export { livenessOf, machineMark, startMarkOf } from './liveness.ts';
 export type { SystemName } from './name.ts';
 export type { HeldName } from './sockets.ts';
 

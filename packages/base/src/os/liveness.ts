@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 import { isAlive, statOf } from './linux/proc.ts';
 
 /** Whether a process of this machine has the id. `unknown`: the system refuses the question, as for another user's process. */
@@ -21,6 +21,15 @@ export function startMarkOf(pid: number): string | undefined {
   try {
     const stat = statOf(pid);
     return stat && isAlive(stat) ? String(stat.start) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The same for processes that mean the same by a process id: not across containers or restarts of the machine. Undefined without /proc. */
+export function machineMark(): string | undefined {
+  try {
+    return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/pid')}`;
   } catch {
     return undefined;
   }

@@ -92,6 +92,17 @@ export interface LocalOptions extends ReuseOptions {
   readonly logs?: NonNullable<NodeOptions['logs']>;
   /** The connector for snapshots of actors, in the same form and with the same default. */
   readonly snapshots?: Exclude<NodeOptions['snapshots'], string | undefined>;
+  /**
+   * False: this copy of the service runs no queued jobs and hosts no actors, as for a web process beside workers. It still adds jobs, calls
+   * actors, and runs the jobs that it calls itself. It needs state in PostgreSQL. Default: true.
+   */
+  readonly work?: boolean | undefined;
+  /**
+   * Where an actor that is not durable runs if copies of the service keep their state in one PostgreSQL. `shared`: in one copy, with its
+   * snapshots in the database. `separate`: each copy has its own. Default: `shared` for `Cluster.start`; for `Cluster.local`, `separate`
+   * with a warning when it sees another copy.
+   */
+  readonly plainActors?: 'shared' | 'separate' | undefined;
   /** Show what jobs print on standard error. Default: true. */
   readonly output?: boolean;
   /**
@@ -127,6 +138,8 @@ export const rules: Rules<LocalOptions> = {
   dataDir: aDirectory,
   nodes: anInteger(1, mostNodes),
   output: aSwitch,
+  work: aSwitch,
+  plainActors: { holds: (given) => given === 'shared' || given === 'separate', is: "'shared' or 'separate'" },
   logger: {
     holds: (logger) =>
       (['info', 'warn', 'error'] as const).every((level) => typeof (logger as Logger | null)?.[level] === 'function'),
@@ -177,7 +190,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
     if (shards) announceShards(dir, shards);
     // The nodes load their own code meanwhile.
     const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
-    const keeps = (options.dataDir ?? options.snapshots) !== undefined;
+    const keeps = (options.dataDir ?? options.snapshots) !== undefined || options.plainActors === 'shared';
     const others = {
       secret: nodes.secret,
       minNodes: count,
@@ -268,7 +281,9 @@ class LocalNodes {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);
       const nodes = JSON.stringify({ service: process.pid, count, index: i - 1, file: join(this.#dir, 'load') });
-      const own = [...args, '--local-nodes', nodes];
+      // One warning is enough.
+      const { work, plainActors = i > 1 ? 'separate' : undefined } = options;
+      const own = [...args, '--local-nodes', nodes, '--copies', JSON.stringify({ work, plainActors })];
       this.#setups.push({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args: own, drainMs, service });
     }
     for (const setup of this.#setups) this.#nodes.push(new NodeProcess(setup));
@@ -466,6 +481,13 @@ function checked(options: LocalOptions): LocalOptions {
   checkOptions({ ...options, jobs: options.jobs ?? null }, rules, { of: 'Cluster.local' });
   checkReuse(options, 'Cluster.local');
   tableOf(options.constants);
+  if ((options.work === false || options.plainActors === 'shared') && options.logs?.kind !== 'postgres') {
+    const given = options.work === false ? 'work: false' : "plainActors: 'shared'";
+    throw new ClusterError(
+      'bad_options',
+      `${given} is for copies of a service; give all of them logs: { kind: 'postgres', url }.`,
+    );
+  }
   for (const [name, lane] of Object.entries(options.lanes ?? {})) {
     if (!isObject(lane))
       throw new ClusterError('bad_options', `The lane "${name}" must be like { concurrency: 4 }; got ${shown(lane)}.`);

@@ -92,6 +92,7 @@ class EmbeddedNode {
   /** From the service's handle to the node. */
   #link: Link | undefined;
   #forgetSignals: (() => void) | undefined;
+  #hasOtherCopies = false;
   #stopped: Promise<void> | undefined;
 
   constructor(setup: Setup) {
@@ -125,7 +126,8 @@ class EmbeddedNode {
     const pool = await this.#startPool(join(folder, nodeId), database !== undefined);
     const { jobs } = (this.#executors = pool.executors);
     const hasState = statefulKinds(jobs).length > 0;
-    if (database !== undefined) this.#warnOfSnapshots(jobs);
+    const { work, plainActors = 'shared' } = options;
+    if (database !== undefined && plainActors === 'separate') this.#warnOfSnapshots(jobs);
     const state = (this.#state ??=
       hasState && !temporary
         ? await folderState(folder, { jobs, drainMs: constants.drain, lock: pool.lock })
@@ -140,6 +142,7 @@ class EmbeddedNode {
       ...{ peers: 'none', hasService: true, savesAtClose: true, polling: false, seams: { transport } },
       ...state.options,
       ...defined({ lanes, objectBudget }),
+      ...(database !== undefined && { copies: { work, plainActors, met: (has) => (this.#hasOtherCopies = has) } }),
       pool: this.#poolOptions,
       embedding: {
         executors: pool.executors,
@@ -198,6 +201,7 @@ class EmbeddedNode {
     return code.startServicePool({
       ...{ jobs: module, node: nodeId, dataDir: dir, lease: constants.lease, warn: this.#warn, hasCopies },
       ...{ maxWaitingPerProcessor, leftovers: options.leftovers ?? 'keep', recycle: options.recycle },
+      sharesAllActors: () => this.#hasOtherCopies && options.plainActors !== 'separate',
       ...defined({ env: options.env, spares: options.spares, limits: this.#poolOptions.limits }),
       directory: absolute(String(options.directory ?? '.')),
       execArgv: [...(hasSourceMap(module) ? ['--enable-source-maps'] : []), ...flags],
@@ -210,7 +214,7 @@ class EmbeddedNode {
     const kinds = new Set(statefulKinds(jobs).flatMap(({ kind, rules }) => (rules.durable ? [] : `"${kind}"`)));
     if (kinds.size === 0) return;
     this.#warn(
-      `each copy of this service runs its own actors of ${[...kinds].join(', ')}, and they overwrite each other's snapshots; with several copies, give them durable: true`,
+      `each copy of this service runs its own actors of ${[...kinds].join(', ')}, and they overwrite each other's snapshots; leave out plainActors, or give them durable: true`,
     );
   }
 

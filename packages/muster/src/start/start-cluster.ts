@@ -11,7 +11,17 @@ import type { Started } from './started.ts';
 /** Options of `Cluster.start`. */
 export interface StartOptions extends Pick<
   LocalOptions,
-  'timeout' | 'logger' | 'lanes' | 'shards' | 'env' | 'objectBudget' | 'constants' | 'leftovers' | 'recycle'
+  | 'timeout'
+  | 'logger'
+  | 'lanes'
+  | 'shards'
+  | 'env'
+  | 'objectBudget'
+  | 'constants'
+  | 'leftovers'
+  | 'recycle'
+  | 'work'
+  | 'plainActors'
 > {
   /**
    * The PostgreSQL in which queues, actors and runs keep their state, so that the service can have several copies. It needs the package `pg`.
@@ -54,7 +64,21 @@ export interface StartOptions extends Pick<
   readonly spares?: number;
 }
 
-const { timeout, logger, lanes, shards, env, constants, dataDir, directory, execArgv, leftovers, recycle } = local;
+const {
+  timeout,
+  logger,
+  lanes,
+  shards,
+  env,
+  constants,
+  dataDir,
+  directory,
+  execArgv,
+  leftovers,
+  recycle,
+  work,
+  plainActors,
+} = local;
 const rules: Rules<StartOptions> = {
   database: {
     holds: (given) => typeof given === 'string' || isObject(given),
@@ -69,7 +93,19 @@ const rules: Rules<StartOptions> = {
     executors: anInteger(1),
     spares: anInteger(0),
   },
-  ...{ timeout, logger, lanes, shards, env, objectBudget: anInteger(1), constants, leftovers, recycle },
+  ...{
+    timeout,
+    logger,
+    lanes,
+    shards,
+    env,
+    objectBudget: anInteger(1),
+    constants,
+    leftovers,
+    recycle,
+    work,
+    plainActors,
+  },
 };
 
 /**
@@ -97,6 +133,10 @@ export async function startCluster<Jobs = Record<string, never>>(
     throw badOptions(`The first argument of Cluster.start must be ${local.jobs.is}; got ${shown(jobs)}.`);
   checkOptions(options, rules, { of: 'Cluster.start' });
   checkReuse(options, 'Cluster.start');
+  if (options.work === false && options.database === undefined && options.temporary !== true)
+    throw badOptions(
+      'With work: false, other copies must run the queued jobs and actors; give all of them the same database.',
+    );
   expectNoSelfStart('Cluster.start', jobs);
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };

@@ -31,6 +31,18 @@ const logged: EventTexts = new Map([
   ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
   ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
   ['reminder-failed', ['warn', 'a reminder of an actor has failed']],
+  [
+    'actors-in-each-copy',
+    [
+      'warn',
+      "another copy of this service has its own actors of these kinds; choose plainActors: 'shared' or 'separate'",
+    ],
+  ],
+  ['copy-lapsed', ['warn', 'this copy could not tell the others that it lives, and stops the handlers of its actors']],
+  [
+    'copy-struck-off',
+    ['warn', 'other copies have taken over the actors of this one; changes since their last snapshots are lost'],
+  ],
   ['actor-said', ['warn', 'an actor reported a problem']],
   ['queue-said', ['warn', 'a queue reported a problem']],
   ['queued-job-failed', ['error', 'a background job has failed for good']],

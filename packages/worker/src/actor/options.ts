@@ -18,4 +18,11 @@ export interface StorageOptions {
    * at another node when its own is lost. Default: LMDB in `logs` in the node's own directory.
    */
   readonly logs?: LogStoreConfig;
+  /** The node is that of one copy of a service, with these options. @internal */
+  readonly copies?: {
+    readonly work?: boolean | undefined;
+    readonly plainActors?: 'shared' | 'separate' | undefined;
+    /** Hears whether there is another copy. */
+    readonly met?: (hasOthers: boolean) => void;
+  };
 }

@@ -103,7 +103,7 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
       hasService: true,
       peers: new Promise((resolve) => fromParent('peers', ({ peers = [] }) => resolve(peers))),
     }),
-    savesAtClose: hasParent(options) && options.snapshots !== undefined,
+    savesAtClose: hasParent(options) && (options.snapshots !== undefined || options.copies?.plainActors === 'shared'),
     secret,
     log,
     ...(json && { note: (event, facts) => output.say(event, facts, '') }),

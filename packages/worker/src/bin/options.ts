@@ -143,6 +143,7 @@ const flags = {
     'show-job-data': toggle('observers see the arguments and last log lines of failed jobs (default: only errors)'),
     temporary: toggle(''), // For Cluster.local.
     'local-nodes': option('JSON', '', (text) => JSON.parse(text) as LocalNodes), // The same.
+    copies: option('JSON', '', (text) => JSON.parse(text) as NonNullable<NodeOptions['copies']>), // The same.
     json: toggle("prints JSON lines: the node's history on standard output, and the log on standard error"),
     'json-fd': option('N', 'writes both to this open file descriptor instead, apart from what jobs print', descriptor),
     'log-level': option('LEVEL', 'silent, error, warn, info or debug', choice(logLevels), 'info'),
@@ -195,6 +196,7 @@ function nodeOptions(values: Values): NodeOptions {
     inline: values.inline,
     polling: !values['no-polling'],
     showJobData: values['show-job-data'],
+    ...defined({ copies: values.copies }),
     ...(values.temporary && { isTemporary: true }),
     plaintext: values.plaintext,
     constants: Object.fromEntries(values.set),

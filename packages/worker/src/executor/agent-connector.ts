@@ -43,7 +43,8 @@ export function agentConnector(ask: Ask, asker: () => Asker | undefined): ByteSt
   const put = async (bytes: Uint8Array, job: Asker | undefined): Promise<string> => {
     const answer = await ask('put', bytes);
     const key = text(answer.subarray(6));
-    known ??= parseObjectKey(key);
+    // Without a budget it may be the key of another node, which has the caller of a message.
+    if (budgetIn(answer) > 0) known ??= parseObjectKey(key);
     if (job) job.room += budgetIn(answer);
     return key;
   };

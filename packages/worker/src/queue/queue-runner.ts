@@ -243,6 +243,7 @@ export class QueueRunner {
     if (this.#former !== undefined) this.#searchAfter(searchMs - sinceMs, this.#former);
     if (this.#queues.length === 0 && !this.#wakes && this.#respawner.current === undefined) return;
     this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
+    if (this.#options.copies?.work === false) this.#jobs = [];
     if (this.#respawner.current === undefined) this.#respawner.start();
     else this.tell({ do: 'serve', queues: this.#queues, jobs: this.#jobs, messages: this.#messages });
   }

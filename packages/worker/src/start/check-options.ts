@@ -98,6 +98,7 @@ const names = [
     'savesAtClose',
     'hasService',
     'isTemporary',
+    'copies',
     'embedding',
     'seams',
   ] as const),

@@ -23,6 +23,8 @@ export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {
   readonly warn: (line: string) => void;
   /** Whether other copies of the service may take over its queued jobs and durable actors. */
   readonly hasCopies: boolean;
+  /** Whether they may take over its other actors too. A copy that is alone keeps those while it is blocked. */
+  readonly sharesAllActors: () => boolean;
 }
 
 export interface ServicePool extends Pick<Embedding, 'executors' | 'metrics'> {
@@ -41,10 +43,16 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
   ownFile(executorModule);
   await findJobFiles(options.jobs, options.directory);
   const metrics = new Registry();
-  let known: { readonly of: ReadonlyMap<string, JobEntry>; readonly names: ReadonlySet<string> } | undefined;
+  let known: { readonly of: ReadonlyMap<string, JobEntry>; readonly names: ReadonlyMap<string, boolean> } | undefined;
   const isLeased = ({ job, shard, ofQueue }: RunMessage): boolean => {
-    if (known?.of !== executors.jobs) known = { of: executors.jobs, names: durableNames(executors.jobs) };
-    return ofQueue === true || isQueuedPart(shard) || known.names.has(job);
+    if (known?.of !== executors.jobs) known = { of: executors.jobs, names: actorTasks(executors.jobs) };
+    const isDurable = known.names.get(job);
+    return (
+      ofQueue === true ||
+      isQueuedPart(shard) ||
+      isDurable === true ||
+      (isDurable === false && options.sharesAllActors())
+    );
   };
   let locked: (dir: string) => void = () => undefined;
   const held = new Promise<string>((resolve) => (locked = resolve));
@@ -59,9 +67,11 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
   return { executors, metrics, lock };
 }
 
-/** The tasks that start durable actors, and their messages. */
-function durableNames(jobs: ReadonlyMap<string, JobEntry>): Set<string> {
-  return new Set([...jobs.values()].flatMap(({ name, actor }) => (actor?.rules.durable ? [name, actor.kind] : [])));
+/** The tasks that start actors, and their messages, with whether those are durable. */
+function actorTasks(jobs: ReadonlyMap<string, JobEntry>): Map<string, boolean> {
+  const tasksOf = ({ name, actor }: JobEntry): [string, boolean][] =>
+    actor ? [name, actor.kind].map((task) => [task, actor.rules.durable]) : [];
+  return new Map([...jobs.values()].flatMap(tasksOf));
 }
 
 /** Loads the rest of a node. The package's own entry would also load the code of executors. */

@@ -144,11 +144,15 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
 /** The same target for a message with an idempotency key, which travels in its address. */
 export function withKey(
   target: RequestTarget,
-  { key, joins }: ActorName,
+  { key, joins, node }: ActorName,
   identity: { readonly idempotencyKey: string; readonly serial?: readonly [from: string, number: number] },
   codec: ValueCodec,
 ): RequestTarget {
-  const value = codec.pack({ actor: key, ...identity, ...(joins && { joins }) });
+  const value = codec.pack({
+    actor: key,
+    ...identity,
+    ...(joins ? { joins } : node !== undefined && { pinned: true }),
+  });
   return { ...target, parts: target.parts.map((part) => ({ ...part, value })) };
 }
 

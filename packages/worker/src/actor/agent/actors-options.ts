@@ -23,6 +23,8 @@ export interface ActorsOptions {
   readonly answer: (job: JobView, down: ActorDown | Uint8Array) => void;
   /** Resolves when this node may take the log of a kind with `claimMs`. Absent: no other copy of the service uses the node's log store. */
   readonly claim?: (kind: string, ms: number) => Promise<void>;
+  /** Whether this node, and no other copy of the service, wakes the actor. Absent: it wakes all. */
+  readonly runsHere?: (kind: string, key: string) => boolean;
   /** Whether nodes that its coordinators do not know may start the same actors. */
   readonly isContested?: boolean;
   /** Returns an unused task number of the agent. */

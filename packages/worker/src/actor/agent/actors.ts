@@ -32,6 +32,13 @@ import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 //   placement/   answers coordinators that look for a log, or move it
 //   archive/     reads and copies logs for operators
 
+/** The actors of a node, as those see them who decide which copy of a service runs which. */
+export interface Residents {
+  readonly live: ReadonlyMap<string, LiveActor>;
+  /** The names of those that are live, or for which a request is opening the log. */
+  readonly inUse: () => Set<string>;
+}
+
 /** The actors of a node by kind and key. They belong to no session, but their messages do. */
 export class Actors implements HandOver {
   readonly name = 'actors';
@@ -255,6 +262,11 @@ export class Actors implements HandOver {
   async close(): Promise<void> {
     this.#closing = true;
     await Promise.all([...this.#live.values()].map((actor) => actor.end('closing')));
+  }
+
+  protected get residents(): Residents {
+    const names = (): string[] => [...this.#live.keys(), ...this.#options.logs.turns.names];
+    return { live: this.#live, inUse: () => new Set(names()) };
   }
 
   /** Ends one actor, if it runs. */

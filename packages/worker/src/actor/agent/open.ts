@@ -28,10 +28,11 @@ export async function openActors(node: Options, host: ActorsHost, entropy: Entro
 /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
 async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<Snapshots> {
   const { id, dataDir, snapshots, snapshotsInLogs } = node;
-  if (typeof snapshots === 'string') return new FileCopies(snapshots);
-  if (snapshots === undefined) {
-    const files = new FileCopies(join(dataDir, 'snapshots'), `node ${id}`);
-    return snapshotsInLogs ? new LogSnapshots(() => logs.store(), files) : files;
+  if (typeof snapshots !== 'object') {
+    const files = snapshots ? new FileCopies(snapshots) : new FileCopies(join(dataDir, 'snapshots'), `node ${id}`);
+    return snapshotsInLogs || node.copies?.plainActors === 'shared'
+      ? new LogSnapshots(() => logs.store(), files)
+      : files;
   }
   const store = new StoreSnapshots(snapshots);
   await store.open().catch((error: unknown) => {
@@ -43,7 +44,7 @@ async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<
 
 /** Makes the actors of a node whose log store another copy of its service may use. Undefined: none can. */
 async function actorsOfCopy(node: Options, options: ActorsOptions, entropy: Entropy): Promise<Actors | undefined> {
-  const { peers, logs, secret } = node;
+  const { peers, logs, secret, copies, constants } = node;
   const isLocal = peers instanceof Promise;
   if (logs === undefined || peers === undefined) return undefined;
   const isListed = !isLocal && peers !== 'none' && peers.length > 0;
@@ -55,5 +56,13 @@ async function actorsOfCopy(node: Options, options: ActorsOptions, entropy: Entr
   // Each local cluster has a secret of its own. Nodes with a list of peers are one copy, also while their list or secret changes.
   const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
   const database = logs.kind === 'postgres' ? (logs as unknown as PostgresOptions) : undefined;
-  return new CopyActors({ ...options, copy: isListed ? 'listed' : copy, address, database, isContested: !isListed });
+  const choices = database && copies && { ...copies, constants };
+  return new CopyActors({
+    ...options,
+    copy: isListed ? 'listed' : copy,
+    address,
+    database,
+    choices,
+    isContested: !isListed,
+  });
 }

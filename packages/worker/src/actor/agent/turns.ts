@@ -7,6 +7,10 @@ export class Turns {
     return this.#last.has(name);
   }
 
+  get names(): Iterable<string> {
+    return this.#last.keys();
+  }
+
   /** Resolves when the work that runs or waits now has ended. */
   async idle(): Promise<void> {
     await Promise.all(this.#last.values());

@@ -1,9 +1,6 @@
 import type { Clock } from '@muster/base';
-import { pause } from '@muster/base';
 import type { Log } from '@muster/log';
-import { LogError } from '@muster/log';
-import { newestOf } from '../journal/whole-log.ts';
-import { Turns } from '../turns.ts';
+import { ClaimLog, isLate, renewalsPerLease } from './claim-log.ts';
 
 /** Who owns a queue. Each entry of a claim's log is one of these as JSON, or `null` after a release. Fields are never reused. */
 export interface Holder {
@@ -27,10 +24,6 @@ interface ClaimOptions {
   readonly changed: () => void;
 }
 
-const lookMs = 200;
-const renewalsPerLease = 5;
-const entriesPerTrim = 32;
-
 /**
  * Decides which copy of a service runs a queue. It only keeps the copies from taking the queue's log from each other: that log fences an
  * earlier owner, so a claim that is taken too early costs time and loses nothing.
@@ -41,18 +34,13 @@ export class Claim {
   /** Resolves when the first look has succeeded or failed. */
   readonly looked: Promise<void>;
   readonly #options: ClaimOptions;
-  readonly #turns: Turns = new Turns();
-  readonly #ending: AbortController = new AbortController();
-  #log: Log | undefined;
-  #end = 0;
-  #lookedAt = 0;
-  /** For how long this node has seen no renewal. */
-  #silentMs = 0;
+  readonly #log: ClaimLog<Holder | null>;
+  #renewedAt = 0;
 
   constructor(options: ClaimOptions) {
     this.#options = options;
-    this.looked = this.#tend();
-    void this.looked.then(() => this.#keep());
+    this.#log = new ClaimLog({ ...options, saw: (holder) => this.#saw(holder ?? undefined), tend: () => this.#tend() });
+    this.looked = this.#log.keep();
   }
 
   get isMine(): boolean {
@@ -66,70 +54,32 @@ export class Claim {
 
   /** Takes the claim unless another copy has it. Within one copy, its coordinators decide where the queue runs. @throws LogError */
   take(): Promise<void> {
-    return this.#withLog(async (log) => {
-      await this.#look(log);
-      while (this.stranger === undefined && !this.isMine) await this.#write(log);
+    return this.#log.turn(async () => {
+      await this.#log.look();
+      while (this.stranger === undefined && !this.isMine) await this.#write();
     });
   }
 
-  /** If the store fails, the others wait until the claim has run out. */
-  async release(): Promise<void> {
-    const released = this.#withLog(async (log) => {
-      if (this.isMine) await log.append([Buffer.from('null')], { after: this.#end });
-    });
-    this.#ending.abort();
-    await released.finally(() => this.#log?.close()).catch(() => undefined);
+  release(): Promise<void> {
+    return this.#log.close(async () => void (this.isMine && (await this.#log.write(null, () => this.#log.end))));
   }
 
-  async #keep(): Promise<void> {
-    const [{ clock, self }, { signal }] = [this.#options, this.#ending];
-    while (!signal.aborted) {
-      await pause(this.isMine ? self.ms / renewalsPerLease : lookMs, { clock, signal });
-      await this.#tend();
-    }
-  }
-
-  #tend(): Promise<void> {
-    return this.#withLog(async (log) => {
-      if (!this.isMine) await this.#look(log);
-      if (this.isMine || this.#silentMs >= (this.holder?.ms ?? 0)) await this.#write(log);
-      // The store reports its own outages, in which the holder could not renew either.
-    }).catch(() => void (this.#silentMs = 0));
-  }
-
-  async #withLog(work: (log: Log) => Promise<void>): Promise<void> {
-    if (this.#ending.signal.aborted) return;
-    return this.#turns.take('', async () => work((this.#log ??= await this.#options.open())));
-  }
-
-  async #look(log: Log): Promise<void> {
-    const end = await log.end();
-    const now = this.#options.clock.now();
-    // A long gap says that the store or this node stood still, and nothing about the holder.
-    this.#silentMs += Math.min(now - this.#lookedAt, 2 * lookMs);
-    this.#lookedAt = now;
-    if (end === this.#end) return;
-    const newest = await newestOf(log);
-    const holder = newest && (JSON.parse(Buffer.from(newest.value).toString()) as Holder | null);
-    this.#saw(newest?.position ?? 0, holder ?? undefined);
+  async #tend(): Promise<void> {
+    const silentMs = (): number => this.#log.silence(this.#renewedAt);
+    const ms = (): number => this.holder?.ms ?? 0;
+    if (!this.isMine && isLate(silentMs(), ms())) await this.#log.look();
+    if (silentMs() >= (this.isMine ? ms() / renewalsPerLease : ms())) await this.#write();
   }
 
   /** Takes or renews the claim, unless another node is faster. */
-  async #write(log: Log): Promise<void> {
-    const holder = this.isMine ? this.holder : { ...this.#options.self, term: this.#end + 1 };
-    try {
-      this.#saw(await log.append([Buffer.from(JSON.stringify(holder))], { after: this.#end }), holder);
-    } catch (error) {
-      if (error instanceof LogError && error.code === 'conflict') return this.#look(log);
-      throw error;
-    }
-    // Those who are reading the last entries still find them.
-    if (this.#end % entriesPerTrim === 0) await log.trim(this.#end - renewalsPerLease);
+  async #write(): Promise<void> {
+    const holder = this.isMine ? this.holder : undefined;
+    await this.#log.write(holder ?? { ...this.#options.self, term: this.#log.end + 1 }, () => this.#log.end);
   }
 
-  #saw(end: number, holder: Holder | undefined): void {
+  #saw(holder: Holder | undefined): void {
     const isNews = holder?.term !== this.holder?.term || holder?.address !== this.holder?.address;
-    [this.#end, this.holder, this.#silentMs] = [end, holder, 0];
+    [this.holder, this.#renewedAt] = [holder, this.#log.now];
     if (isNews) this.#options.changed();
   }
 }

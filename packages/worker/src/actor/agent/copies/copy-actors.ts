@@ -1,28 +1,41 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
 import { messageOf, pause, within } from '@muster/base';
 import { ClusterError, ValueCodec, workHandler } from '@muster/rexi';
+import type { Failure } from '../../../contract/executor.ts';
 import type { JobView, SessionView } from '../../../contract/views.ts';
+import { orderEntry } from '../../define/orders.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 import { Actors } from '../actors.ts';
 import { readAddress } from '../address.ts';
 import type { MessageListener } from '../life/message.ts';
+import type { Snapshot, Snapshots } from '../snapshots/snapshots.ts';
 import type { Holder } from './claim.ts';
 import { Claim } from './claim.ts';
 import type { Head } from './relay.ts';
+import { Hosting } from './hosting.ts';
+import { Post } from './post.ts';
 import { Relay, relayVersion } from './relay.ts';
+import { Router } from './router.ts';
+import type { CopyChoices } from './sharing.ts';
+import { sharingOf } from './sharing.ts';
+import type { News, Refused } from './visit.ts';
 import { Visit } from './visit.ts';
 
-// Copies of a service embed their nodes, and share only a log store. One of them owns each queue.
+// Copies of a service embed their nodes, and share only a log store. One of them owns each queue, and each actor.
 //
-//   Claim    says which one, in a log of that store
-//   Relay    carries the packed messages of the others to it, and the answers back
-//   Visit    is such a message at the owner
+//   Claim            says which one has a queue, in a `ClaimLog` of that store
+//   Membership       has a claim for each node in another; from that `Roll`, `Hosting` knows where each actor runs
+//   Relay            carries the packed messages of the others to the owner, and the answers back
+//   Visit            is such a message at the owner
+//   Router           sends the messages of actors; `RemoteExecutor` is one that has begun, at its caller
 //
 // None of them knows what a message means. Every message to a queue may be repeated, so one that is in doubt fails, and its caller sends it again.
 
 export interface CopyOptions extends Pick<Holder, 'copy' | 'address'> {
   /** Undefined: the log store cannot carry messages. */
   readonly database: PostgresOptions | undefined;
+  /** Undefined: coordinators alone decide where actors run, and their logs fence the others. */
+  readonly choices: CopyChoices | undefined;
 }
 
 /** A message of this node that waits for the claim, or for the answer of the owner `at`. */
@@ -33,7 +46,10 @@ interface Waiting {
 }
 
 const queueKey = 'queue';
-const queuePart = new ValueCodec().pack({ actor: queueKey });
+const codec = new ValueCodec();
+const queuePart = codec.pack({ actor: queueKey });
+/** The orders that need the node of their actor. */
+const routedOrders: ReadonlySet<string | undefined> = new Set([undefined, 'down', 'link', 'exit', 'delete', 'wake']);
 const releaseMs = 1_000;
 /** How long the first messages to another copy wait for a runner of this one. */
 const runnerMs = 5_000;
@@ -50,19 +66,69 @@ export class CopyActors extends Actors {
   #relay: Relay | undefined;
   /** Visits pass for messages of this session, since a node starts no durable actor before a coordinator has introduced it. */
   #session: SessionView | undefined;
+  #shared: { readonly hosting: Hosting; readonly post: Post; readonly router: Router } | undefined;
   #isClosing = false;
+  #left: Promise<void> | undefined;
 
   constructor(options: ActorsOptions & CopyOptions) {
+    const { snapshots } = options;
+    const of: Snapshots['of'] = (name, pin) => this.#guarded(name, snapshots.of(name, pin));
     super({
       ...options,
+      snapshots: { of, close: () => snapshots.close(), ...(snapshots.copies && { copies: snapshots.copies }) },
       fail: (job, error) => (job instanceof Visit ? job.refuse(error) : options.fail(job, error)),
+      answer: (job, down) =>
+        job instanceof Visit
+          ? job.done(down instanceof Uint8Array ? down : codec.pack(down))
+          : options.answer(job, down),
       claim: (kind, ms) => this.#take(kind, ms),
+      runsHere: (kind, key) => (this.#shared?.hosting.placeOf({ kind, key }) ?? 'here') === 'here',
     });
     this.#options = options;
+    this.#share();
+  }
+
+  /** A node joins the roll once its jobs module has actors. */
+  #share(): void {
+    const { choices, executors, clock, copy, address, logs } = this.#options;
+    if (choices === undefined || this.#shared !== undefined) return this.#shared?.hosting.renew();
+    if (![...executors.jobs.values()].some(({ actor }) => actor && actor.rules.isOwn !== true)) return;
+    const sharing = sharingOf(choices);
+    const hosting: Hosting = new Hosting({
+      ...this.#options,
+      ...sharing,
+      self: { ...sharing.self, version: relayVersion, copy, address, node: logs.node },
+      residents: this.residents,
+      changed: () => (this.#relay === undefined && hosting.others.length > 0 && this.#openRelay(), router.changed()),
+    });
+    const post = new Post({
+      clock,
+      address,
+      send: (letter) => this.#openRelay()?.send(letter),
+      others: () => hosting.others,
+      heard: (from, word) => router.heard(from, word),
+      broke: (other, why) => router.broke(other, why),
+    });
+    const router: Router = new Router({
+      ...this.#options,
+      hosting,
+      post,
+      enter: (job, told) => super.enter(job, told),
+      leave: (job) => super.leave(job),
+      entryOf: (job) => executors.jobs.get(job) ?? orderEntry(job, executors.jobs.values()),
+    });
+    this.#shared = { hosting, post, router };
+  }
+
+  #guarded(name: string, snapshot: Snapshot): Snapshot {
+    return this.#shared?.hosting.guarded(name, snapshot) ?? snapshot;
   }
 
   override enter(job: JobView, told: MessageListener): void {
     const { entry, task } = job;
+    const { hosting, router } = this.#shared ?? {};
+    const isShared = entry.actor && routedOrders.has(entry.actor.order) && hosting?.shares(entry.actor.rules);
+    if (isShared && !this.#isClosing && router?.isNeeded) return router.enter(job, told);
     const ms = entry.actor?.order === undefined && !this.#isClosing ? entry.actor?.rules.claimMs : undefined;
     if (ms === undefined || readAddress(task.shard, entry.name).key !== queueKey) return super.enter(job, told);
     const claim = this.#claimOf(queueOf(job), ms);
@@ -91,12 +157,14 @@ export class CopyActors extends Actors {
     const { id } = job.task;
     const to = this.#forget(id)?.at?.address;
     if (to !== undefined) this.#relay?.send({ to, head: { is: 'cancel', from: this.#options.address, id } });
+    this.#shared?.router.leave(job);
     super.leave(job);
   }
 
   /** A queue that the jobs module no longer has is left to the other copies. */
   override renew(): void {
     super.renew();
+    this.#share();
     const kinds = new Set(Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor?.kind));
     for (const [queue, claim] of this.#claims)
       if (!kinds.has(queue) && this.#claims.delete(queue)) void this.#stop(queue).then(() => claim.release());
@@ -105,20 +173,40 @@ export class CopyActors extends Actors {
   /** Each queue is released as soon as it has ended, however long other actors take. */
   override async close(): Promise<void> {
     this.#isClosing = true;
-    this.#relay?.close();
     this.#failWaiting('The node is closing.');
     const closed = super.close();
+    this.#shared?.hosting.close();
     const released = Array.from(this.#claims, async ([queue, claim]) => {
       await this.#stop(queue, 'closing');
       await within(claim.release(), { ms: releaseMs, clock: this.#options.clock });
     });
-    await Promise.all([closed, ...released]);
+    await Promise.all([(this.#left ??= closed.then(() => this.#leaveRoll())), ...released]);
+  }
+
+  /** The last answers come first, or the others would take their messages for lost. */
+  async #leaveRoll(): Promise<void> {
+    const limits = { ms: releaseMs, clock: this.#options.clock, holdsProcess: true };
+    this.#shared?.router.close();
+    if (this.#shared !== undefined && this.#relay !== undefined) await within(this.#relay.flush(), limits);
+    this.#relay?.close();
+    if (this.#shared !== undefined) await within(this.#shared.hosting.membership.leave(), limits);
+  }
+
+  #openRelay(): Relay | undefined {
+    const { database, address, clock } = this.#options;
+    if (this.#relay !== undefined || database === undefined) return this.#relay;
+    const failed = (error: unknown): void => {
+      this.#failWaiting(`The copy of the service that owns the queue cannot be reached: ${messageOf(error)}`);
+      this.#shared?.post.failed(messageOf(error));
+    };
+    const received = (head: Head, body: Uint8Array): void => this.#received(head, body);
+    return (this.#relay = new Relay({ database, address, clock, received, failed }));
   }
 
   #claimOf(queue: string, ms: number): Claim {
     const known = this.#claims.get(queue);
     if (known !== undefined) return known;
-    const { logs, clock, copy, address, database } = this.#options;
+    const { logs, clock, copy, address } = this.#options;
     const claim: Claim = new Claim({
       open: async () => (await logs.store()).open(`/owner/${queue}`),
       self: { version: relayVersion, copy, address, ms },
@@ -129,10 +217,7 @@ export class CopyActors extends Actors {
       },
     });
     this.#claims.set(queue, claim);
-    const failed = (error: unknown): void =>
-      this.#failWaiting(`The copy of the service that owns the queue cannot be reached: ${messageOf(error)}`);
-    const received = (head: Head, body: Uint8Array): void => this.#received(head, body);
-    this.#relay ??= database && new Relay({ database, address, clock, received, failed });
+    this.#openRelay();
     return claim;
   }
 
@@ -179,6 +264,8 @@ export class CopyActors extends Actors {
   }
 
   #received(head: Head, body: Uint8Array): void {
+    if (head.is === 'word' || head.is === 'piece' || head.is === 'break')
+      return this.#shared?.post.received(head, body);
     if (head.is === 'call') return this.#visit(head, body);
     if (head.is === 'cancel') return this.#visits.get(`${head.from}/${head.id}`)?.cancel();
     const waiting = this.#forget(head.id);
@@ -198,13 +285,20 @@ export class CopyActors extends Actors {
     if (entry?.actor?.kind !== queue || entry.stream)
       return refuse({ code: 'unknown_job', text: `The copy of the service that owns the queue lacks "${job}".` });
     const task = { id: nextTask(), job, ref, args, shard: queuePart };
-    const visit: Visit = new Visit({ session, entry, task }, (answer) => {
+    const tell = (news: News, first?: unknown): void => {
+      if (news === 'reply')
+        this.#relay?.send({ to, head: { is: 'reply', id }, body: Buffer.from(first as Uint8Array) });
+      else if (news === 'refused') refuse(first as Refused);
+      else if (news === 'failed') refuse({ code: (first as Failure).code, text: (first as Failure).message });
+      else if (news === 'exited')
+        refuse({ code: 'executor_lost', text: `The process of the queue has ended: ${String(first)}` });
+    };
+    const over = (): void => {
       this.#visits.delete(ref);
-      if (answer instanceof Uint8Array) this.#relay?.send({ to, head: { is: 'reply', id }, body: answer });
-      else if (answer !== undefined) refuse(answer);
       // The actor may be in the middle of a step.
       clock.soon(() => super.leave(visit));
-    });
+    };
+    const visit: Visit = new Visit({ session, entry, task, clock, tell, over });
     this.#visits.set(ref, visit);
     try {
       super.enter(visit, { turn: visit.turn, refuse: visit.refuse });

@@ -13,6 +13,10 @@ export type Head = { readonly id: number } & (
   | { readonly is: 'cancel'; readonly from: string }
   | { readonly is: 'reply' }
   | { readonly is: 'error'; readonly code: ErrorCode; readonly text: string }
+  // These go only to nodes on the roll; see post.ts.
+  | { readonly is: 'word'; readonly from: string; readonly say: string; readonly json: string; readonly bytes: number }
+  | { readonly is: 'piece'; readonly from: string }
+  | { readonly is: 'break'; readonly from: string }
 );
 
 interface Letter {
@@ -56,6 +60,7 @@ const empty = new Uint8Array(0);
 export class Relay {
   readonly #options: RelayOptions;
   readonly #unsent: Letter[] = [];
+  readonly #flushing: (() => void)[] = [];
   #connection: PostgresConnection | undefined;
   readonly #looks: Looks = new Looks();
   #listener: { readonly isHeard: boolean } | undefined;
@@ -75,6 +80,11 @@ export class Relay {
       this.#options.clock.soon(() => this.#unsent.length > 0 && this.#hurry?.abort(null));
   }
 
+  /** Resolves when the letters that wait now were sent or lost. */
+  async flush(): Promise<void> {
+    if (this.#unsent.length > 0) await new Promise<void>((done) => this.#flushing.push(done));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#hurry?.abort();
@@ -90,6 +100,7 @@ export class Relay {
         failed(error);
         return error instanceof BackendError && error.code === 'denied' ? rests.denied : rests.failed;
       });
+      if (this.#unsent.length === 0) for (const done of this.#flushing.splice(0)) done();
       if (this.#unsent.length === 0) await pause(ms, { clock, signal });
     }
     this.#connection?.close();

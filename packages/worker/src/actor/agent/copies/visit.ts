@@ -1,66 +1,150 @@
-import { ClusterError } from '@muster/rexi';
-import type { Executor, ExecutorEvents, JobEntry, Task } from '../../../contract/executor.ts';
+import type { Clock, ClusterError, Timer } from '@muster/rexi';
+import type { Executor, ExecutorEvents, JobEntry, Task, Totals } from '../../../contract/executor.ts';
 import type { JobView, SessionView } from '../../../contract/views.ts';
-import { InvalidMessage } from '../../../wire/inbox.ts';
 import { jobOver } from '../../../wire/refusal.ts';
 import type { MessageListener, Turn } from '../life/message.ts';
 
-type Ended = (answer: Uint8Array | ClusterError | undefined) => void;
+/** What the caller's node is told: an event of the executor without its task, the `done` of an order, or `refused`. */
+export type News = keyof ExecutorEvents | 'done' | 'refused';
 
+export type Refused = Pick<ClusterError, 'code' | 'text' | 'detail'>;
+
+interface VisitOptions extends Pick<JobView, 'session' | 'entry' | 'task'> {
+  readonly clock: Clock;
+  /** Bytes must be copied at once. */
+  readonly tell: (news: News, ...args: unknown[]) => void;
+  /** Called once, when nothing of it runs any more. */
+  readonly over: () => void;
+}
+
+/** How long a handler may ignore that it was aborted, in ms, unless its kind allows more. */
+const patienceMs = 5_000;
 const empty = new Uint8Array(0);
 
-/** A message from another copy, at the owner of its queue. Like any other, it passes the mailbox, and its answer waits for the log. */
+/** A message from another copy, at the node of its actor. Like any other, it passes the mailbox, and its answer waits for the log. */
 export class Visit implements JobView, MessageListener {
   readonly session: SessionView;
   readonly entry: JobEntry;
   readonly task: Task;
   lost: string | undefined;
   hasReturned = false;
-  #ended: Ended | undefined;
+  readonly #options: VisitOptions;
+  /** Requests of the handler that the caller's node has not answered. */
+  readonly #asked: Map<number, string> = new Map();
   #executor: Executor | undefined;
+  #isHeard = true;
+  #isOver = false;
+  /** Its executor has confirmed the abort, so its event loop runs. */
+  #isAborting = false;
+  #patience: Timer | undefined;
 
-  /** `ended` is called once. It gets no answer after `cancel`. */
-  constructor({ session, entry, task }: Pick<JobView, 'session' | 'entry' | 'task'>, ended: Ended) {
-    this.session = session;
-    this.entry = entry;
-    this.task = task;
-    this.#ended = ended;
+  constructor(options: VisitOptions) {
+    this.#options = options;
+    this.session = options.session;
+    this.entry = options.entry;
+    this.task = options.task;
   }
 
-  readonly turn = ({ executor, actor, hold }: Turn): void => {
-    if (this.#ended === undefined) return;
-    const events = this.#eventsOf((this.#executor = executor));
-    executor.run({ ...this.task, actor, shard: empty }, hold?.(events) ?? events);
+  readonly turn = ({ executor, actor, address = empty, args = this.task.args, hold, failed }: Turn): void => {
+    if (this.#isOver) return;
+    const events = this.#eventsOf((this.#executor = executor), hold ? undefined : failed);
+    executor.run({ ...this.task, actor, args, shard: address }, hold?.(events) ?? events);
   };
 
-  readonly refuse = (error: ClusterError): void => this.cancel(error);
+  readonly refuse = ({ code, text, detail }: Refused): void => {
+    this.#tell('refused', { code, text, detail });
+    this.cancel();
+  };
 
-  cancel(error?: ClusterError): void {
-    if (this.#ended !== undefined && !this.hasReturned) this.#executor?.abort(this.task.id, 'cancelled');
-    this.#end(error);
+  /** An order has its answer. */
+  done(answer: Uint8Array): void {
+    this.#end('done', answer);
   }
 
-  #end(answer: Uint8Array | ClusterError | undefined): void {
-    const ended = this.#ended;
-    this.#ended = undefined;
-    ended?.(answer);
+  /** The caller hears no more. `lost`: why, unless it has asked for that. */
+  cancel(lost?: string): void {
+    this.lost ??= lost;
+    this.#isHeard = false;
+    this.#dropRequests();
+    this.abort('cancelled');
   }
 
-  #eventsOf(executor: Executor): ExecutorEvents {
-    const ignored = (): void => undefined;
-    const never = (): never => {
-      throw new InvalidMessage('rows of a message to a queue');
-    };
+  /** The handler keeps its turn until it has ended, so that the next one does not run beside it. */
+  abort(reason: string): void {
+    const [executor, { rules, concurrent = false } = {}] = [this.#executor, this.entry.actor];
+    if (this.#isOver || this.#patience !== undefined) return;
+    if (executor !== undefined && !this.hasReturned) executor.abort(this.task.id, reason);
+    if (executor === undefined || this.hasReturned || rules?.isOwn === true) return this.#end('stopped');
+    this.#patience = this.#options.clock.after(Math.max(patienceMs, rules?.finishMs ?? 0), () => {
+      if (concurrent && this.#isAborting) this.#end('stopped');
+      else void executor.kill(`patience of ${this.task.ref}`, this.task.id);
+    });
+  }
+
+  start(window: Totals): void {
+    this.#executor?.start(this.task.id, window);
+  }
+
+  credit(acked: Totals): void {
+    this.#executor?.credit(this.task.id, acked);
+  }
+
+  noted(isTaken: boolean): void {
+    this.#executor?.noted(this.task.id, isTaken);
+  }
+
+  answer(request: number, ok: boolean, payload: Uint8Array): void {
+    // With a budget, the executor would make keys of its own node for objects that go to the caller's.
+    if (ok && this.#asked.get(request) === 'put') payload.fill(0, 0, 6);
+    if (this.#asked.delete(request)) this.#executor?.answer(request, ok, payload);
+  }
+
+  #tell(news: News, ...args: unknown[]): void {
+    if (this.#isHeard) this.#options.tell(news, ...args);
+  }
+
+  #end(news: News, ...args: unknown[]): void {
+    if (this.#isOver) return;
+    this.#tell(news, ...args);
+    [this.#isOver, this.#isHeard] = [true, false];
+    this.#patience?.cancel();
+    this.#dropRequests();
+    this.#options.over();
+  }
+
+  #dropRequests(): void {
+    for (const request of this.#asked.keys()) this.answer(request, false, jobOver);
+  }
+
+  #eventsOf(executor: Executor, failed: Turn['failed'] | undefined): ExecutorEvents {
+    const { stream, limits, actor } = this.entry;
+    // The letters of queues carry only the end of a message.
+    const isFollowed = actor?.rules.isOwn !== true;
     return {
-      // The bytes belong to the socket's buffer.
-      reply: (_task, value) => this.#end(Buffer.from(value)),
-      failed: (_task, { code, message }) => this.#end(new ClusterError(code, message)),
-      exited: (cause) => this.#end(new ClusterError('executor_lost', `The process of the queue has ended: ${cause}`)),
-      returned: () => void (this.hasReturned = true),
-      request: (_task, request) => executor.answer(request, false, jobOver),
-      notice: (task) => executor.noted(task, true),
-      ...{ taken: ignored, stopped: ignored, printed: ignored },
-      ...{ rows: never, parked: never, last: never, rowKeys: never },
+      // Other calls cost one letter each way, since their caller's node has no time to keep for them.
+      taken: () => void ((stream || (limits?.wall ?? actor?.rules.finishMs) !== undefined) && this.#tell('taken')),
+      rows: (_task, count, batch) => this.#tell('rows', count, batch),
+      parked: (_task, seen) => this.#tell('parked', seen),
+      rowKeys: (_task, keys) => this.#tell('rowKeys', keys),
+      printed: (_task, lines) => this.#tell('printed', lines),
+      report: (_task, report) => this.#tell('report', report),
+      reply: (_task, value, keys) => this.#end('reply', value, keys),
+      last: (_task, value, keys) => this.#end('last', value, keys),
+      failed: (_task, failure) => (failed?.(failure), this.#end('failed', failure)),
+      stopped: () => this.#end('stopped'),
+      exited: (cause, fault) => this.#end('exited', cause, fault),
+      aborting: () => void (this.#isAborting = true),
+      returned: () => {
+        this.hasReturned = true;
+        if (this.#patience !== undefined) this.#end('stopped');
+      },
+      notice: (task, notice) =>
+        this.#isHeard && isFollowed ? this.#tell('notice', notice) : executor.noted(task, true),
+      request: (_task, request, operation, payload) => {
+        if (!this.#isHeard || !isFollowed) return executor.answer(request, false, jobOver);
+        this.#asked.set(request, operation);
+        this.#tell('request', request, operation, payload);
+      },
     };
   }
 }

@@ -21,6 +21,7 @@ export interface LivesOptions {
   /** Milliseconds since the epoch. */
   readonly now: () => number;
   readonly isLive: (actor: string) => boolean;
+  readonly runsHere?: (kind: string, key: string) => boolean;
   readonly note: (event: string, facts: Record<string, unknown>) => void;
 }
 
@@ -169,8 +170,9 @@ export class Lives {
       if (takesSenders) due.push(...this.#senders(kind, Math.ceil((max - due.length) / (kinds.length - n) / 2)));
       this.#news.read(kind);
       await index.refresh();
+      const isOwn = (key: string): boolean => this.#options.runsHere?.(kind, key) !== false;
       // Each kind gets its share.
-      for (const key of index.take(now(), Math.ceil((max - due.length) / (kinds.length - n))))
+      for (const key of index.take(now(), Math.ceil((max - due.length) / (kinds.length - n)), isOwn))
         if (await this.#isHere(kind, key, index)) due.push({ kind, key, isLive: isLive(`${kind}/${key}`) });
       nextAt = Math.min(nextAt, index.nextAt);
       // The next request tries again.

@@ -18,7 +18,7 @@ import type { Lives } from '../journal/lives.ts';
 import type { Message, MessageListener } from './message.ts';
 import type { ActorDown, ActorExit } from '../../define/orders.ts';
 import { nameOf, unreachable } from '../../define/orders.ts';
-import { Overstay } from './overstay.ts';
+import { mayBeEndless, Overstay } from './overstay.ts';
 import { Persistence } from './persistence.ts';
 import { maxPackingMs } from './process-time.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
@@ -150,6 +150,21 @@ export class LiveActor {
       args,
       () => this.#core.phase !== 'ready' || this.#core.running + this.#core.waiting > 0,
     );
+  }
+
+  /** Whether nobody would notice if it continued elsewhere. */
+  get mayMove(): boolean {
+    return this.#yields();
+  }
+
+  /** Whether it was told to end here. */
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  /** Kills its running handlers, since it may start elsewhere now. Endless streams only listen. */
+  halt(why: string): void {
+    if (this.#running().some((job) => !job.hasReturned && !mayBeEndless(job))) void this.#instance?.executor.kill(why);
   }
 
   /** Whether it is not running at all. */

@@ -24,6 +24,8 @@ interface Change extends Partial<Mark> {
 
 /** Milliseconds for which a due mark is left to the node that made it, where its actor may be running. */
 const ownersMs = 3_000;
+/** Milliseconds until it is asked again whether a due actor is still that of another copy. */
+const othersMs = 500;
 /** Milliseconds until an actor is named again although its marks are the same. */
 const backoff = { first: 1_000, max: 60_000 };
 /** Entries that the index may have beside two for each actor. */
@@ -78,7 +80,7 @@ export class DueIndex {
   }
 
   /** Keys of actors that are due. Each is left out for a while afterwards, so that one which fails does not hold up the others. */
-  take(now: number, max: number): string[] {
+  take(now: number, max: number, isOwn: (key: string) => boolean = () => true): string[] {
     const keys: string[] = [];
     if (now < this.nextAt) return keys;
     this.nextAt = Infinity;
@@ -88,6 +90,7 @@ export class DueIndex {
       let at = Infinity;
       for (const mark of marks.values()) at = Math.min(at, this.#dueAt(mark));
       at = Math.max(at, named?.until ?? 0);
+      if (at <= now && keys.length < max && !isOwn(key)) at = now + othersMs;
       if (at <= now && keys.length < max) {
         const times = named?.times ?? 0;
         at = now + backoffDelay(backoff, times);

@@ -1,0 +1,146 @@
+import type { Clock } from '@muster/base';
+import { pause } from '@muster/base';
+import type { Log, LogEntry } from '@muster/log';
+import { LogError } from '@muster/log';
+import { Turns } from '../turns.ts';
+
+interface ClaimLogOptions<Entry> {
+  readonly open: () => Promise<Log>;
+  readonly clock: Clock;
+  /** Gets each entry once and in order, also those of this node. */
+  readonly saw: (entry: Entry, position: number) => void;
+  /** Entries were trimmed before this node has read them. It reads the others from the oldest on. */
+  readonly missed?: () => void;
+  /** Called in each turn, after the log was read if it had to be. */
+  readonly tend: () => Promise<void>;
+}
+
+/** Milliseconds between two turns. A turn asks the store nothing unless a renewal is due or late. */
+const turnMs = 200;
+const entriesPerTrim = 32;
+export const renewalsPerLease = 5;
+
+/**
+ * A log in which nodes renew claims, as JSON. Each entry names the one before it, so its writer has read all others. It also tells for how
+ * long a claim was not renewed while it could have been.
+ */
+export class ClaimLog<Entry> {
+  /** The position of the newest entry that this node knows. */
+  end = 0;
+  readonly #options: ClaimLogOptions<Entry>;
+  readonly #turns: Turns = new Turns();
+  readonly #ending: AbortController = new AbortController();
+  #log: Log | undefined;
+  #isFollowed = false;
+  #turnedAt: number;
+  /** Milliseconds in which this node was running, and did not wait for the store. */
+  #awakeMs = 0;
+  /** When the store has failed last, on that scale. */
+  #failedAt = 0;
+
+  constructor(options: ClaimLogOptions<Entry>) {
+    this.#options = options;
+    this.#turnedAt = options.clock.now();
+  }
+
+  /** The moment to remember for `silence`. */
+  get now(): number {
+    return this.#awakeMs;
+  }
+
+  /** In an outage of the store nobody could renew, so the time begins again after it. */
+  silence(since: number): number {
+    return this.#awakeMs - Math.max(since, this.#failedAt);
+  }
+
+  /** Takes turns until `close`. Resolves when the first has succeeded or failed. */
+  async keep(): Promise<void> {
+    const [{ clock }, { signal }] = [this.#options, this.#ending];
+    // The store reports its own outages.
+    const turn = (): Promise<void> => this.turn().catch(() => undefined);
+    await turn();
+    void (async () => {
+      while (!signal.aborted) await pause(turnMs, { clock, signal }).then(turn);
+    })();
+  }
+
+  /** Does the work, by default `tend`, when no other is under way. @throws LogError, ClusterError */
+  async turn(work: () => Promise<void> = this.#options.tend): Promise<void> {
+    if (this.#ending.signal.aborted) return;
+    await this.#turns.take('', async () => {
+      const now = this.#options.clock.now();
+      // A long gap says that the store or this node stood still, and nothing about the others.
+      this.#awakeMs += Math.min(now - this.#turnedAt, 2 * turnMs);
+      this.#turnedAt = now;
+      try {
+        this.#log ??= await this.#options.open();
+        if (!this.#isFollowed) await this.look().then(() => void this.#follow());
+        await work();
+      } catch (error) {
+        this.#failedAt = this.#awakeMs;
+        throw error;
+      }
+    });
+  }
+
+  /** Within a turn: reads what is new. */
+  async look(): Promise<void> {
+    try {
+      for await (const entry of (this.#log as Log).read(this.#behind)) this.#read(entry);
+    } catch (error) {
+      if (!(error instanceof LogError) || (error.code !== 'trimmed' && error.code !== 'conflict')) throw error;
+      this.end = 0;
+      this.#options.missed?.();
+      await this.look();
+    }
+  }
+
+  /** Within a turn. False: another node was faster, and its entry has been read. Entries before `needed` may be trimmed. */
+  async write(entry: Entry, needed: () => number): Promise<boolean> {
+    const [log, value] = [this.#log as Log, Buffer.from(JSON.stringify(entry))];
+    try {
+      const position = await log.append([value], { after: this.end });
+      this.#read({ position, value });
+      // Those who are reading the last entries still find them.
+      if (position % entriesPerTrim === 0) await log.trim(Math.max(0, needed() - renewalsPerLease));
+      return true;
+    } catch (error) {
+      if (!(error instanceof LogError) || error.code !== 'conflict') throw error;
+      await this.look();
+      return false;
+    }
+  }
+
+  /** If the store fails in the last turn, the others wait until the claim has run out. */
+  async close(last: () => Promise<void>): Promise<void> {
+    const done = this.turn(last);
+    this.#ending.abort();
+    await done.finally(() => this.#log?.close()).catch(() => undefined);
+  }
+
+  get #behind(): { after?: number } {
+    return this.end === 0 ? {} : { after: this.end };
+  }
+
+  /** After a failure, the next turn looks, and meets the cause. */
+  async #follow(): Promise<void> {
+    this.#isFollowed = true;
+    try {
+      const options = { ...this.#behind, signal: this.#ending.signal, keepAlive: false };
+      for await (const entry of (this.#log as Log).follow(options)) this.#read(entry);
+    } catch {
+      this.#isFollowed = false;
+    }
+  }
+
+  #read({ position, value }: LogEntry): void {
+    if (position <= this.end) return;
+    this.end = position;
+    this.#options.saw(JSON.parse(Buffer.from(value).toString()) as Entry, position);
+  }
+}
+
+/** Whether a claim of so many milliseconds has missed a renewal. Only a question to the store tells whose fault that is. */
+export function isLate(silentMs: number, ms: number): boolean {
+  return silentMs > (1.5 * ms) / renewalsPerLease;
+}

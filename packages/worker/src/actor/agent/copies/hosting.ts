@@ -1,0 +1,215 @@
+import type { Timer } from '@muster/base';
+import { ClusterError } from '@muster/rexi';
+import type { ActorRules } from '../../../contract/actor-table.ts';
+import type { ActorsOptions } from '../actors-options.ts';
+import type { Residents } from '../actors.ts';
+import type { Snapshot } from '../snapshots/snapshots.ts';
+import type { MembershipOptions } from './membership.ts';
+import { Membership } from './membership.ts';
+import type { Member, Placed } from './roll.ts';
+import { markOf } from './roll.ts';
+
+export interface HostingOptions
+  extends
+    Pick<ActorsOptions, 'executors' | 'logs' | 'note'>,
+    Pick<MembershipOptions, 'clock' | 'wallClock' | 'self' | 'leaseMs' | 'hasEnded'> {
+  readonly residents: Residents;
+  /** Whether this copy starts actors at all. */
+  readonly works: boolean;
+  /** Undefined: each copy has its own, which nobody has chosen. */
+  readonly plainActors: 'shared' | 'separate' | undefined;
+  readonly met: ((hasOthers: boolean) => void) | undefined;
+  /** A message may have another place now. */
+  readonly changed: () => void;
+}
+
+/** Where a message goes: into the actor here, to the node with an address, or nowhere yet. */
+export type Place = 'here' | { readonly at: string } | { readonly waitsFor: 'database' | 'host' | 'move' };
+
+/** So many names fit into an entry. If more actors would rather stay, they move all the same. */
+const maxKeeps = 2_000;
+/** Milliseconds between two looks at actors that are leaving. */
+const leavingMs = 20;
+
+/** Decides which actors this node may run, and ends the others. */
+export class Hosting {
+  readonly membership: Membership;
+  readonly #options: HostingOptions;
+  /** The actors that are here and have another home, and whether they were told to end. */
+  readonly #strays: Map<string, boolean> = new Map();
+  readonly #pinned: Set<string> = new Set();
+  #kinds: ReadonlyMap<string, ActorRules> = new Map();
+  #look: Timer | undefined;
+  #isClosing = false;
+  #hasWarned = false;
+
+  constructor(options: HostingOptions) {
+    this.#options = options;
+    this.#readKinds();
+    this.membership = new Membership({
+      ...options,
+      open: async () => (await options.logs.store()).open('/copies'),
+      claims: () => this.#claims(),
+      changed: (hasMoved) => this.#changed(hasMoved),
+      lapsed: (isStruckOff) => this.#lapsed(isStruckOff),
+    });
+  }
+
+  /** Whether the copies have one actor for each name of a kind with these rules. */
+  shares({ durable, isOwn }: ActorRules): boolean {
+    return isOwn !== true && (durable || this.#options.plainActors === 'shared');
+  }
+
+  /** Whether all messages go into the actors of this node, as if there were no copies. */
+  get isAlone(): boolean {
+    return this.membership.isAlone && this.#options.works && !this.#isClosing;
+  }
+
+  /** Whether there are other nodes, so that a pin says something. */
+  get hasSiblings(): boolean {
+    return this.membership.roll.members.size > 1;
+  }
+
+  /** The addresses of all other nodes, if it knows of another copy. */
+  get others(): string[] {
+    const { isAlone, hasJoined, roll } = this.membership;
+    return isAlone || !hasJoined ? [] : [...roll.members.keys()].filter((each) => each !== this.#options.self.address);
+  }
+
+  /** `joins`: the message is for the run that there is, even if that is to end. */
+  placeOf(actor: Placed, joins: boolean = false): Place {
+    const [{ membership }, { self, residents }] = [this, this.#options];
+    if (this.isAlone) return 'here';
+    if (!membership.isHeld) return { waitsFor: 'database' };
+    const name = `${actor.kind}/${actor.key}`;
+    if (residents.live.has(name)) return this.#strays.get(name) === true && !joins ? { waitsFor: 'move' } : 'here';
+    const owner = membership.roll.members.get(membership.roll.ownerOf(actor) ?? '');
+    if (owner === undefined) return { waitsFor: 'host' };
+    // A message to a node that turns out to be dead would be in doubt.
+    if (owner.address !== self.address)
+      return membership.isSilent(owner) ? { waitsFor: 'move' } : { at: owner.address };
+    const mayStart = !this.#isClosing && membership.mayStart(actor.kind);
+    return mayStart && membership.roll.homeOf(actor) === self.address ? 'here' : { waitsFor: 'move' };
+  }
+
+  /** A message that was pinned to this node enters the actor. */
+  pin(name: string): void {
+    if (!this.#options.residents.live.has(name)) this.#pinned.add(name);
+  }
+
+  /** A node that was struck off must not replace the snapshot of the actor's next run. */
+  guarded(name: string, snapshot: Snapshot): Snapshot {
+    if (!this.#isShared(name)) return snapshot;
+    const { membership } = this;
+    const { term } = membership;
+    return {
+      read: () => snapshot.read(),
+      write: async (bytes) => {
+        if (membership.term !== term) return;
+        if (membership.isAlone || membership.isHeld) return snapshot.write(bytes);
+        throw new ClusterError('unavailable', 'This copy of the service cannot reach the database.');
+      },
+    };
+  }
+
+  /** The node has a new jobs module. */
+  renew(): void {
+    this.#readKinds();
+    this.#announce();
+  }
+
+  /** Gives up its share. Each actor can start elsewhere as soon as it has ended here. */
+  close(): void {
+    this.#isClosing = true;
+    if (this.membership.isAlone) return;
+    this.#findStrays();
+    this.#announce();
+  }
+
+  #readKinds(): void {
+    const roles = [...this.#options.executors.jobs.values()].flatMap(({ actor }) => actor ?? []);
+    this.#kinds = new Map(roles.map(({ kind, rules }) => [kind, rules]));
+  }
+
+  #announce(): void {
+    this.membership.announce().catch(() => undefined);
+  }
+
+  #claims(): Pick<Member, 'kinds' | 'keeps'> {
+    const { works, residents } = this.#options;
+    const inUse = this.#pinned.size > 0 ? residents.inUse() : undefined;
+    for (const name of this.#pinned) if (!inUse?.has(name)) this.#pinned.delete(name);
+    const kinds = [...this.#kinds].flatMap(([kind, rules]) => (this.shares(rules) ? kind : []));
+    const keeps = this.#strays.size > maxKeeps ? 'many' : Array.from(this.#strays.keys(), markOf);
+    return { kinds: works && !this.#isClosing ? kinds.sort() : [], keeps };
+  }
+
+  #changed(hasMoved: boolean): void {
+    if (hasMoved) this.#findStrays();
+    const hasOthers = this.membership.hasJoined && !this.membership.isAlone;
+    this.#options.met?.(hasOthers);
+    if (hasOthers) this.#warnOfPlainActors();
+    this.#options.changed();
+  }
+
+  #warnOfPlainActors(): void {
+    const { plainActors, note } = this.#options;
+    if (this.#hasWarned || plainActors !== undefined) return;
+    this.#hasWarned = true;
+    const kinds = [...this.#kinds].flatMap(([kind, { durable, isOwn }]) => (durable || isOwn ? [] : kind));
+    if (kinds.length > 0) note('actors-in-each-copy', { kinds: kinds.join(', ') });
+  }
+
+  /** The actors of this node that only one copy may run. */
+  #shared(): string[] {
+    return [...this.#options.residents.inUse()].filter((name) => this.#isShared(name));
+  }
+
+  #isShared(name: string): boolean {
+    const rules = this.#kinds.get(name.slice(0, name.indexOf('/')));
+    return rules !== undefined && this.shares(rules);
+  }
+
+  #findStrays(): void {
+    const [{ roll }, { self }] = [this.membership, this.#options];
+    for (const name of this.#shared()) {
+      const [kind, pin] = [name.slice(0, name.indexOf('/')), this.#pinned.has(name) ? self.node : undefined];
+      const isHome = this.isAlone || roll.homeOf({ kind, key: name.slice(kind.length + 1), pin }) === self.address;
+      if (this.#isClosing || !isHome) this.#strays.set(name, this.#isClosing || this.#strays.get(name) === true);
+      else this.#strays.delete(name);
+    }
+    this.#shed();
+  }
+
+  /** An actor stays while a move would cost it its state, a link or a stream. */
+  #shed(): void {
+    const { residents, clock } = this.#options;
+    this.#look?.cancel();
+    if (this.#strays.size === 0) return;
+    const [inUse, before] = [residents.inUse(), this.#strays.size];
+    let [staying, leaving] = [0, 0];
+    for (const [name, isTold] of this.#strays) {
+      const actor = residents.live.get(name);
+      if (!inUse.has(name)) this.#strays.delete(name);
+      else if (!isTold && actor?.mayMove === false && staying < maxKeeps) staying += 1;
+      else {
+        leaving += 1;
+        this.#strays.set(name, true);
+        if (actor?.isLeaving === false) void actor.end('moved');
+      }
+    }
+    if (this.#strays.size < before) this.#announce();
+    this.#look = clock.after(leaving > 0 ? leavingMs : 10 * leavingMs, () => this.#shed());
+  }
+
+  /** A plain actor that is idle has only its memory, and the others may be cut off too. So it stays until they have struck this node off. */
+  #lapsed(isStruckOff: boolean): void {
+    const { residents, note } = this.#options;
+    const actors = this.#shared().flatMap((name) => residents.live.get(name) ?? []);
+    if (actors.length > 0) note(isStruckOff ? 'copy-struck-off' : 'copy-lapsed', { actors: actors.length });
+    for (const actor of actors) {
+      if (isStruckOff || this.#kinds.get(actor.info.kind)?.durable === true) void actor.end('moved');
+      actor.halt('its copy of the service was cut off from the database, or blocked');
+    }
+  }
+}

@@ -1,0 +1,156 @@
+import type { Clock, Timer } from '@muster/base';
+import type { Log } from '@muster/log';
+import { ClaimLog, isLate, renewalsPerLease } from './claim-log.ts';
+import type { Listed, Member, RollEntry } from './roll.ts';
+import { Roll } from './roll.ts';
+
+export interface MembershipOptions {
+  readonly open: () => Promise<Log>;
+  readonly clock: Clock;
+  readonly wallClock: () => number;
+  readonly self: Omit<Member, 'kinds' | 'keeps' | 'at'>;
+  /** For how long a renewal lets this node run actors, in ms. The rest of `self.ms` is for stopping them. */
+  readonly leaseMs: number;
+  /** Whether a process of this machine has certainly ended. */
+  readonly hasEnded: (pid: number) => boolean;
+  /** What it claims now. */
+  readonly claims: () => Pick<Member, 'kinds' | 'keeps'>;
+  /** Called after each entry. `hasMoved`: actors may have other homes. */
+  readonly changed: (hasMoved: boolean) => void;
+  /** The lease is over, or with `isStruckOff`, others may have run its actors since. */
+  readonly lapsed: (isStruckOff: boolean) => void;
+}
+
+/** Clocks of machines differ by less. */
+const skewMs = 60_000;
+
+/** Keeps this node on the roll, and strikes off those that have stopped renewing. */
+export class Membership {
+  roll: Roll = new Roll();
+  /** Grows each time that this node was struck off. */
+  term = 0;
+  /** Whether it has ever been on the roll. */
+  hasJoined = false;
+  /** Whether it has joined, and knows of no other copy. Then its actors need no lease. */
+  isAlone = false;
+  readonly #options: MembershipOptions;
+  readonly #log: ClaimLog<RollEntry>;
+  /** By address, on the log's scale. */
+  readonly #heardAt: Map<string, number> = new Map();
+  /** The position from which it claims its present kinds. */
+  #since = Infinity;
+  #renewedAt = -Infinity;
+  #lapse: Timer | undefined;
+  /** The others wait for its next entry. */
+  #isAwaited = false;
+  #isLeaving = false;
+
+  constructor(options: MembershipOptions) {
+    this.#options = options;
+    const missed = (): void => {
+      const was = this.#own;
+      this.roll = new Roll();
+      if (was !== undefined) this.#struckOff();
+    };
+    const saw = (entry: RollEntry, position: number): void => this.#saw(entry, position);
+    this.#log = new ClaimLog({ ...options, saw, missed, tend: () => this.#tend() });
+    void this.#log.keep();
+  }
+
+  /** Whether nobody else can have taken its actors. */
+  get isHeld(): boolean {
+    const { clock, leaseMs } = this.#options;
+    return this.#own !== undefined && clock.now() < this.#renewedAt + leaseMs;
+  }
+
+  /** Whether it may start the actors of this kind whose home it is. */
+  mayStart(kind: string): boolean {
+    return this.roll.hasHeardAll(this.#options.self.address, kind, this.#since);
+  }
+
+  /** Whether that node has missed a renewal. */
+  isSilent({ address, ms }: Listed): boolean {
+    return isLate(this.#log.silence(this.#heardAt.get(address) ?? Infinity), ms);
+  }
+
+  /** Writes what it claims at once. @throws LogError, ClusterError */
+  announce(): Promise<void> {
+    this.#isAwaited = true;
+    return this.#log.turn();
+  }
+
+  leave(): Promise<void> {
+    this.#isLeaving = true;
+    this.#lapse?.cancel();
+    return this.#log.close(async () => {
+      while (this.#own !== undefined) await this.#write({ gone: this.#own.address });
+    });
+  }
+
+  get #own(): Listed | undefined {
+    return this.roll.members.get(this.#options.self.address);
+  }
+
+  get #others(): Listed[] {
+    return [...this.roll.members.values()].filter((member) => member !== this.#own);
+  }
+
+  async #tend(): Promise<void> {
+    const { clock, leaseMs } = this.#options;
+    if (this.#others.some((member) => this.isSilent(member))) await this.#log.look();
+    while (!this.#isLeaving) {
+      const dead = this.#others.find((member) => this.#isDead(member));
+      const isDue = this.#isAwaited || !this.#own || clock.now() >= this.#renewedAt + leaseMs / renewalsPerLease;
+      if (dead !== undefined) await this.#write({ gone: dead.address });
+      else if (isDue) await this.#renew();
+      else return;
+    }
+  }
+
+  /** A service that starts again after a crash should not wait for its own earlier run. */
+  #isDead({ address, machine, pid, at, ms }: Listed): boolean {
+    const { self, wallClock, hasEnded } = this.#options;
+    const age = wallClock() - at;
+    if (!this.hasJoined && age > ms + skewMs) return true;
+    if (machine !== undefined && machine === self.machine && isLate(age, ms) && hasEnded(pid)) return true;
+    return this.#log.silence(this.#heardAt.get(address) ?? Infinity) >= ms;
+  }
+
+  /** The lease counts from before the write, and the others count from when they have read it. */
+  async #renew(): Promise<void> {
+    const { self, claims, clock, wallClock, leaseMs, lapsed, changed } = this.#options;
+    const sentAt = clock.now();
+    this.#isAwaited = false;
+    if (!(await this.#write({ ...self, ...claims(), at: Math.round(wallClock()) })))
+      return void (this.#isAwaited = true);
+    this.#renewedAt = sentAt;
+    this.#lapse?.cancel();
+    this.#lapse = clock.after(Math.max(0, sentAt + leaseMs - clock.now()), () => this.isAlone || lapsed(false));
+    changed(false);
+  }
+
+  #write(entry: RollEntry): Promise<boolean> {
+    const oldest = (): number => Math.min(this.#log.end, ...this.#others.map(({ position }) => position));
+    return this.#log.write(entry, () => Math.min(oldest(), this.#own?.position ?? Infinity));
+  }
+
+  #saw(entry: RollEntry, position: number): void {
+    const { self, changed } = this.#options;
+    const hasMoved = this.roll.apply(entry, position);
+    if ('gone' in entry) {
+      this.#heardAt.delete(entry.gone);
+      if (entry.gone === self.address && !this.#isLeaving) this.#struckOff();
+    } else if (entry.address !== self.address) this.#heardAt.set(entry.address, this.#log.now);
+    else if (hasMoved) [this.#since, this.hasJoined] = [position, true];
+    this.isAlone = this.#own !== undefined && this.#others.every(({ copy }) => copy === self.copy);
+    changed(hasMoved);
+    const isNewcomer = hasMoved && !('gone' in entry) && entry.address !== self.address;
+    if (isNewcomer && this.#own !== undefined) this.announce().catch(() => undefined);
+  }
+
+  #struckOff(): void {
+    this.term += 1;
+    this.isAlone = false;
+    this.#options.lapsed(true);
+  }
+}

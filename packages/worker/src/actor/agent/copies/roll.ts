@@ -1,0 +1,109 @@
+import { rendezvous } from '@muster/rexi';
+import { digestOf } from '../snapshots/snapshots.ts';
+
+/** The claim of one node to its share of the actors. Fields are never reused. */
+export interface Member {
+  /** Of the letters that it reads. */
+  readonly version: number;
+  /** Names one life of one node. */
+  readonly address: string;
+  /** The same for all nodes of one copy. */
+  readonly copy: string;
+  readonly node: string;
+  /** The kinds of which it starts actors. */
+  readonly kinds: readonly string[];
+  /** The marks of the actors that still run there, although they have another home. `many`: too many to list. */
+  readonly keeps: readonly string[] | 'many';
+  /** Others may strike it off when it has not renewed for so many milliseconds. */
+  readonly ms: number;
+  /** When it has written this, in ms since the epoch. */
+  readonly at: number;
+  /** Processes that share this text can see each other. Absent: that is unknown. */
+  readonly machine?: string | undefined;
+  readonly pid: number;
+}
+
+/** An entry of the log `/copies`: a node joins or renews, or it has left or was struck off. */
+export type RollEntry = Member | { readonly gone: string };
+
+export interface Listed extends Omit<Member, 'keeps'> {
+  readonly keeps: ReadonlySet<string> | 'many';
+  /** Of its newest entry. */
+  readonly position: number;
+}
+
+/** An actor, as far as it decides where it runs. */
+export interface Placed {
+  readonly kind: string;
+  readonly key: string;
+  /** The name of the node to which it is pinned. */
+  readonly pin?: string | undefined;
+}
+
+export function markOf(actor: string): string {
+  return digestOf(actor).slice(0, 12);
+}
+
+/**
+ * The nodes of all copies, and which of them runs which actor. Each actor has a home, which follows from the list alone. It starts there
+ * once no other node can run it: each has written an entry since the home has joined, and so knows of it, and does not keep that actor.
+ */
+export class Roll {
+  readonly members: Map<string, Listed> = new Map();
+  /** By kind, then by copy. */
+  readonly #hosts: Map<string, Map<string, Listed[]>> = new Map();
+
+  /** Returns whether actors may have other homes now. */
+  apply(entry: RollEntry, position: number): boolean {
+    if ('gone' in entry) return this.members.delete(entry.gone) && this.#changed();
+    const before = this.members.get(entry.address);
+    const keeps = entry.keeps === 'many' ? entry.keeps : new Set(entry.keeps);
+    this.members.set(entry.address, { ...entry, keeps, position });
+    return before?.kinds.join() !== entry.kinds.join() && this.#changed();
+  }
+
+  /** The address of the actor's home. Within a copy, it is the node that its coordinator would choose. Undefined: no node has the kind. */
+  homeOf({ kind, key, pin }: Placed): string | undefined {
+    const [copies, name] = [this.#hostsOf(kind), `${kind}\0${key}`];
+    const fits = ({ node }: Listed): boolean => pin === undefined || node === pin;
+    const ranked = rendezvous([...copies.keys()], name).map((copy) => copies.get(copy) ?? []);
+    const nodes = ranked.find((all) => all.some(fits))?.filter(fits) ?? ranked[0] ?? [];
+    if (nodes.length < 2) return nodes[0]?.address;
+    const [best] = rendezvous(
+      nodes.map(({ node }) => node),
+      name,
+    );
+    return nodes.findLast(({ node }) => node === best)?.address;
+  }
+
+  /** The address of the node that keeps the actor, or else of its home. */
+  ownerOf(actor: Placed): string | undefined {
+    let mark: string | undefined;
+    for (const { address, node, keeps } of this.members.values()) {
+      if (keeps === 'many' || keeps.size === 0 || (actor.pin ?? node) !== node) continue;
+      if (keeps.has((mark ??= markOf(`${actor.kind}/${actor.key}`)))) return address;
+    }
+    return this.homeOf(actor);
+  }
+
+  /** Whether all others that may run actors of the kind have listed what they keep, after the entry at `since`. */
+  hasHeardAll(self: string, kind: string, since: number): boolean {
+    for (const { address, kinds, keeps, position } of this.members.values())
+      if (address !== self && (keeps === 'many' || (position < since && kinds.includes(kind)))) return false;
+    return true;
+  }
+
+  #changed(): true {
+    this.#hosts.clear();
+    return true;
+  }
+
+  #hostsOf(kind: string): ReadonlyMap<string, Listed[]> {
+    let copies = this.#hosts.get(kind);
+    if (copies !== undefined) return copies;
+    this.#hosts.set(kind, (copies = new Map()));
+    for (const member of this.members.values())
+      if (member.kinds.includes(kind)) copies.set(member.copy, [...(copies.get(member.copy) ?? []), member]);
+    return copies;
+  }
+}

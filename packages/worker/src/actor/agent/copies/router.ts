@@ -1,0 +1,320 @@
+import type { Timer } from '@muster/base';
+import { messageOf } from '@muster/base';
+import { ClusterError } from '@muster/rexi';
+import type { ExecutorEvents, JobEntry, Task } from '../../../contract/executor.ts';
+import type { JobView, SessionView } from '../../../contract/views.ts';
+import type { ActorsOptions } from '../actors-options.ts';
+import { isPinned, readAddress } from '../address.ts';
+import type { MessageListener } from '../life/message.ts';
+import type { Hosting, Place } from './hosting.ts';
+import type { Post, Word } from './post.ts';
+import { RemoteExecutor } from './remote-executor.ts';
+import type { Placed } from './roll.ts';
+import type { Refused } from './visit.ts';
+import { Visit } from './visit.ts';
+
+interface RouterOptions extends Pick<ActorsOptions, 'clock' | 'fail' | 'answer' | 'nextTask' | 'logs'> {
+  readonly hosting: Hosting;
+  readonly post: Post;
+  /** The actors of this node. */
+  readonly enter: (job: JobView, told: MessageListener) => void;
+  readonly leave: (job: JobView) => void;
+  readonly entryOf: (job: string) => JobEntry | undefined;
+}
+
+/** A message of this node, or a visit, from when it arrives until it has entered an actor here or has ended. */
+interface Trip extends Placed {
+  readonly job: JobView;
+  readonly told: MessageListener;
+  readonly name: string;
+  readonly joins: boolean;
+  /** How often it may still be repeated although it is in doubt. */
+  repeats: number;
+  /** The address of the node that has it. */
+  at?: string | undefined;
+  /** It has begun there. */
+  executor?: RemoteExecutor;
+  /** Since when nothing but the database or a host is missing. */
+  stuckAt?: number | undefined;
+}
+
+/** Milliseconds until a refused message is tried again, if the roll does not change before. */
+const retryMs = 25;
+/** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
+const patienceMs = 10_000;
+/** Milliseconds for which the last letters of a node that has left the roll may still arrive. */
+const lastLettersMs = 1_000;
+const visitWords: ReadonlySet<string> = new Set(['start', 'credit', 'noted', 'answer', 'abort', 'cancel']);
+const elsewhere: Refused = { code: 'maintenance', text: 'The actor is in another copy.', detail: 'moved' };
+
+/**
+ * Brings each message to the one node that may run its actor, in order. A message that has not begun follows the actor without a word to
+ * its caller. One that may have begun is never repeated, unless it has an idempotency key.
+ */
+export class Router {
+  readonly #options: RouterOptions;
+  /** By the number of their task. */
+  readonly #trips: Map<number, Trip> = new Map();
+  /** By actor, oldest first: those that have not begun. */
+  readonly #lines: Map<string, Trip[]> = new Map();
+  /** The actors with messages that no node has. */
+  readonly #held: Set<string> = new Set();
+  /** By the address of their node. */
+  readonly #guests: Map<string, { readonly session: SessionView; readonly visits: Map<number, Visit> }> = new Map();
+  /** Nodes on the roll, and whether they have said that they read no more letters. */
+  readonly #known: Map<string, boolean> = new Map();
+  #retry: Timer | undefined;
+  #isJoining = false;
+  #isClosed = false;
+
+  constructor(options: RouterOptions) {
+    this.#options = options;
+  }
+
+  /** @throws ClusterError `bad_options` for a cast without an actor */
+  enter(job: JobView, told: MessageListener): void {
+    const { kind = '', order } = job.entry.actor ?? {};
+    const { key, isKeyed, joins = order === 'exit' || order === 'down' } = readAddress(job.task.shard, job.entry.name);
+    const pin = this.#options.hosting.hasSiblings && isPinned(job.task.shard) ? this.#options.logs.node : undefined;
+    this.#line({ job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats: isKeyed ? 3 : 0 });
+    this.#route(`${kind}/${key}`);
+    if (!this.#options.hosting.membership.hasJoined && !this.#isJoining) this.#join();
+  }
+
+  /** False: a message may go straight into its actor, since there is no other copy, no earlier message waits, and no pin is to be noted. */
+  get isNeeded(): boolean {
+    const { hosting } = this.#options;
+    return !hosting.isAlone || hosting.hasSiblings || this.#lines.size > 0;
+  }
+
+  leave(job: JobView): void {
+    const trip = this.#trips.get(job.task.id);
+    if (trip === undefined) return;
+    this.#end(trip);
+    if (trip.at !== undefined && trip.executor?.isOpen !== false)
+      this.#send(trip.at, job.task.id, 'cancel', job.lost === undefined ? [] : [job.lost]);
+    else if (trip.at === undefined) trip.told.refuse(new ClusterError('cancelled', 'The message was cancelled.'));
+  }
+
+  /** The roll has another entry. */
+  changed(): void {
+    const { hosting, clock } = this.#options;
+    const { members } = hosting.membership.roll;
+    for (const address of members.keys()) if (!this.#known.has(address)) this.#known.set(address, false);
+    for (const address of this.#known.keys()) {
+      if (members.has(address)) continue;
+      this.#known.delete(address);
+      clock.after(lastLettersMs, () => this.#known.has(address) || this.broke(address, 'it has ended or is cut off'));
+    }
+    this.#routeHeld();
+  }
+
+  heard(from: string, { id, say, args }: Word): void {
+    if (say === 'message') return this.#visit(from, id, args[0] as Task);
+    if (say === 'bye') return this.#left(from);
+    const visit = visitWords.has(say) ? this.#guests.get(from)?.visits.get(id) : undefined;
+    if (visit !== undefined) return (visit[say as 'abort'] as (...args: unknown[]) => void)(...args);
+    const trip = visitWords.has(say) ? undefined : this.#trips.get(id);
+    if (trip?.at !== from) return;
+    if (say === 'refused') return this.#refused(trip, args[0] as Refused);
+    if (say !== 'done') return this.#event(trip, say as keyof ExecutorEvents, args);
+    this.#end(trip);
+    this.#options.answer(trip.job, args[0] as Uint8Array);
+  }
+
+  /** Words between this node and that one, or all others, may have been lost. */
+  broke(address: string | undefined, why: string): void {
+    for (const [from, { visits }] of this.#guests) {
+      if (from !== (address ?? from)) continue;
+      this.#guests.delete(from);
+      for (const visit of visits.values()) visit.cancel(`The copy of its caller cannot be reached: ${why}.`);
+    }
+    if (address !== undefined) this.#options.post.forget(address);
+    for (const trip of [...this.#trips.values()]) {
+      if (trip.at === undefined || trip.at !== (address ?? trip.at)) continue;
+      const text = `The copy of the service that runs actor ${trip.name} cannot be reached: ${why}. The message may have taken effect.`;
+      if (trip.executor === undefined && (trip.repeats -= 1) >= 0) this.#again(trip);
+      else this.#fail(trip, new ClusterError('executor_lost', text, { detail: 'copy' }));
+    }
+  }
+
+  /** The actors of this node have ended. The others may repeat whatever it has not answered by now. */
+  close(): void {
+    this.#isClosed = true;
+    const { hosting } = this.#options;
+    for (const trip of [...this.#trips.values()]) if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
+    for (const address of hosting.others) this.#send(address, 0, 'bye', []);
+  }
+
+  #send(to: string, id: number, say: string, args: readonly unknown[]): void {
+    this.#options.post.send(to, { id, say, args });
+  }
+
+  /** The first messages hear why the database cannot be used. */
+  #join(): void {
+    const failed = (cause: unknown): void => {
+      for (const trip of [...this.#trips.values()]) {
+        const text = `The actor ${trip.name} cannot run: its log cannot be used: ${messageOf(cause)}`;
+        this.#fail(trip, cause instanceof ClusterError ? cause : new ClusterError('unavailable', text, { cause }));
+      }
+    };
+    this.#isJoining = true;
+    void this.#options.hosting.membership
+      .announce()
+      .catch(failed)
+      .finally(() => (this.#isJoining = false));
+  }
+
+  #line(trip: Trip): void {
+    const { id } = trip.job.task;
+    const line = this.#lines.get(trip.name) ?? [];
+    line.splice(line.findLastIndex(({ job }) => job.task.id < id) + 1, 0, trip);
+    this.#lines.set(trip.name, line);
+    this.#trips.set(id, trip);
+  }
+
+  #unline(trip: Trip): void {
+    const line = this.#lines.get(trip.name) ?? [];
+    if (line.includes(trip)) line.splice(line.indexOf(trip), 1);
+    if (line.length === 0) this.#lines.delete(trip.name);
+  }
+
+  #end(trip: Trip): void {
+    this.#trips.delete(trip.job.task.id);
+    this.#unline(trip);
+  }
+
+  #fail(trip: Trip, { code, text, detail }: Refused): void {
+    const error = new ClusterError(code, text, { detail });
+    this.#end(trip);
+    trip.executor?.close();
+    if (trip.executor === undefined) trip.told.refuse(error);
+    else this.#options.fail(trip.job, error);
+  }
+
+  #again(trip: Trip): void {
+    trip.at = undefined;
+    this.#hold(trip.name);
+  }
+
+  #hold(name: string): void {
+    this.#held.add(name);
+    if (this.#retry !== undefined) return;
+    this.#retry = this.#options.clock.after(retryMs, () => ((this.#retry = undefined), this.#routeHeld()));
+  }
+
+  #routeHeld(): void {
+    for (const name of [...this.#held]) if (this.#held.delete(name)) this.#route(name);
+  }
+
+  /** No message passes an earlier one that waits, or that another node may still send back. */
+  #route(name: string): void {
+    let [isBlocked, earlierAt]: [boolean, string?] = [false];
+    for (const trip of [...(this.#lines.get(name) ?? [])]) {
+      if (trip.at !== undefined || !this.#trips.has(trip.job.task.id)) {
+        earlierAt ??= trip.at;
+        continue;
+      }
+      const place = this.#options.hosting.placeOf(trip, trip.joins);
+      const to = place === 'here' ? place : 'at' in place ? place.at : undefined;
+      const isBehind = !trip.joins && (isBlocked || (earlierAt ?? to) !== to);
+      if (to === undefined || isBehind || this.#known.get(to) === true) isBlocked = this.#wait(trip, place);
+      else if (to === 'here') this.#enterHere(trip);
+      else if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
+      else this.#send((earlierAt = trip.at = to), trip.job.task.id, 'message', [trip.job.task]);
+    }
+  }
+
+  #wait(trip: Trip, place: Place): true {
+    const lacks = typeof place === 'object' && 'waitsFor' in place ? place.waitsFor : 'move';
+    const now = this.#options.clock.now();
+    trip.stuckAt = lacks === 'move' ? undefined : (trip.stuckAt ?? now);
+    const why =
+      lacks === 'host'
+        ? `No copy of the service hosts actors of "${trip.kind}". Start one without work: false.`
+        : 'This copy of the service cannot reach the database, and so does not know where it runs.';
+    const text = `The actor ${trip.name} cannot be reached. ${why}`;
+    if (lacks === 'host' && trip.job instanceof Visit) this.#fail(trip, elsewhere);
+    else if (now - (trip.stuckAt ?? now) < patienceMs) this.#hold(trip.name);
+    else this.#fail(trip, { code: 'unavailable', text, detail: 'copy' });
+    return true;
+  }
+
+  #enterHere(trip: Trip): void {
+    const { job, told } = trip;
+    const { hosting, enter, leave } = this.#options;
+    this.#end(trip);
+    if (trip.pin !== undefined && job.entry.actor?.order === undefined) hosting.pin(trip.name);
+    const refuse = (error: ClusterError): void => {
+      if (job instanceof Visit || trip.joins || error.detail !== 'moved' || error.code !== 'maintenance')
+        return told.refuse(error);
+      // The actor is in the middle of a step, and would report the message as cancelled.
+      isOver = true;
+      this.#line(trip);
+      this.#hold(trip.name);
+      void Promise.resolve().then(() => leave(job));
+    };
+    let isOver = false;
+    try {
+      enter(job, { turn: told.turn, refuse: (error) => isOver || refuse(error) });
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      refuse(error);
+    }
+  }
+
+  #refused(trip: Trip, refusal: Refused): void {
+    const hasMoved = refusal.code === 'maintenance' && /^(moved|closing|home .+|)$/.test(refusal.detail ?? '');
+    const missesRun = trip.joins && trip.job.entry.actor?.order === undefined;
+    if (hasMoved && trip.executor === undefined && !missesRun) this.#again(trip);
+    else this.#fail(trip, refusal);
+  }
+
+  /** A message gets its turn here with the first news of it. */
+  #event(trip: Trip, event: keyof ExecutorEvents, args: readonly unknown[]): void {
+    const { job, told, at = '' } = trip;
+    if (trip.executor === undefined) {
+      const send = (say: string, ...given: unknown[]): void => this.#send(at, job.task.id, say, given);
+      trip.executor = new RemoteExecutor(this.#options.clock, send);
+      this.#unline(trip);
+      told.turn({ executor: trip.executor, actor: 0, failed: () => undefined });
+    }
+    try {
+      if (event !== 'taken') trip.executor.heard(event, args);
+    } catch (error) {
+      this.#send(at, job.task.id, 'cancel', []);
+      this.#fail(trip, { code: 'protocol_error', text: `Another copy has sent ${messageOf(error)}`, detail: '' });
+    }
+  }
+
+  #left(address: string): void {
+    if (this.#known.has(address)) this.#known.set(address, true);
+    for (const trip of this.#trips.values()) if (trip.at === address && trip.executor === undefined) this.#again(trip);
+    this.broke(address, 'it has closed');
+  }
+
+  #visit(from: string, id: number, task: Task): void {
+    const { entryOf, nextTask, clock, leave, hosting } = this.#options;
+    if (this.#isClosed) return;
+    const entry = entryOf(task.job);
+    const tell = (say: string, ...args: unknown[]): void => this.#send(from, id, say, args);
+    if (entry?.actor === undefined || !hosting.shares(entry.actor.rules))
+      return tell('refused', { code: 'unknown_job', text: `The copy that runs the actor has no job "${task.job}".` });
+    // A store that copies share needs no search for logs, so the node does not wait to be introduced.
+    const guest = this.#guests.get(from) ?? {
+      session: { incarnation: from, supports: (name: string) => name !== 'actor-homes', lostBy: undefined },
+      visits: new Map<number, Visit>(),
+    };
+    this.#guests.set(from, guest);
+    const over = (): void => {
+      guest.visits.delete(id);
+      const trip = this.#trips.get(visit.task.id);
+      if (trip !== undefined) this.#end(trip);
+      // The actor may be in the middle of a step.
+      void Promise.resolve().then(() => leave(visit));
+    };
+    const visit: Visit = new Visit({ ...guest, entry, task: { ...task, id: nextTask() }, clock, tell, over });
+    guest.visits.set(id, visit);
+    this.enter(visit, visit);
+  }
+}

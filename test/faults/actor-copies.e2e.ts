@@ -1,0 +1,156 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
+import type { LocalOptions, StartOptions } from 'muster';
+import { Cluster } from 'muster';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { patient } from '../harness/lab.ts';
+import { lazyServer } from '../harness/postgres-subjects.ts';
+
+const patience = { timeout: 60_000 };
+const jobs = new URL('../fixtures/jobs/actor-copies.mjs', import.meta.url);
+const keys = Array.from({ length: 24 }, (_, n) => `k${n}`);
+
+/** Starts copies one after the other. Their jobs know their names. */
+async function service() {
+  const [url, dir] = [await newDatabase(await lazyServer()), mkdtempSync(join(tmpdir(), 'copies-'))];
+  const said: string[] = [];
+  const say = (facts: object, message: string): void => void said.push(`${message} ${JSON.stringify(facts)}`);
+  const common = { spares: 0, constants: patient, logger: { info: () => undefined, warn: say, error: say } };
+  const named = async (name: string, open: () => Promise<Cluster>): Promise<Cluster> => {
+    process.env['COPY'] = name;
+    const cluster = await open().finally(() => delete process.env['COPY']);
+    onTestFinished(() => cluster.close());
+    return cluster;
+  };
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return {
+    said,
+    file: (name: string) => join(dir, name),
+    start: (name: string, more: StartOptions = {}) =>
+      named(name, () => Cluster.start(jobs, { ...common, database: url, ...more })),
+    local: (name: string, more: Partial<LocalOptions> = {}) =>
+      named(name, () => Cluster.local({ ...common, jobs, logs: { kind: 'postgres', url }, ...more })),
+  };
+}
+
+const callAll = (cluster: Cluster, kind: string, handler: string): Promise<unknown[]> =>
+  Promise.all(keys.map((key) => cluster.actor(kind, key).call(handler)));
+
+async function keyAt(cluster: Cluster, kind: string, copy: string): Promise<string> {
+  await expect.poll(() => callAll(cluster, kind, 'where'), patience).toContain(copy);
+  return keys[(await callAll(cluster, kind, 'where')).indexOf(copy)] as string;
+}
+
+describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
+  it('have one actor for each name, which the others use like their own', async () => {
+    const { start, said, file } = await service();
+    const a = await start('a');
+    for (const kind of ['account', 'tally', 'memo']) await callAll(a, kind, 'add');
+    const b = await start('b');
+
+    // Actors spread out with their state. Those that would lose it stay.
+    for (const kind of ['account', 'tally', 'memo']) {
+      expect(await callAll(b, kind, 'add')).toEqual(keys.map(() => 2));
+      const places = await callAll(a, kind, 'where');
+      expect(await callAll(b, kind, 'where')).toEqual(places);
+      expect(new Set(places)).toEqual(new Set(kind === 'memo' ? 'a' : 'ab'));
+    }
+    expect(new Set(await callAll(b, 'novel', 'where'))).toEqual(new Set('b'));
+
+    const key = await keyAt(a, 'account', 'b');
+    const [far, near] = [a.actor('account', key), b.actor('account', key)];
+    expect(await Promise.all(Array.from({ length: 50 }, () => far.call('add')))).toEqual(
+      Array.from({ length: 50 }, (_, n) => n + 3),
+    );
+    const again = (): Promise<unknown> => far.call('add', undefined, { idempotencyKey: 'once' });
+    expect([await again(), await again()]).toEqual([53, 53]);
+    expect(await a.actor('account', key, { node: 'n1' }).call('where')).toBe('b');
+    const large = Buffer.alloc(20_000_000, 'large');
+    expect(large.equals((await far.call('echo', large)) as Buffer)).toBe(true);
+    expect(await far.call('length', { big: await a.put(large) })).toBe(large.length);
+    expect(await far.call('child')).toBe('a');
+    await expect(far.call('fail')).rejects.toMatchObject({ code: 'job_failed', cause: { name: 'RangeError' } });
+
+    const [rows, progress]: [unknown[], unknown[]] = [[], []];
+    for await (const row of far.stream('count', 20_000, { onProgress: (value) => progress.push(value) }))
+      rows.push(row);
+    expect([rows, progress]).toEqual([Array.from({ length: 20_000 }, (_, n) => n), ['counting']]);
+    const heard: unknown[] = [];
+    for await (const row of far.stream('follow')) {
+      if (heard.push(row) === 2) break;
+      await near.call('add');
+    }
+    expect(heard).toEqual(['joined', 54]);
+
+    // A message whose caller has left keeps its turn.
+    const leaving = new AbortController();
+    const held = far.call('hold', { began: file('began'), until: file('go') }, leaving).catch(() => 'left');
+    await expect.poll(() => existsSync(file('began')), patience).toBe(true);
+    leaving.abort();
+    const next = far.call('where').then(() => existsSync(file('go')));
+    expect([await held, await a.actor('tally', await keyAt(a, 'tally', 'b')).call('where')]).toEqual(['left', 'b']);
+    writeFileSync(file('go'), '');
+    expect(await next).toBe(true);
+
+    await far.call('remind', file('mails'));
+    await expect.poll(async () => (await far.stream('follow').next(), existsSync(file('mails'))), patience).toBe(true);
+
+    const partner = a.actor('tally', await keyAt(a, 'tally', 'a'));
+    const [link, monitor] = [far.link(partner), partner.monitor()];
+    await Promise.all([far.call('where'), partner.call('where')]);
+    await far.delete();
+    expect(await link.down).toMatchObject({ kind: 'account', reason: 'deleted' });
+    expect(await monitor.down).toMatchObject({ reason: 'linked' });
+    expect([readFileSync(file('mails'), 'utf8'), await near.call('add')]).toEqual(['b\n', 1]);
+    expect(said).toEqual([]);
+  });
+
+  it('hand over their actors when they close, without an error, and none to a copy that does no work', async () => {
+    const { start, said, file } = await service();
+    const [web, a, b] = [await start('web', { work: false }), await start('a'), await start('b')];
+    const key = await keyAt(web, 'account', 'a');
+    expect(new Set(await callAll(a, 'tally', 'where'))).toEqual(new Set('ab'));
+    const added = await Promise.all(keys.map(() => web.queue('mails', patience).add('whoami', undefined)));
+    expect(await Promise.all(added.map((job) => job.result()))).not.toContain('web');
+
+    const held = web.actor('account', key).call('hold', { began: file('began'), until: file('go') });
+    await expect.poll(() => existsSync(file('began')), patience).toBe(true);
+    const waiting = b.actor('account', key).call('where');
+    let [rounds, isOver] = [0, false];
+    const load = (async () => {
+      for (const isOn = (): boolean => !isOver; isOn();) {
+        rounds += 1;
+        expect(await callAll(web, 'tally', 'add')).toEqual(keys.map(() => rounds));
+      }
+    })();
+    const closed = a.close();
+    // Only the actor with the running handler waits for it.
+    await expect.poll(async () => new Set(await callAll(web, 'tally', 'where')), patience).toEqual(new Set('b'));
+    writeFileSync(file('go'), '');
+    expect([await held, await waiting]).toEqual(['a', expect.stringMatching(/^[ab]$/)]);
+    await closed;
+    isOver = true;
+    await load;
+    expect(new Set(await callAll(web, 'account', 'where'))).toEqual(new Set('b'));
+    expect([readFileSync(file('began'), 'utf8'), said]).toEqual(['a\n', []]);
+  });
+
+  it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {
+    const { local, said } = await service();
+    const a = await local('a');
+    const [b, c] = [await local('b', { plainActors: 'shared' }), await local('c', { plainActors: 'shared', nodes: 1 })];
+    await keyAt(a, 'account', 'c');
+    expect(await callAll(a, 'account', 'where')).toEqual(await callAll(b, 'account', 'where'));
+    for (const copy of [a, b]) expect(await callAll(copy, 'tally', 'add')).toEqual(keys.map(() => 1));
+    await b.close();
+    expect(await callAll(c, 'tally', 'add')).toEqual(keys.map(() => 2));
+    expect(said).toEqual([expect.stringMatching(/another copy.*plainActors.*memo, tally/)]);
+  });
+});
+
+it('A copy without a database refuses to leave its work to others', async () => {
+  await expect(Cluster.start(jobs, { work: false })).rejects.toThrow(/work: false.*database/);
+  await expect(Cluster.local({ jobs, plainActors: 'shared' })).rejects.toThrow(/plainActors.*postgres/);
+});
