@@ -6,6 +6,7 @@ import { startMuster } from '../muster/cluster.mjs';
 import { progress } from '../harness/report.mjs';
 import { startChild } from '../harness/child.mjs';
 import { isThere } from '../yardsticks/store-servers.mjs';
+import { copies } from './actors/copies.mjs';
 import { told } from './actors/told.mjs';
 import { freePorts } from '../yardsticks/moleculer-call.mjs';
 
@@ -23,7 +24,7 @@ export async function run({ rounds, quick }) {
   if (isThere('nats-server')) results.push(...(await onJetStream({ plain, rounds })));
   else progress('JetStream is left out: there is no program nats-server on the path.');
   await plain.close();
-  results.push(...(await told(rounds)));
+  results.push(...(await copies(rounds)), ...(await told(rounds)));
   return isMeasured('actors/many') ? [...results, ...(await many(quick ? 20_000 : 200_000))] : results;
 }
 
