@@ -186,7 +186,7 @@ export class CopyActors extends Actors {
   /** The last answers come first, or the others would take their messages for lost. */
   async #leaveRoll(): Promise<void> {
     const limits = { ms: releaseMs, clock: this.#options.clock, holdsProcess: true };
-    this.#shared?.router.close();
+    await this.#shared?.router.close();
     if (this.#shared !== undefined && this.#relay !== undefined) await within(this.#relay.flush(), limits);
     this.#relay?.close();
     if (this.#shared !== undefined) await within(this.#shared.hosting.membership.leave(), limits);

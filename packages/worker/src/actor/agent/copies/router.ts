@@ -1,5 +1,5 @@
 import type { Timer } from '@muster/base';
-import { messageOf } from '@muster/base';
+import { messageOf, pause } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { ExecutorEvents, JobEntry, Task } from '../../../contract/executor.ts';
 import type { JobView, SessionView } from '../../../contract/views.ts';
@@ -138,11 +138,19 @@ export class Router {
     }
   }
 
-  /** The actors of this node have ended. The others may repeat whatever it has not answered by now. */
-  close(): void {
+  /**
+   * The actors of this node have ended. After `bye`, the others repeat whatever it has not answered. So that waits for answers that are
+   * still held back, as for the index of reminders.
+   */
+  async close(): Promise<void> {
     this.#isClosed = true;
-    const { hosting } = this.#options;
+    const { hosting, clock } = this.#options;
     for (const trip of [...this.#trips.values()]) if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
+    const open = (): Visit[] => [...this.#guests.values()].flatMap(({ visits }) => [...visits.values()]);
+    const until = clock.now() + patienceMs;
+    while (open().length > 0 && clock.now() < until) await pause(retryMs, { clock });
+    const text = 'The copy of the service that ran the actor has closed. The message may have taken effect.';
+    for (const visit of open()) visit.refuse({ code: 'executor_lost', text, detail: 'copy' });
     for (const address of hosting.others) this.#send(address, 0, 'bye', []);
   }
 
