@@ -88,10 +88,26 @@ function includeMsgpackr(write) {
   write('./lib/msgpackr/addon/package.json', '{ "name": "msgpackr-extract" }\n');
 }
 
+/** Bundlers follow the plain `require`. */
+function includeCommonJs(write) {
+  write('./lib/sandbox.cjs', readFileSync(join(root, 'packages/muster/src/sandbox.cjs'), 'utf8'));
+  for (const { entry, types, code } of entries()) {
+    if (entry === undefined || types === undefined) continue;
+    const name = posix.basename(code);
+    write(
+      handingOver(code),
+      `const { isSandbox, load } = require('${posix.relative(posix.dirname(code), './lib/sandbox.cjs')}');\n` +
+        `module.exports = isSandbox ? load(__dirname + '/${name}') : require('./${name}');\n`,
+    );
+  }
+}
+
 /** `./dist/index.js` of a package, from the root of the one that is made. */
 const inLib = (name, file) => file.replace('./dist/', `./lib/${name}/`);
 /** What a CommonJS module is told of the types: the same list of names, below a package.json that calls them CommonJS. */
 const forRequire = (file) => file.replace('./lib/', './lib/types/');
+/** The entry for a `require` that may not know ES modules, as that of Jest. */
+const handingOver = (file) => file.replace(/\.js$/, '.cjs');
 
 /**
  * How users import an entry: `./http`, `./store/file`. Undefined: they cannot. If a package has an entry `public`, they get that in place
@@ -134,7 +150,13 @@ export function packageOf() {
     exports: Object.fromEntries(
       shown.map(({ entry, types, code }) => [
         entry,
-        types === undefined ? code : { require: { types: forRequire(types), default: code }, types, default: code },
+        types === undefined
+          ? code
+          : {
+              require: { types: forRequire(types), 'module-sync': code, default: handingOver(code) },
+              types,
+              default: code,
+            },
       ]),
     ),
     // For compilers that do not read `exports`.
@@ -210,6 +232,7 @@ export function assemble(compatible, to = root) {
   for (const [file, text] of Object.entries(bundled(declarations))) write(file, text);
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
   includeMsgpackr(write);
+  includeCommonJs(write);
   if (compatible !== undefined) keepNames(compatible);
 }
 

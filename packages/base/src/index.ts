@@ -52,3 +52,4 @@ export { TurnoverMap } from './turnover-map.ts';
 export { asBuffer, orUndefined, survivesJson } from './values.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';
 export { messageOf, warn, warnOfUnknown } from './warn.ts';
+export { serviceEnvironment } from './service-environment.ts';

@@ -6,6 +6,8 @@ export type {
   ActorEnd,
   ActorManner,
   ActorOptions,
+  ContextTypes,
+  Job,
   JobContext,
   JobLimits,
   LinkedEnd,

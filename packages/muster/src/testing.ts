@@ -11,6 +11,7 @@ import type { ActorContext, JobContext, HandlerContext, MessageContext } from '@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { types } from 'node:util';
 
 type Plain =
   'signal' | 'ref' | 'node' | 'trace' | 'shard' | 'queued' | 'groupLevel' | 'deadline' | 'dataDir' | 'tmpDir';
@@ -242,5 +243,5 @@ function failed(job: string, error: unknown, sent: Sent): never {
   } catch {
     // A cluster would leave out the fields that cannot travel.
   }
-  throw new JobError(error instanceof Error ? error.message : String(error), { job, cause });
+  throw new JobError(types.isNativeError(error) ? error.message : String(error), { job, cause });
 }

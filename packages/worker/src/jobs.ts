@@ -13,7 +13,7 @@ export type { ActorManner } from './actor/define/actor-rules.ts';
 export { onExecutorExit } from './job/exit-hook.ts';
 export { job } from './job/job.ts';
 export type { Job } from './job/job.ts';
-export type { JobContext } from './job/context.ts';
+export type { ContextTypes, JobContext } from './job/context.ts';
 // All of it, so that `muster/jobs` can extend it.
 export type * from './job/cluster.ts';
 export type { JobLimits } from './contract/limits.ts';

@@ -1,4 +1,4 @@
-import { badOptions } from '@muster/base';
+import { badOptions, serviceEnvironment } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
 import type { ConnectOptions } from '../hub/connect-options.ts';
 import { nodesFrom } from '../members/nodes-from.ts';
@@ -7,7 +7,7 @@ import { nodesFrom } from '../members/nodes-from.ts';
 export function withEnvironment(
   options: Partial<ConnectOptions>,
   // oxlint-disable-next-line no-restricted-globals -- the one place where a coordinator reads its settings from there
-  { MUSTER_NODES: list, MUSTER_SECRET_FILE: file }: NodeJS.ProcessEnv = process.env,
+  { MUSTER_NODES: list, MUSTER_SECRET_FILE: file }: NodeJS.ProcessEnv = serviceEnvironment(),
 ): ConnectOptions {
   if (options.nodes !== undefined && options.secret !== undefined) return options as ConnectOptions;
   const nodes = options.nodes ?? (list ? nodesFrom(list, { secure: options.tls !== undefined }) : options.accept && []);

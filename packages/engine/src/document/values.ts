@@ -2,13 +2,15 @@
 // oxlint-disable no-restricted-globals -- dates are values here, and no time is read
 import { isObject } from '@muster/base';
 import { largeLimits, shallowLimits, unfitField, type ValueLimits } from '@muster/rexi';
+import { types } from 'node:util';
 import { EngineError } from '../errors.ts';
 import type { Fields } from './tree.ts';
 
 export function isPlain(value: unknown): value is Fields {
   if (!isObject(value)) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || prototype === Object.prototype;
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  // That is `Object.prototype` of any realm, as of a test in Jest.
+  return prototype === null || (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, 'isPrototypeOf'));
 }
 
 /** What an object inherits, such as `constructor`, is no field. */
@@ -66,7 +68,7 @@ export function checkShared(value: unknown, limits: ValueLimits = largeLimits): 
     const before = [items, bytes] as const;
     weights.set(part, [0, 0]); // It may contain itself.
     if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer) bytes += part.byteLength;
-    else for (const inner of part instanceof Map || part instanceof Set ? part : Object.values(part)) weigh(inner);
+    else for (const inner of types.isMap(part) || types.isSet(part) ? part : Object.values(part)) weigh(inner);
     weights.set(part, [items - before[0], bytes - before[1]]);
   };
   weigh(value);
@@ -115,10 +117,10 @@ export function storedFields(
       return filled(value, {}, (made) => {
         for (const [key, item] of Object.entries(value)) put(made, noted(key), copy(item));
       });
-    if (value instanceof Map)
+    if (types.isMap(value))
       return filled(value, new Map(), (made) => value.forEach((item, key) => made.set(copy(key), copy(item))));
-    if (value instanceof Set) return filled(value, new Set(), (made) => value.forEach((item) => made.add(copy(item))));
-    if (value instanceof Date) return new Date(value);
+    if (types.isSet(value)) return filled(value, new Set(), (made) => value.forEach((item) => made.add(copy(item))));
+    if (types.isDate(value)) return new Date(value);
     const bytes = bytesOf(value);
     if (bytes === undefined) return other(value);
     size.bytes += bytes.length;
@@ -192,9 +194,9 @@ export function tagged(value: unknown, other: (value: unknown) => unknown): unkn
   const tagObject = (each: object): unknown => {
     if (Array.isArray(each)) return ['Array', Array.from(each, tag)];
     if (isPlain(each)) return ['Object', Object.entries(each).map(([key, item]) => [key, tag(item)])];
-    if (each instanceof Map) return ['Map', Array.from(each, ([key, item]) => [tag(key), tag(item)])];
-    if (each instanceof Set) return ['Set', Array.from(each, tag)];
-    if (each instanceof Date) return ['Date', each.toJSON()];
+    if (types.isMap(each)) return ['Map', Array.from(each, ([key, item]) => [tag(key), tag(item)])];
+    if (types.isSet(each)) return ['Set', Array.from(each, tag)];
+    if (types.isDate(each)) return ['Date', each.toJSON()];
     const bytes = bytesOf(each);
     return bytes === undefined ? other(each) : [kindOf(each), bytes.toString('base64')];
   };

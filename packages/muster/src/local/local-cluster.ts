@@ -12,6 +12,7 @@ import {
   shown,
   warn,
   warnOfUnknown,
+  serviceEnvironment,
 } from '@muster/base';
 import { expectNode, privateDirectory } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
@@ -276,7 +277,7 @@ class LocalNodes {
       kept = await keptDirectory(options.dataDir, count, 'nodes', drainMs);
       if (options.snapshots === undefined) args.push('--snapshots', await sharedSnapshots(kept));
     } else args.push('--temporary');
-    const service = { logger: options.logger, cwd: orUndefined(() => process.cwd()), env: { ...process.env } };
+    const service = { logger: options.logger, cwd: orUndefined(() => process.cwd()), env: { ...serviceEnvironment() } };
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(kept ?? this.#dir, id);

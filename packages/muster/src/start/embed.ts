@@ -1,5 +1,11 @@
 /* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the jobs */
-import { holdProcess, orUndefined, systemClock as clock, systemEntropy as entropy } from '@muster/base';
+import {
+  holdProcess,
+  orUndefined,
+  serviceEnvironment,
+  systemClock as clock,
+  systemEntropy as entropy,
+} from '@muster/base';
 import { defined } from '@muster/base/cli';
 import { warnOnce } from '@muster/base/files';
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
@@ -193,7 +199,7 @@ class EmbeddedNode {
 
   #startPool(dataDir: string, hasCopies: boolean): ReturnType<PoolCode['startServicePool']> {
     const { module, options, constants, code, dir } = this.#setup;
-    const variables = { ...process.env };
+    const variables = { ...serviceEnvironment() };
     if (options.execArgv !== undefined && variables['NODE_OPTIONS'] !== undefined)
       variables['NODE_OPTIONS'] = sortFlags(wordsOf(variables['NODE_OPTIONS'])).others.join(' ');
     const flags = options.execArgv ?? sortFlags(process.execArgv).loading;

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell sets up the loader of its process */
+import { orUndefined } from '@muster/base';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -20,8 +21,25 @@ export async function importModule(url: string): Promise<object> {
   try {
     return (await import(url)) as object;
   } catch (error) {
-    throw isCompiled ? error : withAdvice(error, url);
+    const advised = withAdvice(error, url);
+    const required = advised === error ? undefined : requireWithTsNode(url);
+    if (required !== undefined) return required;
+    throw isCompiled ? error : advised;
   }
+}
+
+/** CommonJS projects, as those of NestJS and ts-jest, often have `ts-node`, which only works for `require`. Undefined: it cannot help. */
+function requireWithTsNode(url: string): object | undefined {
+  const module = fileURLToPath(url);
+  const [project] = above(module, 'package.json');
+  if (!/\.c?ts$/.test(module) || project === undefined || /"type"\s*:\s*"module"/.test(readFileSync(project, 'utf8')))
+    return undefined;
+  const require = createRequire(module);
+  if (orUndefined(() => require.resolve('ts-node')) === undefined) return undefined;
+  const tsNode = require('ts-node') as { register(options: object): unknown };
+  if (!(Symbol.for('ts-node.register.instance') in process))
+    tsNode.register({ transpileOnly: true, projectSearchDir: dirname(module) });
+  return require(module) as object;
 }
 
 /** Lets the project's `tsx` compile what this process loads from now on, if the module needs that. Resolves with whether there is a compiler. */

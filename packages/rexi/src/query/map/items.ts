@@ -1,4 +1,5 @@
 import { ClusterError, shown } from '@muster/base';
+import { types } from 'node:util';
 
 type Step = IteratorResult<unknown>;
 
@@ -47,7 +48,7 @@ export class Items {
     if (this.#source[Symbol.asyncIterator] !== undefined) return this.#await(step);
     const { done, value } = step as Step;
     if (done === true) this.#state = 'over';
-    else if (value instanceof Promise) return this.#await(value.then((item: unknown) => ({ value: item })));
+    else if (types.isPromise(value)) return this.#await(value.then((item: unknown) => ({ value: item })));
     return step as Step;
   }
 

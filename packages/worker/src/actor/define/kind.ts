@@ -131,7 +131,7 @@ function schemasOf(kind: string, args: object): ReadonlyMap<string, StandardSche
   const all = new Map<string, unknown>(Object.entries(args));
   for (const [name, schema] of all) {
     // Schemas of some libraries are functions.
-    if (!(schema instanceof Object && '~standard' in schema))
+    if (!('~standard' in Object(schema)))
       throw badOptions(`The actor "${kind}": the args of "${name}" must be a Standard Schema.`);
   }
   return all as Map<string, StandardSchema>;
