@@ -138,8 +138,8 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
   });
 
   it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {
-    const { local, said } = await service();
-    const a = await local('a');
+    const { local, said, file } = await service();
+    const a = await local('a', { dataDir: file('data') });
     const [b, c] = [await local('b', { plainActors: 'shared' }), await local('c', { plainActors: 'shared', nodes: 1 })];
     await keyAt(a, 'account', 'c');
     expect(await callAll(a, 'account', 'where')).toEqual(await callAll(b, 'account', 'where'));

@@ -10,12 +10,14 @@ interface Places {
   readonly logs?: { readonly kind: string } | undefined;
   readonly snapshots?: unknown;
   readonly snapshotsInLogs?: boolean | undefined;
+  readonly copies?: { readonly plainActors?: string | undefined } | undefined;
 }
 
 /** What is in a temporary data directory. Logs in memory say that nothing has to last. */
-export function vanishing({ isTemporary, logs, snapshots, snapshotsInLogs }: Places): Vanishing {
+export function vanishing({ isTemporary, logs, snapshots, snapshotsInLogs, copies }: Places): Vanishing {
   const files = isTemporary === true && logs?.kind !== 'memory';
-  return { files, logs: files && logs === undefined, snapshots: files && snapshots === undefined && !snapshotsInLogs };
+  const areInLogs = snapshotsInLogs === true || copies?.plainActors === 'shared';
+  return { files, logs: files && logs === undefined, snapshots: files && snapshots === undefined && !areInLogs };
 }
 
 export type Vanishing = Readonly<Record<'files' | 'logs' | 'snapshots', boolean>>;
