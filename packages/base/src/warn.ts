@@ -2,9 +2,20 @@ import { isObject, shown, unknownText } from './rules.ts';
 
 /** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`, who see `kind` as its name or code. */
 export function warn(text: string, kind: `Muster${string}` | { readonly code: string } = 'MusterWarning'): void {
-  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-  process.emitWarning(text, kind as string); // Node takes either, in two overloads.
+  /* oxlint-disable no-restricted-globals -- warnings go to whoever runs the process */
+  const emit = (): void => process.emitWarning(text, kind as string); // Node takes either, in two overloads.
+  const isOfTemporaryState = typeof kind === 'object' && kind.code.endsWith('_TEMPORARY');
+  // One listener is Node's own.
+  if (!isOfTemporaryState || process.stderr.isTTY || process.listenerCount('warning') > 1) emit();
+  else setTimeout(emit, longestScript).unref();
+  /* oxlint-enable no-restricted-globals */
 }
+
+/**
+ * In ms. A script or test may well want temporary state, and its output may be compared with what it was. So where only a program reads
+ * that output, the warning waits until the process has turned out to be a service.
+ */
+const longestScript = 60_000;
 
 /** The unknown options that this process has warned of. Their names may come from data, so there is a limit. */
 const warned = new Set<string>();
