@@ -298,7 +298,8 @@ export class Incarnation {
 
   /** Resolves when the job of this counter cannot run any more, wherever it was cast. */
   async whenSurelyDead(counter: number): Promise<void> {
-    await Promise.all(Array.from(this.members.remembered, (node) => node.session.whenSurelyDead(counter)));
+    const { killGrace } = this.constants;
+    await Promise.all(Array.from(this.members.remembered, (node) => node.session.whenSurelyDead(counter, killGrace)));
   }
 
   /** `replicas`: nodes that could do the same. If none of them exists, a retry will not help. */

@@ -276,7 +276,8 @@ export class Attempts {
   /** Waits until nothing of the attempt can still run. */
   async #awaitDeath(part: Part, ordinal: number): Promise<void> {
     const { failed } = part;
-    if (failed !== undefined) await failed.node.session.whenSurelyDead(failed.counter);
+    if (failed !== undefined)
+      await failed.node.session.whenSurelyDead(failed.counter, this.#incarnation.constants.killGrace);
     if (!this.#over) this.perform(part, part.plan.buried(ordinal));
   }
 

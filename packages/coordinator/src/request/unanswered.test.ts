@@ -47,6 +47,16 @@ describe('The error of a call or stream that was cut short', () => {
     expect(world.jobs).toEqual([]);
   });
 
+  it('leaves the job its grace period while somebody waits for its end', async () => {
+    const { world, cluster } = await up(['w1']);
+    const failed = cluster.call('deaf', undefined, { timeout: 500 }).catch((failure: unknown) => failure);
+    const dead = cluster.whenSurelyDead(((await world.run(failed)) as { ref: string }).ref);
+    await world.clock.pass(200);
+    expect(world.jobs).toHaveLength(1);
+    await world.run(dead);
+    expect(world.jobs).toEqual([]);
+  });
+
   it('has one when a signal ends it in the middle', async () => {
     const { world, cluster } = await up(['w1']);
     const controller = new AbortController();

@@ -214,7 +214,7 @@ export class Session {
    * the session was lost and the lease has expired. Only with `kills` does it end a running job. `grace`: how long a job that was told to
    * end may take for that.
    */
-  async whenSurelyDead(counter: number, grace = 0, kills = false): Promise<void> {
+  async whenSurelyDead(counter: number, grace: number, kills = false): Promise<void> {
     if (kills) this.casts.forget(counter);
     else await this.casts.whenOver(counter);
     // The end of a job can arrive before its last process is gone. The answer to this kill arrives after that.
