@@ -21,7 +21,7 @@ describe('Closing a cluster handle', () => {
     const world = new InProcess();
     await world.node('w1', jobsOf('w1'), { executors: { dies: 300 } });
     const cluster = await world.connect();
-    void cluster.call('hang').catch(() => undefined);
+    void cluster.call('deaf').catch(() => undefined);
     await world.clock.pass(100);
     const began = world.clock.now();
     await world.run(cluster.close());
@@ -55,13 +55,13 @@ describe('Closing a cluster handle', () => {
     void world.guardians.all[0]?.kill();
   });
 
-  it('waits at most K for a node that does not answer', async () => {
+  it('waits at most the grace period and K for a node that does not answer', async () => {
     const { world, cluster } = await up();
     void cluster.call('hang', undefined, { node: 'w1' }).catch(() => undefined);
     await world.clock.pass(100);
     world.silence('coordinator');
     const began = world.clock.now();
     await world.run(cluster.close());
-    expect(world.clock.now() - began).toBeLessThanOrEqual(600);
+    expect(world.clock.now() - began).toBeLessThanOrEqual(850);
   });
 });

@@ -352,5 +352,5 @@ export interface Executors {
   close(): Promise<void>;
 }
 
-/** The reason of a further abort: the executor reports the task as stopped if that only waits, and drops what it does later. */
+/** The reason of a further abort, which only the host of a job sends: the executor reports the task as stopped if that only waits, and drops what it does later. */
 export const abandonIfWaiting = 'abandoned';

@@ -129,7 +129,7 @@ export interface Job extends JobView {
   isAnswered: boolean;
   /** Its executor has confirmed the request to end. */
   isAborting: boolean;
-  /** Its caller has left, and its requests go on until this timer. */
+  /** Only for a job with a host: its caller has left, and its requests go on until this timer. */
   stillAsks: Timer | undefined;
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */

@@ -9,7 +9,7 @@ import { Outlets } from './outlets.ts';
 import type { Session } from '../sessions.ts';
 
 const codec = new ValueCodec();
-const session = { number: 1 } as Session;
+const session = { number: 1, supports: () => true } as unknown as Session;
 const constants = { inFlight: 10_000, noticeQueue: 30_000 };
 
 /** Outlets for a link that accepts messages only when the test says so. */

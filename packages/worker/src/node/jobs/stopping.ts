@@ -81,7 +81,7 @@ export class Stopping {
   /** A job that was asked before is ended again, perhaps more strictly. */
   askAgain(job: Job, grace: number, surely: boolean): void {
     if (job.hasReturned) return;
-    // A session ends right after its guardian's kill. A hosted job must still have its time, since others use its process.
+    // A hosted job must still have its time, since others use its process.
     if (grace === 0 && job.kind.host !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
     if (grace === 0) return killExecutor(job, 'kill');
     if (!surely || this.#sure.has(job)) return;

@@ -18,7 +18,8 @@ import { killExecutor, Stopping } from './stopping.ts';
 //   notRecalled   does the same for a job that was sent ahead, and has got its turn there after all
 //   finish        takes it out of the table, and frees what it held; every way ends here
 //
-// That is all for a plain job. One that runs inside a longer task may get more time from its `JobHost`.
+// That is all for a plain job. One with a `host`, such as a message of an actor, runs inside a longer task and may get more time.
+// Only such jobs have `hasReturned` or `stillAsks`.
 
 export type TerminationContext = AdmissionContext & { readonly admission: Admission };
 
