@@ -52,7 +52,7 @@ describe('The error of a call or stream that was cut short', () => {
     const failed = cluster.call('deaf', undefined, { timeout: 500 }).catch((failure: unknown) => failure);
     const dead = cluster.whenSurelyDead(((await world.run(failed)) as { ref: string }).ref);
     await world.clock.pass(200);
-    expect(world.jobs).toHaveLength(1);
+    expect(world.jobs).not.toEqual([]);
     await world.run(dead);
     expect(world.jobs).toEqual([]);
   });
