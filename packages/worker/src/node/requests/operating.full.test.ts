@@ -274,6 +274,7 @@ function sample(type: Message['type']): Message {
     left: type === 'fenced' ? [] : 1,
     ok: true,
     trace: undefined,
+    traced: undefined,
     args: Buffer.of(),
     parts: [{ counter: 9, shard: Buffer.of() }],
   };
