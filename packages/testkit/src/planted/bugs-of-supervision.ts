@@ -111,7 +111,7 @@ export const bugsOfSupervision: readonly Planted[] = [
   {
     name: 'reload-not-announced',
     breaks: 'After a reload, a node announces its jobs to its coordinators.',
-    plant: () => swap(Agent.prototype, 'announceJobs', () => () => undefined),
+    plant: () => swap(Object.getPrototypeOf(Agent.prototype) as Agent, 'announceJobs', () => () => undefined),
   },
   {
     name: 'actor-restarts-too-early',
