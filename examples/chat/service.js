@@ -20,7 +20,7 @@ async function answer(req, res) {
 
 const server = createServer((req, res) =>
   answer(req, res).catch((error) => {
-    console.error(error.message);
+    if (error.code !== 'closed') console.error(error.message);
     if (!res.headersSent) res.writeHead(503).end();
   }),
 );
