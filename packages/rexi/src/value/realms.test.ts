@@ -25,6 +25,11 @@ describe('values of another realm, as node:vm, Jest and Vitest make them', () =>
     expect(Object.getPrototypeOf(arrived)).toBe(Object.getPrototypeOf(sent(here)));
   });
 
+  it('include the dates of fake timers', () => {
+    const source = 'new (class ClockDate extends Date { static isFake = true })(5)';
+    expect([sent(runInNewContext(source)), sent(runInThisContext(source))]).toEqual([new Date(5), new Date(5)]);
+  });
+
   it('include errors, which keep their class', () => {
     const error: unknown = runInNewContext('Object.assign(new RangeError("too far"), { limits: [{ most: 3 }] })');
     const arrived = sent(error);

@@ -24,6 +24,9 @@ export class Realms {
     const made: unknown = Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value;
     // Instances may define `constructor` themselves, and any class can be called `Date`.
     if (typeof made !== 'function' || made.prototype !== prototype) return undefined;
+    // The fake timers of Jest and Sinon put a subclass in the place of `Date`.
+    const parent = Object.hasOwn(made, 'isFake') ? (Object.getPrototypeOf(prototype) as object | null) : null;
+    if (parent !== null && this.ownOf(parent) === Date.prototype) return Date.prototype;
     const [, name = ''] = builtIn.exec(Function.prototype.toString.call(made)) ?? [];
     return this.#own.get(name);
   }
