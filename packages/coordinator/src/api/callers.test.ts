@@ -1,6 +1,9 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { CallerContext } from '@muster/base';
+import { virtualClock } from '@muster/rexi/testing';
+import { AsyncLocalStorage, executionAsyncResource } from 'node:async_hooks';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
+import { Callers } from '../hub/callers.ts';
 import type { Cluster } from './cluster.ts';
 
 const caller: AsyncLocalStorage<string> = new AsyncLocalStorage();
@@ -68,5 +71,22 @@ describe('Functions of a request run in the async context in which the request w
     cluster.on('request', heard.enter('request'));
     for (const name of ['one', 'two']) await caller.run(name, () => world.run(cluster.call('answer')));
     expect(heard.all).toEqual({ request: ['who connects'] });
+  });
+});
+
+describe('The context of a caller', () => {
+  it('is found for a moment after its job has logged and ended, and is then let go', async () => {
+    const [clock, context] = [virtualClock(), new CallerContext()];
+    const callers = new Callers(clock, () => undefined);
+    callers.logged('a-1', context);
+    await clock.pass(600);
+    expect(callers.of('a-1')).toBe(context);
+    await clock.pass(600);
+    expect(callers.of('a-1')).toBeUndefined();
+  });
+
+  it('tells a test runner that it keeps no process alive', () => {
+    const resource = new CallerContext().run(executionAsyncResource) as { hasRef(): boolean };
+    expect(resource.hasRef()).toBe(false);
   });
 });

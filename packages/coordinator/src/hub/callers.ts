@@ -1,28 +1,44 @@
 import type { CallerContext } from '@muster/base';
-import { LruCache } from '@muster/base';
+import type { Clock, Timer } from '@muster/rexi';
 import type { Incarnation } from './incarnation.ts';
 
-/** A node's line about a job may arrive after the job's reply. So many jobs that have logged are remembered. */
-const maxRemembered = 1_000;
+/** A node's line about a job may arrive after the job's reply. So a job that has logged is remembered for one or two such times, in ms. */
+const sweepMs = 500;
 
 /** Finds the async context of the request for which a job runs. */
 export class Callers {
+  readonly #clock: Clock;
   readonly #incarnation: () => Incarnation | undefined;
-  readonly #logged: LruCache<string, CallerContext> = new LruCache(maxRemembered);
+  readonly #logged: Map<string, { readonly context: CallerContext; isOver: boolean }> = new Map();
+  #timer: Timer | undefined;
 
-  constructor(incarnation: () => Incarnation | undefined) {
+  constructor(clock: Clock, incarnation: () => Incarnation | undefined) {
+    this.#clock = clock;
     this.#incarnation = incarnation;
   }
 
   logged(ref: string, context: CallerContext): void {
-    this.#logged.set(ref, context, 1);
+    this.#logged.set(ref, { context, isOver: false });
+    this.#timer ??= this.#clock.after(sweepMs, () => this.#sweep());
   }
 
   of(ref: string): CallerContext | undefined {
+    return this.#ofRunning(ref) ?? this.#logged.get(ref)?.context;
+  }
+
+  #ofRunning(ref: string): CallerContext | undefined {
     const incarnation = this.#incarnation();
     const counter = Number.parseInt(ref.slice(ref.indexOf('-') + 1), 16);
     const isOwn = counter > 0 && incarnation?.ref(counter) === ref;
     const node = isOwn ? incarnation.nodes.find(({ session }) => session.casts.has(counter)) : undefined;
-    return node?.session.casts.get(counter)?.context ?? this.#logged.get(ref);
+    return node?.session.casts.get(counter)?.context;
+  }
+
+  #sweep(): void {
+    for (const [ref, entry] of this.#logged) {
+      if (entry.isOver) this.#logged.delete(ref);
+      else entry.isOver = this.#ofRunning(ref) === undefined;
+    }
+    this.#timer = this.#logged.size === 0 ? undefined : this.#clock.after(sweepMs, () => this.#sweep());
   }
 }

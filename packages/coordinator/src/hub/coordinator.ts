@@ -101,7 +101,7 @@ export class Coordinator {
     this.options = options;
     this.seams = seams;
     this.warnOfJob = jobWarnings(seams.warn);
-    this.callers = seams.findsCallers && new Callers(() => this.incarnation);
+    this.callers = seams.findsCallers && new Callers(clock, () => this.incarnation);
     seams.findsCallers?.((ref) => this.callers?.of(ref));
     this.#owner = owner;
     this.constants = tableOf({
