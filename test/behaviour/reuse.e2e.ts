@@ -69,7 +69,11 @@ describe('With Cluster.start', slow, () => {
         pids.add(await call({ what: 'nothing' }));
       }
       print(pids.size);`);
-    expect([printed, warnings]).toEqual([1, []]);
+    const lost = (job: string): unknown =>
+      expect.stringMatching(
+        `ended before a timer that the job "${job}" left: it began at \\S+jobs.js:13. .*ctx.waitUntil`,
+      );
+    expect([printed, warnings]).toEqual([1, [lost('leave'), lost('leaveShared')]]);
   });
 
   it('jobs that fail, are cancelled or were queued take their leftovers with them, and a changed variable replaces the process', async () => {
@@ -96,6 +100,52 @@ describe('With Cluster.start', slow, () => {
     expect(printed).toEqual([]);
   });
 
+  it('a step takes its leftovers with it, and a job that is cut off also the threads and programs of earlier ones', async () => {
+    const { printed } = await run(
+      `const { Engine } = await import('@muster/engine');
+      const step = (run, args) => { const engine = new Engine(cluster, { run }); engine.register('step', { args }); return engine.execute().done; };
+      const abort = new AbortController();
+      const ways = {
+        step: ['nothing', () => step('a', { what: 'timeout' })],
+        failedStep: ['program', () => step('b', { what: 'nothing', then: 'fail' })],
+        cancelled: ['thread', () => (whenThere('waits').then(() => abort.abort()), leave({ what: 'nothing', then: 'wait' }, { signal: abort.signal }))],
+        queued: ['program', async () => (await cluster.queue('work').add('leave', { what: 'nothing', then: 'fail' }, { attempts: 1 })).result()],
+      };
+      const kept = [];
+      for (const [name, [what, way]] of Object.entries(ways)) {
+        const before = await leave({ what });
+        await way().catch(() => undefined);
+        if ((await pid()) === before) kept.push(name);
+      }
+      print(kept);`,
+      { temporary: true },
+      `${jobs}
+      import { Worker } from 'node:worker_threads';
+      import { checkpoint } from '@muster/engine/jobs';
+      import { queue } from 'muster/queue';
+      export const work = queue();
+      export { runs } from '@muster/engine/jobs';
+      export const step = checkpoint(leave);
+      leavings.thread = () => new Worker('setInterval(() => undefined, 1000)', { eval: true });`,
+    );
+    expect(printed).toEqual([]);
+  });
+
+  it('a job fails if a timer of an earlier one throws on its input, and it has nothing else to wait for', async () => {
+    const { printed } = await run(
+      `await cluster.jobs.parse('1');
+      print(await cluster.jobs.parse('{').catch(({ code, message }) => [code, message]));`,
+      {},
+      `let timer;
+      const waiting = [];
+      export function parse(text) {
+        timer ??= setInterval(() => waiting.shift()?.(), 20);
+        return new Promise((resolve) => waiting.push(() => resolve(JSON.parse(text))));
+      }`,
+    );
+    expect(printed).toEqual(['executor_lost', expect.stringContaining('that an earlier job left')]);
+  });
+
   it('an error of leftovers fails no later job, and their number is bounded', async () => {
     const { printed, warnings } = await run(`
       const first = await leave({ what: 'error' });
@@ -104,9 +154,10 @@ describe('With Cluster.start', slow, () => {
         found.push(await isReplaced(await leave({ what, times })));
       print(found);`);
     expect(printed).toEqual([true, true, true, true, true]);
-    expect(warnings.map((line) => /a late error|more than \d+ \w+/.exec(line)?.[0])).toEqual([
+    expect(warnings.map((line) => /a late error|more than \d+ \w+|ended before/.exec(line)?.[0])).toEqual([
       'a late error',
       'more than 10000 timers',
+      'ended before',
       'more than 256 open',
       'more than 32 programs',
     ]);

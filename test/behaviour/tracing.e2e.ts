@@ -178,6 +178,21 @@ describe('OpenTelemetry', { timeout: 120_000 }, () => {
     },
   );
 
+  it("does not count what an exporter starts at the end of a job's own span as a leftover", async () => {
+    const project = new Project(`${api}
+      import { NodeTracerProvider } from '@opentelemetry/sdk-trace-node';
+      import { job } from 'muster/jobs';
+      const onEnd = ({ name }) => name === 'own' && setTimeout(() => setTimeout(() => writeFileSync('exported', 'x'), 3_000), 1).unref();
+      new NodeTracerProvider({ spanProcessors: [{ onStart() {}, onEnd, forceFlush: async () => {} }] }).register();
+      export const pid = job({ isolation: 'shared', run: () => inSpan('own', () => process.pid) });
+      export const outlast = job({ isolation: 'shared', run: () => whenThere('exported') });`);
+    const { errors } = await project.run(
+      'await Promise.all([cluster.jobs.outlast(), cluster.jobs.pid()]); await cluster.close();',
+      { options: { executors: 1, leftovers: 'kill' } },
+    );
+    expect(errors).toBe('');
+  });
+
   it('passes through processes without a tracer, and costs a strict node no executors', async () => {
     const project = new Project(jobs);
     project.write(
@@ -204,6 +219,8 @@ describe('OpenTelemetry', { timeout: 120_000 }, () => {
     expect(service.output).toBe('a b\ntrue\n');
     const spans = new Spans(project);
     expect(spans.roots).toEqual(['many', 'plain', 'queue']);
+    // The batches of executors leave when those end.
+    expect(spans.named('pid', 'server')).toHaveLength(20);
     expect(spans.below('plain')).toBe('parent (client) > [own (client)]');
     expect(spans.below('queue')).toBe(
       'send work (producer) > [process work (consumer) > [step (internal) > [own (server) > [own (internal)]]]]',

@@ -38,6 +38,7 @@ export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts'
 export {
   activeContext,
   carrierOf,
+  flushSpans,
   hasTracer,
   isUntraced,
   queueAttributes,

@@ -30,10 +30,14 @@ interface ApiSpan {
   end(): void;
 }
 
+interface Provider {
+  getTracer(name: string): { startSpan(name: string, options: object, context: TraceContext): ApiSpan };
+  getDelegate?(): Provider;
+  forceFlush?(): Promise<void>;
+}
+
 interface Registry {
-  readonly trace?: {
-    getTracer(name: string): { startSpan(name: string, options: object, context: TraceContext): ApiSpan };
-  };
+  readonly trace?: Provider;
   readonly context?: { active(): TraceContext; with<T>(context: TraceContext, run: () => T): T };
   readonly propagation?: {
     inject(context: TraceContext, headers: object, setter: object): void;
@@ -52,6 +56,8 @@ const accessor = { get: Reflect.get, set: Reflect.set, keys: Object.keys };
 const root = contextOf(new Map());
 /** Whether `untraced` is on the stack. A process without a tracer passes traces on too, and has no context to say so. */
 let isOwnWork = false;
+/** The prototypes of spans that `endAllIn` has changed. */
+const wrapped = new WeakSet<object>();
 
 function registry(): Registry | undefined {
   return (globalThis as { [registryKey]?: Registry })[registryKey];
@@ -64,6 +70,12 @@ function contextOf(values: ReadonlyMap<symbol, unknown>): TraceContext {
 
 export function hasTracer(): boolean {
   return registry()?.trace !== undefined;
+}
+
+/** Exports the spans that the tracer still holds, if there is one. */
+export async function flushSpans(): Promise<void> {
+  const provider = registry()?.trace;
+  await (provider?.getDelegate?.() ?? provider)?.forceFlush?.();
 }
 
 /** Runs Muster's own work, for which neither Muster nor an instrumented library makes spans. */
@@ -158,6 +170,17 @@ export class Span {
 
   end(): void {
     this.#span?.end();
+  }
+
+  /** From now on, all spans of its class end inside `around`, also the user's. Only for processes that run nothing but jobs. */
+  endAllIn(around: (end: () => void) => void): void {
+    const prototype = Object.getPrototypeOf(this.#span ?? {}) as { end?: (...args: unknown[]) => void } | null;
+    if (prototype?.end === undefined || wrapped.has(prototype)) return;
+    const { end } = prototype;
+    wrapped.add(prototype);
+    Reflect.set(prototype, 'end', function (this: ApiSpan, ...args: unknown[]) {
+      around(() => end.apply(this, args));
+    });
   }
 }
 

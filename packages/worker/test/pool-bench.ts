@@ -26,6 +26,7 @@ export interface Habits {
 
 /** An executor without a process, in which tasks are numbers. It breaks a test that runs one in it once it ends. */
 export class FakeExecutor implements PooledExecutor {
+  hasUnfinished = false;
   readonly id: number;
   readonly pid: undefined = undefined;
   isolation: Isolation = 'shared';

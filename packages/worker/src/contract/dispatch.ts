@@ -4,7 +4,10 @@ import type { FromExecutor, RunMessage } from '../wire/messages.ts';
 /** The messages about one task. */
 export type TaskMessage = Exclude<
   FromExecutor,
-  { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' | 'awaits-exit' }
+  {
+    readonly type:
+      'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' | 'awaits-exit' | 'unfinished';
+  }
 >;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 

@@ -117,7 +117,7 @@ export interface Failure {
     /** The node has no room to store the value. */
     | 'overloaded'
     | 'protocol_error'
-    /** The actor crashed while it handled this message. */
+    /** The actor crashed while it handled this message, or a leftover that the job waited for did. */
     | 'executor_lost';
   readonly detail: string;
   readonly message: string;

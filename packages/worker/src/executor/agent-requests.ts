@@ -11,6 +11,10 @@ export class AgentRequests {
   readonly #waiting: Map<number, PendingRequest> = new Map();
   #last = 0;
 
+  get isWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   /** Sends a request with a unique number. */
   add(say: (request: number) => void): Promise<Uint8Array> {
     // 0 is for requests without an answer.

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- a part of the shell of an executor */
 import type { EventEmitter } from 'node:events';
-import { holdProcess, within } from '@muster/base';
+import { flushSpans, hasTracer, holdProcess, within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { exitHookEvent } from '../job/exit-hook.ts';
 import { asNoJob, outside } from './job-contexts.ts';
@@ -34,10 +34,11 @@ export class Exit {
     return this.#hasBegun;
   }
 
-  /** Calls `tell` once, as soon as anybody but `own` listens for the end. Until then, a kill is as good as an exit, and quicker. */
+  /** Calls `tell` once, as soon as there is a tracer, or anybody but `own` listens for the end. Until then, a kill is as good as an exit, and quicker. */
   whenAwaited(own: unknown, tell: () => void): void {
     const names = [exitHookEvent, 'beforeExit', 'exit'];
-    if (names.some((name) => events.listeners(name).some((listener) => listener !== own))) return tell();
+    const isHeard = names.some((name) => events.listeners(name).some((listener) => listener !== own));
+    if (isHeard || hasTracer()) return tell();
     const added = (name: string): void => void (names.includes(name) && (events.off('newListener', added), tell()));
     events.on('newListener', added);
   }
@@ -71,9 +72,9 @@ export class Exit {
     const before = process.getActiveResourcesInfo();
     const [hooks, listeners] = [events.rawListeners(exitHookEvent), events.rawListeners('beforeExit')];
     events.removeAllListeners('beforeExit');
-    const calls = [...hooks, ...listeners].map(async (listener) => {
+    const calls = [flushSpans, ...hooks, ...listeners].map(async (listener) => {
       try {
-        await listener.call(process, 0);
+        await Reflect.apply(listener, process, [0]);
       } catch (error) {
         this.failed(error);
       }

@@ -7,6 +7,8 @@ export interface Holder {
   readonly isOver: boolean;
   /** It has ended with an error, or was aborted. Default: no. */
   readonly hasFailed?: boolean;
+  /** It was aborted, or has failed and may be tried again, so nothing may go on working for it. Default: no. */
+  readonly isCutOff?: boolean;
   /** It is over, and what it has started may go on. Default: no. */
   readonly mayLeave?: boolean;
   /** It stays loaded between jobs. Default: no. */

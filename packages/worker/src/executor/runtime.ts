@@ -7,7 +7,7 @@ import type { SchemaResult } from '../job/standard-schema.ts';
 import { describeIssues } from '../job/standard-schema.ts';
 import { agentConnector } from './agent-connector.ts';
 import type { Holder, Owner } from './job-contexts.ts';
-import { JobContexts, noJob } from './job-contexts.ts';
+import { JobContexts, noJob, outside } from './job-contexts.ts';
 import { BatchTask } from './tasks/batch-task.ts';
 import { type Blame, BlameTracker } from './blame.ts';
 import type { Crowd } from './busy-signs.ts';
@@ -87,6 +87,7 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
       | 'keeping'
       | 'hasConnections'
       | 'isLent'
+      | 'awaitedBy'
       | 'ended'
       | 'watchWork'
       | 'hasPrograms'
@@ -140,6 +141,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   /** Number of turns of the single running stream. */
   #turns = 0;
   readonly #signs: BusySigns;
+  #watchingStalls: Promise<void> | undefined;
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
@@ -228,7 +230,18 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     const blame =
       holder instanceof RunningTask && this.residents.get(holder.id)?.isEnding ? { job: holder } : this.#blameOf(owner);
     if (typeof blame === 'object') this.blameOn(blame.job, error);
+    if (blame === 'nobody' && holder?.mayLeave === true) this.#watchingStalls ??= outside(() => this.#watchStalls());
     return blame !== 'anybody';
+  }
+
+  async #watchStalls(): Promise<void> {
+    const { watchStalls } = await import('./stalls.ts'); // Loaded only when needed.
+    watchStalls(
+      this,
+      () => this.#tasks.values(),
+      (task) =>
+        this.#agentRequests.isWaiting || this.waitsForReader ? 'own' : (this.#quiet.awaitedBy?.(task) ?? 'own'),
+    );
   }
 
   protected blameOn(owner: Owner, error: unknown): void {

@@ -72,6 +72,7 @@ const leftovers = new LeftoverCheck({
   found: (why) => runtime?.spoil(why),
   idle: () => warn(findLostFiles()),
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
+  unfinished: (exists) => send({ type: 'unfinished', exists }),
 });
 const backlog = new Backlog({
   clock: systemClock,
@@ -91,7 +92,7 @@ const exit = new Exit({
   kill: () => processes.killOwn(tree),
   warn: (text) => (send({ type: 'warning', text, once: '' }), outbox.flush()),
 });
-const exiting = (): void => runtime?.exiting();
+const exiting = (): void => (leftovers.losses.forEach(warn), runtime?.exiting());
 trackMicrotasks();
 let runtime: Runtime | undefined;
 let waiting: (() => void)[] = [];

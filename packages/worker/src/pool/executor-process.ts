@@ -75,6 +75,7 @@ export class ExecutorProcess implements PooledExecutor {
   steps = 0;
   progress = 0;
   lastRef = '';
+  hasUnfinished = false;
   took: number | undefined;
   ahead: SentAhead<Waiter> | undefined;
   readonly lower: (() => void) | undefined;
@@ -255,7 +256,8 @@ export class ExecutorProcess implements PooledExecutor {
 
   retire(why: string, ms: number): Promise<void> {
     if (this.ending) return this.#gone;
-    if (!this.#awaitsExit || this.#events.size + (this.ahead?.size ?? 0) > 0) return this.kill(why);
+    const needsExit = this.#awaitsExit || this.hasUnfinished;
+    if (!needsExit || this.#events.size + (this.ahead?.size ?? 0) > 0) return this.kill(why);
     this.#isExiting = true;
     this.#send({ type: 'exit', ms });
     this.resume();
@@ -395,6 +397,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'stray') return this.#handleStray(message.runs);
     if (message.type === 'warning') return this.#warn?.(message);
     if (message.type === 'awaits-exit') return void (this.#awaitsExit = true);
+    if (message.type === 'unfinished') return void (this.hasUnfinished = message.exists);
     if (message.type === 'answered') this.#keeper.delayed('asks');
     if (message.type === 'request' && this.soleKeys.handle(message))
       return this.answer(message.request, true, Buffer.of());

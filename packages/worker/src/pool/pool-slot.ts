@@ -19,6 +19,8 @@ export interface PooledExecutor extends Executor {
   readonly ahead?: Pick<SentAhead<Waiter>, 'size' | 'add' | 'recall'> | undefined;
   /** Whether a large value is on its way to it or from it. It may sleep meanwhile, although its job does not. */
   readonly isTransferring?: boolean;
+  /** Whether its end would drop timers or requests that successful jobs have left. */
+  readonly hasUnfinished?: boolean;
   lend(isolation: Isolation): void;
   /** Like `kill`, but if it is idle, it first gets `ms` for its exit hooks. Absent: it has none. */
   retire?(why: string, ms: number): Promise<void>;

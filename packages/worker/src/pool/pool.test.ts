@@ -166,6 +166,19 @@ describe('a pool', () => {
     expect(b.all.length).toBeLessThan(24);
   });
 
+  it('spares an unneeded executor until the timers of its jobs have fired, but for a minute at most', async () => {
+    const b = await PoolBench.open({ limits: { executors: 20, shared: 2 }, spares: 0 });
+    const executors = [await b.run('exclusive', 0), await b.run('exclusive', 1)] as const;
+    executors.forEach((executor, task) => ((executor.hasUnfinished = true), b.finish(executor, task)));
+    await b.clock.pass(20_000);
+    expect(executors.map(({ ending }) => ending)).toEqual([false, false]);
+    executors[0].hasUnfinished = false;
+    await b.clock.pass(6_000);
+    expect(executors.map(({ ending }) => ending)).toEqual([true, false]);
+    await b.clock.pass(35_000);
+    expect(executors[1].ending).toBe(true);
+  });
+
   it('ends idle shared executors beyond the maximum per incarnation', async () => {
     const b = await PoolBench.open({ limits: { executors: 8, shared: 1 }, spares: 1 });
     const held = [];

@@ -6,6 +6,9 @@ import { unneeded } from './slots.ts';
 /** How long an unneeded executor stays, in ms, because it may be needed again. */
 const idleTime = 5_000;
 
+/** The same while timers or requests of its jobs are still to end. */
+const unfinishedTime = 60_000;
+
 export interface TrimOptions {
   readonly clock: Clock;
   readonly slots: ReadonlySet<PoolSlot>;
@@ -50,11 +53,11 @@ export class Trim {
   #check(): void {
     const { clock, end } = this.#options;
     this.#timer = undefined;
-    for (const slot of this.#unneeded())
-      if (clock.now() - slot.idleSince >= idleTime) end(slot, 'it was not needed for long');
-    const [oldest] = this.#unneeded();
-    if (oldest === undefined) return;
-    this.#timer = clock.after(oldest.idleSince + idleTime - clock.now(), () => this.#check());
+    const timeLeft = ({ idleSince, executor }: PoolSlot): number =>
+      idleSince + (executor?.hasUnfinished === true ? unfinishedTime : idleTime) - clock.now();
+    for (const slot of this.#unneeded()) if (timeLeft(slot) <= 0) end(slot, 'it was not needed for long');
+    const times = this.#unneeded().map(timeLeft);
+    if (times.length > 0) this.#timer = clock.after(Math.min(idleTime, ...times), () => this.#check());
   }
 
   #unneeded(): readonly PoolSlot[] {

@@ -129,6 +129,7 @@ export const fromExecutor: Layouts<FromExecutor> = {
   answered: { since: 'late-work', fields: { task: u48, keys: texts }, payload: 'value' },
   warning: { since: 'late-work', fields: { text, once: text } },
   'awaits-exit': { since: 'orderly-exit', fields: {} },
+  unfinished: { since: 'orderly-exit', fields: { exists: flag } },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

@@ -63,7 +63,8 @@ const capabilities: Readonly<
   drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
   'deep-values': 'The agent accepts values beyond `shallowLimits`. An earlier one would kill the executor for them.',
   spans: 'The executor reads `traced` in `run`.',
-  'orderly-exit': 'The executor says `awaits-exit` once it has hooks or listeners for its end, and obeys `exit`.',
+  'orderly-exit':
+    'The executor says `awaits-exit` once it has hooks or listeners for its end, says `unfinished`, and obeys `exit`.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -350,8 +351,15 @@ interface AwaitsExit {
   readonly type: 'awaits-exit';
 }
 
+/** Whether successful jobs have left timers or requests that are still to end. */
+interface Unfinished {
+  readonly type: 'unfinished';
+  readonly exists: boolean;
+}
+
 export type FromExecutor =
   | AwaitsExit
+  | Unfinished
   | Loaded
   | Broken
   | Taken

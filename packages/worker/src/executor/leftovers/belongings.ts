@@ -87,6 +87,15 @@ export class Belongings {
     return [...this.#all].filter((each) => each.holder.mayLeave === true && each.isOpen() && each.hasRef?.() !== false);
   }
 
+  /** Those that would end by themselves: requests, and timeouts that no pool of connections may have set. */
+  get unfinished(): Belonging[] {
+    return this.allowed.filter((each) => each.grace !== undefined && (each.counts?.() ?? true));
+  }
+
+  has(holder: Holder): boolean {
+    return [...this.#all].some((each) => each.holder === holder && each.isOpen());
+  }
+
   /** Where the first thing began that is left. */
   get place(): Place | undefined {
     const isLeft = (each: Belonging): boolean => isDue(each.holder) && each.isOpen();

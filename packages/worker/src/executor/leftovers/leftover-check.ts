@@ -5,7 +5,7 @@ import type { Clock, Timer } from '@muster/rexi';
 import { isLoadingNativeStrings } from '@muster/rexi';
 import type { Forks, ProcessView } from '../../reaper/processes.ts';
 import { processes } from '../../reaper/processes.ts';
-import type { Verdict } from '../../wire/messages.ts';
+import type { Verdict, Warning } from '../../wire/messages.ts';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder, isNoJob, outside, resumeTracking } from '../job-contexts.ts';
 import type { Turn } from '../turn.ts';
@@ -51,6 +51,8 @@ const suspicionMs = 5_000;
 /** To count resources takes as long as there are timers. So one check is left out for each so many. */
 const timersPerSkip = 64;
 
+const aThread = 'a thread';
+
 const jobsModule: Holder = { title: 'the jobs module', isOver: false, isKept: true };
 
 /** The jobs of the executor. */
@@ -80,6 +82,8 @@ export interface LeftoverOptions {
   readonly idle?: () => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
   readonly stray?: (runs: boolean) => void;
+  /** Tells the agent that there are `losses` now, or none any more. Default: nobody is told. */
+  readonly unfinished?: (exists: boolean) => void;
 }
 
 /** `hasOpened`: the job opened connections that stay open. */
@@ -114,6 +118,9 @@ export class LeftoverCheck {
   /** That job, until a check has found nothing. */
   #suspect: Holder | undefined;
   #skips = 0;
+  #hasUnfinished = false;
+  /** Why the next check must fail. */
+  #spoiledBy: string | undefined;
   /** The holder of work that any job may have caused. */
   readonly #anybody: Holder;
   #look: { readonly timer: Timer; readonly ms: number } | undefined;
@@ -213,6 +220,41 @@ export class LeftoverCheck {
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
     this.#lookAfter(lookMs.soon);
+    if (job.mayLeave === true && !this.#hasUnfinished) this.#lookAtUnfinished();
+    if (job.isCutOff !== true || !this.#hasLeftHelpers) return;
+    this.#spoiledBy = `${job.title} has ended early, and a thread or program that another job left may still work for it`;
+    if (!isChecked) this.#options.found(this.#spoiledBy);
+  }
+
+  /** What the end of the process would drop of successful jobs, with one warning for each job. */
+  get losses(): Warning[] {
+    const last = new Map(this.#belongings.unfinished.map((each) => [each.holder.title, each]));
+    return Array.from(last, ([title, { what, place }]) => ({
+      type: 'warning',
+      text: `${withPlace(`An executor has ended before ${what} that ${title} left`, place)}. Pass such work to ctx.waitUntil, or clear or unref a timer that does not matter. This is logged only once.`,
+      once: `lost by ${title}`,
+    }));
+  }
+
+  /** What a running job may wait for: work of its `own`, something that jobs have `shared`, or `nothing` that is known. */
+  awaitedBy(job: Holder): 'own' | 'shared' | 'nothing' {
+    const hasOwn = this.#belongings.has(job) || this.#programs.runsFor((holder) => holder === job);
+    if (hasOwn || this.#connections.awaitsAnswer(0, false)) return 'own';
+    const hasHelpers = this.#workers.size > 0 || this.#programs.hasKept;
+    const isOpen = this.#connections.hasPool || [...this.#open().keys()].join().includes('Req');
+    return hasHelpers || isOpen ? 'shared' : 'nothing';
+  }
+
+  /** Whether successful jobs have left threads or programs, to which later ones can hand work. */
+  get #hasLeftHelpers(): boolean {
+    if (!this.#allows) return false;
+    const hasThread = this.#belongings.allowed.some(({ what }) => what === aThread);
+    return hasThread || this.#programs.runsFor((holder) => holder?.mayLeave === true);
+  }
+
+  #lookAtUnfinished(): void {
+    const exists = this.#allows && this.#belongings.unfinished.length > 0;
+    if (exists !== this.#hasUnfinished) this.#options.unfinished?.((this.#hasUnfinished = exists));
   }
 
   hasRequests(holder: Holder): boolean {
@@ -286,6 +328,7 @@ export class LeftoverCheck {
   /** Calls `tell` with the verdict when it is known, unless another job has begun by then. */
   check(tell: Report, tries: readonly number[] = retryDelaysMs): void {
     const { clock, surroundings, tenants } = this.#options;
+    if (this.#spoiledBy !== undefined) return tell('spoiled', this.#spoiledBy, false);
     if (surroundings.areChanged)
       return tell('spoiled', 'a job has changed the working directory, the environment, the umask or the user', false);
     if (this.#allows && this.#suspect === undefined) return this.#checkBounds(tell);
@@ -368,11 +411,12 @@ export class LeftoverCheck {
     const hasConnections = isIdle && this.#lookAtConnections();
     this.#look = undefined;
     if (this.#suspects !== 'none') this.#threadPool?.follow();
+    this.#lookAtUnfinished();
     const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms() ?? this.#lookAtBounds();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();
     if (this.#belongings.hasSuspects || this.#programs.isDue) this.#lookAfter(lookMs.soon);
-    else if (hasConnections) this.#lookAfter(lookMs.idle);
+    else if (hasConnections || this.#hasUnfinished) this.#lookAfter(lookMs.idle);
   }
 
   /** Returns whether jobs have left any open. */
@@ -404,7 +448,7 @@ export class LeftoverCheck {
 
   #followThread(worker: Worker): void {
     const holder = this.#holder();
-    if (holder !== undefined) this.#follower.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
+    if (holder !== undefined) this.#follower.add({ holder, what: aThread, isOpen: () => worker.threadId !== -1 });
     const threads = isNoJob() ? this.#keptWorkers : this.#workers;
     threads.add(worker);
     if (!isNoJob()) this.#forks.note();

@@ -167,6 +167,12 @@ export class Programs {
     return [...this.#starters.values()].some((holder) => holder.isOver && !this.#counted.has(holder));
   }
 
+  /** Whether a program of such a holder runs, or that cannot be told. */
+  runsFor(isMeant: (holder: Holder | undefined) => boolean): boolean {
+    if (![...this.#starters.values()].some(isMeant)) return false;
+    return orUndefined(() => [...this.#holders().values()].some(isMeant)) ?? true;
+  }
+
   hasStarted(holder: Holder): boolean {
     return this.#numbers.has(holder);
   }

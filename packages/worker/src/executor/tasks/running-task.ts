@@ -13,7 +13,7 @@ import { TaskContext } from './task-context.ts';
 import type { FromExecutor, Last, Reply } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
 import { emptyReport } from '../../wire/report.ts';
-import { outside } from '../job-contexts.ts';
+import { asNoJob, outside } from '../job-contexts.ts';
 import { endSpan, startSpan } from './task-span.ts';
 
 // A job inside its executor:
@@ -50,6 +50,7 @@ export abstract class RunningTask implements HostedTask {
   state: 'open' | 'aborting' | 'ended' = 'open';
   steppedAt = -1;
   hasFailed = false;
+  isCutOff = false;
   /** It has turned out to give rows, so its caller may send the same arguments again. */
   isAskedAgain = false;
   /** See `Asker`. */
@@ -144,6 +145,8 @@ export abstract class RunningTask implements HostedTask {
   /** Begins its span, which is active in all its code. Needs a tracer. */
   beginSpan(): void {
     const span = (this.#span = outside(() => startSpan(this.job, this.context)));
+    // The end of any span may start the timer of an exporter, which works for all jobs.
+    span?.endAllIn(asNoJob);
     if (span !== undefined) this.scope = this.host.inside(this, () => span.run(() => new AsyncResource('MusterJob')));
   }
 
@@ -189,7 +192,7 @@ export abstract class RunningTask implements HostedTask {
   /** Its late work is killed. */
   #giveUp(reason: Error): void {
     this.#goesOn = false;
-    this.hasFailed = true;
+    this.hasFailed = this.isCutOff = true;
     this.#signal(reason);
     this.#late?.end();
   }
@@ -218,6 +221,7 @@ export abstract class RunningTask implements HostedTask {
   report(report: Pick<Report, 'is'> & Partial<Report>): void {
     this.#isCheckpoint ||= report.is === 'began';
     this.#hasFailedItem ||= report.is === 'item';
+    this.isCutOff ||= report.is === 'failed';
     if (this.state === 'open') this.host.send({ type: 'report', task: this.id, ...emptyReport, ...report });
   }
 
@@ -245,6 +249,8 @@ export abstract class RunningTask implements HostedTask {
     this.#reportPrinted();
     this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
     this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
+    const isAborted = this.#outcome.type === 'stopped' && this.job.kind === undefined;
+    this.isCutOff ||= isAborted || (this.hasFailed && (this.isBackground || this.#isCheckpoint));
     this.state = 'ended';
     if (this.#span) endSpan(this.#span, this.#outcome, this.context.queued !== undefined, this.host.plainCodec);
     // What a job starts in a resident belongs to that.

@@ -1,0 +1,37 @@
+import type { Clock } from '@muster/rexi';
+import { failure } from './tasks/failure.ts';
+import type { RunningTask } from './tasks/running-task.ts';
+
+const lookMs = 1_000;
+
+/** A process computes if it takes so many ms of processor time between two looks. */
+const busyMs = 50;
+
+/** A job is given up after so many looks in a row, depending on what it may wait for. */
+const maxLooks = { nothing: 3, shared: 60, own: Infinity };
+
+/** The error itself is only in the log, since it may concern another caller. */
+const text =
+  "A thread or timer that an earlier job left in this process has thrown an error, and this job has made no progress since. The node's log has the error. Catch it there, and reject the promise that waits for it.";
+
+/** Something that a job left has thrown, and may have dropped work of a later one. Fails the jobs that stand still from now on. */
+export function watchStalls(
+  host: { readonly clock: Clock; readonly cpuMs: () => number },
+  tasks: () => Iterable<RunningTask>,
+  awaitedBy: (task: RunningTask) => keyof typeof maxLooks,
+): void {
+  const looks = new WeakMap<RunningTask, number>();
+  const lookLater = (cpuMs: number): void =>
+    void host.clock.after(lookMs, () => {
+      const computes = host.cpuMs() - cpuMs > busyMs;
+      for (const task of tasks()) {
+        if (task.state !== 'open' || task.job.kind !== undefined || task.resident !== undefined) continue;
+        const awaited = computes ? 'own' : awaitedBy(task);
+        const count = awaited === 'own' ? 0 : (looks.get(task) ?? 0) + 1;
+        looks.set(task, count);
+        if (count >= maxLooks[awaited]) task.lose(failure('executor_lost', text));
+      }
+      lookLater(host.cpuMs());
+    });
+  lookLater(host.cpuMs());
+}
