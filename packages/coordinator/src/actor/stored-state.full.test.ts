@@ -88,6 +88,18 @@ describe('A durable actor without apply', () => {
     expect((await log()).slice(before).map(({ length }) => length < 200)).toEqual([true]);
   });
 
+  it('saves what init has returned with the reminder that init has set', async () => {
+    let starts = 0;
+    const init = (_key: string, ctx: Pick<HandlerContext<unknown>, 'remind'>): State => {
+      ctx.remind('end', 3_600_000);
+      return { count: (starts += 1) };
+    };
+    const { read, restart } = await started({ init, onReminder: async () => undefined });
+    expect(await read()).toEqual({ count: 1 });
+    await restart();
+    expect(await read()).toEqual({ count: 1 });
+  });
+
   it('answers with the error of a handler, keeps what that has changed, and shares its process', async () => {
     const { scene, run, read, restart, actors } = await started();
     const fail: Step = (state) => {

@@ -188,6 +188,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (!published.add(Uint8Array.prototype.slice.call(packed))) return;
     queueMicrotask(() => {
       if (this.state === 'ended') return;
+      this.#durable?.stored?.keepFirst();
       this.#durable?.published(authorOf(this.#gate, by) ?? this, published.count);
       if (this.#changes?.capture(by) !== false) published.release();
     });
@@ -226,6 +227,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#durableTo('use ctx.send').send(by, () =>
       packOutgoing(this.host.plainCodec, to, handler, args, carrierFrom(by.context)),
     );
+    this.#durable?.stored?.keepFirst();
     // Any output would save the message, so the state must be there first.
     if (this.#changes !== undefined) queueMicrotask(() => this.#changes?.capture(by));
   }
@@ -258,6 +260,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#expectPlans(`ctx.${operation}()`);
     if (operation === 'remind') {
       this.#expectReminders(by, payload);
+      durable.stored?.keepFirst();
       this.#changes?.capture(by);
     }
     durable.change(by, operation, payload);

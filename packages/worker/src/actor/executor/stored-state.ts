@@ -8,7 +8,7 @@ const nothing: Buffer = Buffer.alloc(0);
 
 /** The packed state of a durable actor without `apply`. It finds what handlers have changed by packing the state again. */
 export class StoredState {
-  /** What the log gives. Empty: no handler has changed the state. */
+  /** What the log gives. Empty: nothing was saved yet. */
   bytes: Buffer = nothing;
   /** The state when it was last looked at. A start alone changes nothing in the log, even if it migrates the state. */
   #seen: Buffer = nothing;
@@ -37,6 +37,11 @@ export class StoredState {
   begin(state: unknown): void {
     const packed = this.#pack(state);
     this.#seen = packed.equals(this.bytes) ? this.bytes : packed;
+  }
+
+  /** The actor leaves a trace, such as a reminder. So what `init` has returned counts as a change, since it may differ next time. */
+  keepFirst(): void {
+    if (this.bytes.length === 0) this.#seen = nothing;
   }
 
   /** What the log must get now. Undefined: the state is as it was. @throws ClusterError `not_serializable` */
