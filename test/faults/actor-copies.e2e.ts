@@ -48,7 +48,9 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     const { start, said, file } = await service();
     const a = await start('a');
     for (const kind of ['account', 'tally', 'memo']) await callAll(a, kind, 'add');
+    await callAll(a, 'grown', 'where');
     const b = await start('b');
+    expect(new Set(await callAll(b, 'grown', 'added'))).toEqual(new Set('b'));
 
     // Actors spread out with their state. Those that would lose it stay.
     for (const kind of ['account', 'tally', 'memo']) {
@@ -93,6 +95,18 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     expect([await held, await a.actor('tally', await keyAt(a, 'tally', 'b')).call('where')]).toEqual(['left', 'b']);
     writeFileSync(file('go'), '');
     expect(await next).toBe(true);
+
+    // Neither coordinator sees the whole cycle.
+    const [other, files] = [await keyAt(a, 'account', 'a'), { began: file('crossing'), until: file('cross') }];
+    const crossed = [
+      far.call('cross', { ...files, to: other }),
+      b.actor('account', other).call('cross', { ...files, to: key }),
+    ].map((call) => call.catch(String));
+    await expect.poll(() => readFileSync(files.began, 'utf8'), patience).toHaveLength(4);
+    writeFileSync(files.until, '');
+    expect(await Promise.all(crossed)).toEqual(
+      expect.arrayContaining([expect.stringMatching(/^[ab]$/), expect.stringMatching(/Deadlock/)]),
+    );
 
     await far.call('remind', file('mails'));
     await expect.poll(async () => (await far.stream('follow').next(), existsSync(file('mails'))), patience).toBe(true);

@@ -117,7 +117,7 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   const children = new Children({
     caller: cluster,
     isLeaving: (name, node) => actors.isLeaving(name, node),
-    joining: (kind, key, node) => actors.handle({ kind, key, node, joins: true }),
+    actor: (name) => actors.handle(name),
     refs: unread.hook,
     drop: async (key) => coordinator.resolver.drop(key, {}),
     clock: seams.clock,

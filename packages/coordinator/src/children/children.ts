@@ -3,7 +3,8 @@ import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
 import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import { passingSole } from '@muster/store';
-import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
+import type { ActorName } from '../actor/placement/actor-place.ts';
+import type { PlainActor } from '../actor/typed-actor.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { MapFollower } from '../hub/map-follower.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
@@ -14,15 +15,12 @@ import { ChildRequest } from './child-request.ts';
 import { breakCycles, waitsFor } from './cycles.ts';
 import { Kin } from './kin.ts';
 import type { IsLeaving, Parent } from './parents.ts';
-import { Parents } from './parents.ts';
+import { nameOf, Parents } from './parents.ts';
 
 export interface ChildrenOptions {
   /** The cluster handle that started the jobs. It runs their requests. */
-  readonly caller: Caller & {
-    actor(kind: string, key: string, options: { readonly node?: string }): ActorHandle;
-  };
-  /** A handle for concurrent messages beside one that runs on this node. */
-  readonly joining: (kind: string, key: string, node: string) => PlainActor;
+  readonly caller: Caller;
+  readonly actor: (name: ActorName) => PlainActor;
   readonly isLeaving: IsLeaving;
   /** For the objects in values and rows. */
   readonly refs: RefHook;
@@ -175,7 +173,7 @@ export class Children {
     const { kind = '', key = '', node } = actor ?? {};
     const handle =
       this.#joining(parent, job, { kind, key, node }) ??
-      (caller.actor(kind, key, node === undefined ? {} : { node }) as PlainActor);
+      this.#options.actor({ kind, key, node, from: parent.holds && nameOf(parent.holds) });
     return verb === 'actor.call' ? handle.call(job, args, options) : handle.stream(job, args, options);
   }
 
@@ -190,7 +188,7 @@ export class Children {
       return undefined;
     const { name, session } = holder.node;
     return (node ?? name) === name && session.supports('actor-lives')
-      ? this.#options.joining(kind, key, name)
+      ? this.#options.actor({ kind, key, node: name, joins: true })
       : undefined;
   }
 

@@ -19,7 +19,8 @@ export function exitError(
 ): ClusterError {
   const code: ErrorCode = Object.hasOwn(codes, exit.code) ? (exit.code as ErrorCode) : 'protocol_error';
   const known = { ...context, detail: exit.detail || undefined };
-  if (code === 'unknown_job' && jobs.length > 0)
+  // The node's jobs say nothing about another copy of the service.
+  if (code === 'unknown_job' && jobs.length > 0 && exit.detail !== 'copy')
     return new ClusterError(code, unknownJob(context.job ?? '?', jobs), known);
   if (exit.detail === 'gave up')
     return new ClusterError(code, exit.message, { ...known, cause: rebuild(exit.error, codec) });

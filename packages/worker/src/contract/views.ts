@@ -19,4 +19,8 @@ export interface JobView {
   lost: string | undefined;
   /** The handler of this message has ended, and only its output waits for the actor's log. */
   hasReturned: boolean;
+  /** These three are as in the job table. A message from another copy has none. */
+  readonly state?: string;
+  readonly isOver?: boolean;
+  readonly isAnswered?: boolean;
 }

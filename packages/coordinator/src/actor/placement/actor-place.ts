@@ -31,6 +31,8 @@ export const settling = 60_000;
 
 /** Maximum length of a key in bytes. Nodes reject longer ones. */
 const maxKeyBytes = 512;
+/** An address has room for a sender's name of so many bytes. */
+const maxFromBytes = 200;
 
 /** The identity of an actor. */
 export interface ActorName {
@@ -40,6 +42,8 @@ export interface ActorName {
   readonly node?: string | undefined;
   /** Its messages are concurrent ones for which one that runs on `node` may wait. They go there even if the actor is to move. */
   readonly joins?: true;
+  /** The actor, as `kind/key`, whose running handler sends the messages. Copies of a service find their deadlocks by it. */
+  readonly from?: string | undefined;
 }
 
 /** `checkActorName` checks `node`. @throws ClusterError `bad_options` for an unknown option */
@@ -144,22 +148,23 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
 /** The same target for a message with an idempotency key, which travels in its address. */
 export function withKey(
   target: RequestTarget,
-  { key, joins, node }: ActorName,
+  name: ActorName,
   identity: { readonly idempotencyKey: string; readonly serial?: readonly [from: string, number: number] },
   codec: ValueCodec,
 ): RequestTarget {
-  const value = codec.pack({
-    actor: key,
-    ...identity,
-    ...(joins ? { joins } : node !== undefined && { pinned: true }),
-  });
+  const value = codec.pack({ actor: name.key, ...identity, ...mannerOf(name) });
   return { ...target, parts: target.parts.map((part) => ({ ...part, value })) };
 }
 
 /** The part of a request to an actor. It has a single node, because another node would start a second actor. */
 export function actorPart(name: ActorName, home: string, codec: ValueCodec): PartSpec {
-  const { key, joins, node } = name;
-  const manner = joins ? { joins } : node !== undefined && { pinned: true };
-  const part = { shard: key, value: codec.pack({ actor: key, ...manner }), nodes: [home] };
+  const { key, joins } = name;
+  const part = { shard: key, value: codec.pack({ actor: key, ...mannerOf(name) }), nodes: [home] };
   return joins ? { ...part, joins } : part;
+}
+
+function mannerOf({ joins, node, from }: ActorName): object | undefined {
+  if (joins) return { joins };
+  if (node !== undefined) return { pinned: true };
+  return from !== undefined && Buffer.byteLength(from) <= maxFromBytes ? { from } : undefined;
 }

@@ -8,6 +8,8 @@ export interface ActorAddress {
   readonly isKeyed?: true;
   /** Whether a running message may wait for it. Then it begins although the actor is to end, and starts none. */
   readonly joins?: true;
+  /** The actor whose running handler has sent it, as `kind/key`. */
+  readonly from?: string;
 }
 
 /** Maximum length of a key in bytes. */
@@ -21,9 +23,14 @@ const codec = new ValueCodec({ limits: { ...valueLimits, items: 64 } });
 
 /** @throws ClusterError `bad_options` if the cast contains no actor. */
 export function readAddress(part: Uint8Array, job: string): ActorAddress {
-  const { actor: key, idempotencyKey, joins } = fieldsOf(part);
+  const { actor: key, idempotencyKey, joins, from } = fieldsOf(part);
   if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= longestActorKey)
-    return { key, ...(typeof idempotencyKey === 'string' && { isKeyed: true }), ...(joins === true && { joins }) };
+    return {
+      key,
+      ...(typeof idempotencyKey === 'string' && { isKeyed: true }),
+      ...(joins === true && { joins }),
+      ...(typeof from === 'string' && { from }),
+    };
   const [kind, handler] = [job.slice(0, job.indexOf('.')), job.slice(job.indexOf('.') + 1)];
   throw badOptions(
     `"${job}" is a message to an actor; name the actor: cluster.actor('${kind}', KEY).call('${handler}', …), or stream.`,

@@ -11,6 +11,7 @@ import type { MessageListener } from '../life/message.ts';
 import type { Snapshot, Snapshots } from '../snapshots/snapshots.ts';
 import type { Holder } from './claim.ts';
 import { Claim } from './claim.ts';
+import { Deadlocks } from './deadlocks.ts';
 import type { Head } from './relay.ts';
 import { Hosting } from './hosting.ts';
 import { Post } from './post.ts';
@@ -94,25 +95,29 @@ export class CopyActors extends Actors {
     if (choices === undefined || this.#shared !== undefined) return this.#shared?.hosting.renew();
     if (![...executors.jobs.values()].some(({ actor }) => actor && actor.rules.isOwn !== true)) return;
     const sharing = sharingOf(choices);
+    const deadlocks = new Deadlocks(this.#options);
     const hosting: Hosting = new Hosting({
       ...this.#options,
       ...sharing,
       self: { ...sharing.self, version: relayVersion, copy, address, node: logs.node },
       residents: this.residents,
+      waits: () => deadlocks.waits,
       changed: () => (this.#relay === undefined && hosting.others.length > 0 && this.#openRelay(), router.changed()),
+      struckOff: () => post.reset('this copy was cut off from the database, or blocked'),
     });
-    const post = new Post({
+    const post: Post = new Post({
       clock,
       address,
       send: (letter) => this.#openRelay()?.send(letter),
       others: () => hosting.others,
       heard: (from, word) => router.heard(from, word),
-      broke: (other, why) => router.broke(other, why),
+      broke: (...news) => router.broke(...news),
     });
     const router: Router = new Router({
       ...this.#options,
       hosting,
       post,
+      deadlocks,
       enter: (job, told) => super.enter(job, told),
       leave: (job) => super.leave(job),
       entryOf: (job) => executors.jobs.get(job) ?? orderEntry(job, executors.jobs.values()),
@@ -195,9 +200,9 @@ export class CopyActors extends Actors {
   #openRelay(): Relay | undefined {
     const { database, address, clock } = this.#options;
     if (this.#relay !== undefined || database === undefined) return this.#relay;
-    const failed = (error: unknown): void => {
+    const failed = (error: unknown, isUnsent: boolean): void => {
       this.#failWaiting(`The copy of the service that owns the queue cannot be reached: ${messageOf(error)}`);
-      this.#shared?.post.failed(messageOf(error));
+      this.#shared?.post.failed(messageOf(error), isUnsent);
     };
     const received = (head: Head, body: Uint8Array): void => this.#received(head, body);
     return (this.#relay = new Relay({ database, address, clock, received, failed }));

@@ -6,7 +6,7 @@ import type { Residents } from '../actors.ts';
 import type { Snapshot } from '../snapshots/snapshots.ts';
 import type { MembershipOptions } from './membership.ts';
 import { Membership } from './membership.ts';
-import type { Member, Placed } from './roll.ts';
+import type { Claims, Placed } from './roll.ts';
 import { markOf } from './roll.ts';
 
 export interface HostingOptions
@@ -19,8 +19,11 @@ export interface HostingOptions
   /** Undefined: each copy has its own, which nobody has chosen. */
   readonly plainActors: 'shared' | 'separate' | undefined;
   readonly met: ((hasOthers: boolean) => void) | undefined;
+  readonly waits: () => Claims['waits'];
   /** A message may have another place now. */
   readonly changed: () => void;
+  /** The others have given up all messages from and to this node. */
+  readonly struckOff: () => void;
 }
 
 /** Where a message goes: into the actor here, to the node with an address, or nowhere yet. */
@@ -135,20 +138,24 @@ export class Hosting {
     this.membership.announce().catch(() => undefined);
   }
 
-  #claims(): Pick<Member, 'kinds' | 'keeps'> {
-    const { works, residents } = this.#options;
+  #claims(): Claims {
+    const { works, residents, executors } = this.#options;
     const inUse = this.#pinned.size > 0 ? residents.inUse() : undefined;
     for (const name of this.#pinned) if (!inUse?.has(name)) this.#pinned.delete(name);
-    const kinds = [...this.#kinds].flatMap(([kind, rules]) => (this.shares(rules) ? kind : []));
+    const hosted = works && !this.#isClosing ? [...this.#kinds] : [];
+    const kinds = hosted.flatMap(([kind, rules]) => (this.shares(rules) ? kind : [])).toSorted();
+    const handlers = [...executors.jobs].flatMap(([name, { actor }]) =>
+      actor && kinds.includes(actor.kind) ? name : [],
+    );
     const keeps = this.#strays.size > maxKeeps ? 'many' : Array.from(this.#strays.keys(), markOf);
-    return { kinds: works && !this.#isClosing ? kinds.sort() : [], keeps };
+    return { kinds, handlers, keeps, waits: this.#options.waits().filter(({ from }) => this.#isShared(from)) };
   }
 
   #changed(hasMoved: boolean): void {
     if (hasMoved) this.#findStrays();
     const hasOthers = this.membership.hasJoined && !this.membership.isAlone;
     this.#options.met?.(hasOthers);
-    if (hasOthers) this.#warnOfPlainActors();
+    if (this.membership.hasMetOthers) this.#warnOfPlainActors();
     this.#options.changed();
   }
 
@@ -211,5 +218,6 @@ export class Hosting {
       if (isStruckOff || this.#kinds.get(actor.info.kind)?.durable === true) void actor.end('moved');
       actor.halt('its copy of the service was cut off from the database, or blocked');
     }
+    if (isStruckOff) this.#options.struckOff();
   }
 }

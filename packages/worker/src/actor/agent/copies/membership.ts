@@ -1,20 +1,20 @@
 import type { Clock, Timer } from '@muster/base';
 import type { Log } from '@muster/log';
 import { ClaimLog, isLate, renewalsPerLease } from './claim-log.ts';
-import type { Listed, Member, RollEntry } from './roll.ts';
+import type { Claims, Listed, Member, RollEntry } from './roll.ts';
 import { Roll } from './roll.ts';
 
 export interface MembershipOptions {
   readonly open: () => Promise<Log>;
   readonly clock: Clock;
   readonly wallClock: () => number;
-  readonly self: Omit<Member, 'kinds' | 'keeps' | 'at'>;
+  readonly self: Omit<Member, keyof Claims | 'at'>;
   /** For how long a renewal lets this node run actors, in ms. The rest of `self.ms` is for stopping them. */
   readonly leaseMs: number;
   /** Whether a process of this machine has certainly ended. */
   readonly hasEnded: (pid: number) => boolean;
   /** What it claims now. */
-  readonly claims: () => Pick<Member, 'kinds' | 'keeps'>;
+  readonly claims: () => Claims;
   /** Called after each entry. `hasMoved`: actors may have other homes. */
   readonly changed: (hasMoved: boolean) => void;
   /** The lease is over, or with `isStruckOff`, others may have run its actors since. */
@@ -39,6 +39,8 @@ export class Membership {
   readonly #heardAt: Map<string, number> = new Map();
   /** The position from which it claims its present kinds. */
   #since = Infinity;
+  /** The position at which it has last come on the roll. */
+  #joinedAt = Infinity;
   #renewedAt = -Infinity;
   #lapse: Timer | undefined;
   /** The others wait for its next entry. */
@@ -68,9 +70,14 @@ export class Membership {
     return this.roll.hasHeardAll(this.#options.self.address, kind, this.#since);
   }
 
-  /** Whether that node has missed a renewal. */
-  isSilent({ address, ms }: Listed): boolean {
-    return isLate(this.#log.silence(this.#heardAt.get(address) ?? Infinity), ms);
+  /** Whether another copy has written since this node has joined, and so is no earlier run of it. */
+  get hasMetOthers(): boolean {
+    return this.#others.some(({ copy, position }) => copy !== this.#options.self.copy && position > this.#joinedAt);
+  }
+
+  /** Whether that node has missed a renewal, or has not answered the joining of this one. */
+  isSilent({ address, ms, position }: Listed): boolean {
+    return position < this.#joinedAt || isLate(this.#log.silence(this.#heardAt.get(address) ?? Infinity), ms);
   }
 
   /** Writes what it claims at once. @throws LogError, ClusterError */
@@ -136,16 +143,19 @@ export class Membership {
 
   #saw(entry: RollEntry, position: number): void {
     const { self, changed } = this.#options;
+    const wasListed = this.#own !== undefined;
     const hasMoved = this.roll.apply(entry, position);
+    if (!wasListed && this.#own !== undefined) this.#joinedAt = position;
     if ('gone' in entry) {
       this.#heardAt.delete(entry.gone);
       if (entry.gone === self.address && !this.#isLeaving) this.#struckOff();
     } else if (entry.address !== self.address) this.#heardAt.set(entry.address, this.#log.now);
     else if (hasMoved) [this.#since, this.hasJoined] = [position, true];
-    this.isAlone = this.#own !== undefined && this.#others.every(({ copy }) => copy === self.copy);
+    this.isAlone = (this.#own !== undefined || this.#isLeaving) && this.#others.every(({ copy }) => copy === self.copy);
     changed(hasMoved);
     const isNewcomer = hasMoved && !('gone' in entry) && entry.address !== self.address;
-    if (isNewcomer && this.#own !== undefined) this.announce().catch(() => undefined);
+    const isAwaited = isNewcomer || this.roll.reshuffledAt === position;
+    if (isAwaited && this.#own !== undefined) this.announce().catch(() => undefined);
   }
 
   #struckOff(): void {

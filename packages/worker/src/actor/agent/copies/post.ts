@@ -16,8 +16,8 @@ interface PostOptions {
   /** The addresses of all others. */
   readonly others: () => Iterable<string>;
   readonly heard: (from: string, word: Word) => void;
-  /** Words from and to this node, or to any, may have been lost. Later ones arrive. */
-  readonly broke: (address: string | undefined, why: string) => void;
+  /** Words from and to this node, or to any, may have been lost. Later ones arrive. `isUnsent`: none has ever left. */
+  readonly broke: (address: string | undefined, why: string, isUnsent?: boolean) => void;
 }
 
 const pieceBytes = 2 ** 20;
@@ -74,13 +74,19 @@ export class Post {
   }
 
   /** The relay may have lost letters. */
-  failed(why: string): void {
+  failed(why: string, isUnsent: boolean = false): void {
     const { others, clock, broke } = this.#options;
     this.#pieces.clear();
     for (const address of others()) this.#owed.add(address);
     this.#notice?.cancel();
     this.#notice = clock.after(noticeMs, () => this.#owed.forEach((to) => this.#tellFailure(to)));
-    broke(undefined, why);
+    broke(undefined, why, isUnsent);
+  }
+
+  /** Ends all messages at both ends. The others hear of it at once, before they send new ones. */
+  reset(why: string): void {
+    this.failed(why);
+    for (const to of this.#owed) this.#tellFailure(to);
   }
 
   #tellFailure(to: string): void {

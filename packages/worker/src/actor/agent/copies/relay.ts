@@ -31,8 +31,8 @@ interface RelayOptions {
   readonly address: string;
   readonly clock: Clock;
   readonly received: (head: Head, body: Uint8Array) => void;
-  /** Letters in either direction may have been lost. */
-  readonly failed: (error: unknown) => void;
+  /** Letters in either direction may have been lost. `isUnsent`: it has never had its table, so none has left. */
+  readonly failed: (error: unknown, isUnsent: boolean) => void;
 }
 
 /** Callers repeat what is lost, so the rows need neither survive a crash nor reach a standby. */
@@ -97,7 +97,7 @@ export class Relay {
       const { signal } = (this.#hurry = new AbortController());
       const ms = await this.#exchange().catch((error: unknown) => {
         this.#unsent.length = 0;
-        failed(error);
+        failed(error, this.#connection === undefined);
         return error instanceof BackendError && error.code === 'denied' ? rests.denied : rests.failed;
       });
       if (this.#unsent.length === 0) for (const done of this.#flushing.splice(0)) done();

@@ -1,6 +1,16 @@
 import { rendezvous } from '@muster/rexi';
 import { digestOf } from '../snapshots/snapshots.ts';
 
+/** An open call of the handler that occupies the actor `from`. It needs a turn of the actor `to`. */
+export interface Wait {
+  /** The number of its task. */
+  readonly id: number;
+  readonly from: string;
+  readonly to: string;
+  /** When it was made, in ms since the epoch. */
+  readonly at: number;
+}
+
 /** The claim of one node to its share of the actors. Fields are never reused. */
 export interface Member {
   /** Of the letters that it reads. */
@@ -12,8 +22,11 @@ export interface Member {
   readonly node: string;
   /** The kinds of which it starts actors. */
   readonly kinds: readonly string[];
+  /** The handlers of those kinds, as `kind.handler`. */
+  readonly handlers: readonly string[];
   /** The marks of the actors that still run there, although they have another home. `many`: too many to list. */
   readonly keeps: readonly string[] | 'many';
+  readonly waits: readonly Wait[];
   /** Others may strike it off when it has not renewed for so many milliseconds. */
   readonly ms: number;
   /** When it has written this, in ms since the epoch. */
@@ -22,6 +35,9 @@ export interface Member {
   readonly machine?: string | undefined;
   readonly pid: number;
 }
+
+/** The part of an entry that changes while its node runs. */
+export type Claims = Pick<Member, 'kinds' | 'handlers' | 'keeps' | 'waits'>;
 
 /** An entry of the log `/copies`: a node joins or renews, or it has left or was struck off. */
 export type RollEntry = Member | { readonly gone: string };
@@ -50,16 +66,21 @@ export function markOf(actor: string): string {
  */
 export class Roll {
   readonly members: Map<string, Listed> = new Map();
+  /** The position of the last entry that may have moved actors between any two nodes, and not only to or from the one that it names. */
+  reshuffledAt = 0;
+  /** Whether a node is passed over because it lacks a handler. */
+  #isNarrowed = false;
   /** By kind, then by copy. */
   readonly #hosts: Map<string, Map<string, Listed[]>> = new Map();
 
   /** Returns whether actors may have other homes now. */
   apply(entry: RollEntry, position: number): boolean {
-    if ('gone' in entry) return this.members.delete(entry.gone) && this.#changed();
+    if ('gone' in entry) return this.members.delete(entry.gone) && this.#changed(position);
     const before = this.members.get(entry.address);
     const keeps = entry.keeps === 'many' ? entry.keeps : new Set(entry.keeps);
     this.members.set(entry.address, { ...entry, keeps, position });
-    return before?.kinds.join() !== entry.kinds.join() && this.#changed();
+    const isSame = before?.kinds.join() === entry.kinds.join() && before.handlers.join() === entry.handlers.join();
+    return !isSame && this.#changed(position);
   }
 
   /** The address of the actor's home. Within a copy, it is the node that its coordinator would choose. Undefined: no node has the kind. */
@@ -86,24 +107,41 @@ export class Roll {
     return this.homeOf(actor);
   }
 
-  /** Whether all others that may run actors of the kind have listed what they keep, after the entry at `since`. */
+  /** Whether all others that may run actors of the kind have listed what they keep, after the entry at `since` and the last reshuffle. */
   hasHeardAll(self: string, kind: string, since: number): boolean {
+    const first = Math.max(since, this.reshuffledAt + 1);
     for (const { address, kinds, keeps, position } of this.members.values())
-      if (address !== self && (keeps === 'many' || (position < since && kinds.includes(kind)))) return false;
+      if (address !== self && (keeps === 'many' || (position < first && kinds.includes(kind)))) return false;
     return true;
   }
 
-  #changed(): true {
+  #changed(position: number): true {
+    const wasNarrowed = this.#isNarrowed;
+    const kinds = new Set([...this.members.values()].flatMap((member) => member.kinds));
+    this.#isNarrowed = [...kinds].some((kind) => this.#fittest(kind).length < this.#having(kind).length);
+    if (wasNarrowed || this.#isNarrowed) this.reshuffledAt = position;
     this.#hosts.clear();
     return true;
+  }
+
+  #having(kind: string): Listed[] {
+    return [...this.members.values()].filter(({ kinds }) => kinds.includes(kind));
+  }
+
+  /** In a deployment, the nodes that have every handler of the kind can serve all callers. If there are none, all take part. */
+  #fittest(kind: string): Listed[] {
+    const all = this.#having(kind);
+    const handlersOf = ({ handlers }: Listed): string[] => handlers.filter((name) => name.startsWith(`${kind}.`));
+    const known = new Set(all.flatMap(handlersOf));
+    const complete = all.filter((member) => handlersOf(member).length === known.size);
+    return complete.length > 0 ? complete : all;
   }
 
   #hostsOf(kind: string): ReadonlyMap<string, Listed[]> {
     let copies = this.#hosts.get(kind);
     if (copies !== undefined) return copies;
     this.#hosts.set(kind, (copies = new Map()));
-    for (const member of this.members.values())
-      if (member.kinds.includes(kind)) copies.set(member.copy, [...(copies.get(member.copy) ?? []), member]);
+    for (const member of this.#fittest(kind)) copies.set(member.copy, [...(copies.get(member.copy) ?? []), member]);
     return copies;
   }
 }

@@ -6,6 +6,7 @@ import type { JobView, SessionView } from '../../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 import { isPinned, readAddress } from '../address.ts';
 import type { MessageListener } from '../life/message.ts';
+import type { Deadlocks } from './deadlocks.ts';
 import type { Hosting, Place } from './hosting.ts';
 import type { Post, Word } from './post.ts';
 import { RemoteExecutor } from './remote-executor.ts';
@@ -16,6 +17,7 @@ import { Visit } from './visit.ts';
 interface RouterOptions extends Pick<ActorsOptions, 'clock' | 'fail' | 'answer' | 'nextTask' | 'logs'> {
   readonly hosting: Hosting;
   readonly post: Post;
+  readonly deadlocks: Deadlocks;
   /** The actors of this node. */
   readonly enter: (job: JobView, told: MessageListener) => void;
   readonly leave: (job: JobView) => void;
@@ -73,9 +75,16 @@ export class Router {
 
   /** @throws ClusterError `bad_options` for a cast without an actor */
   enter(job: JobView, told: MessageListener): void {
-    const { kind = '', order } = job.entry.actor ?? {};
-    const { key, isKeyed, joins = order === 'exit' || order === 'down' } = readAddress(job.task.shard, job.entry.name);
+    const { kind = '', order, concurrent } = job.entry.actor ?? {};
+    const {
+      key,
+      isKeyed,
+      from,
+      joins = order === 'exit' || order === 'down',
+    } = readAddress(job.task.shard, job.entry.name);
     const pin = this.#options.hosting.hasSiblings && isPinned(job.task.shard) ? this.#options.logs.node : undefined;
+    if (from !== undefined && concurrent === false && !(job instanceof Visit))
+      this.#options.deadlocks.add(job, from, `${kind}/${key}`);
     this.#line({ job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats: isKeyed ? 3 : 0 });
     this.#route(`${kind}/${key}`);
     if (!this.#options.hosting.membership.hasJoined && !this.#isJoining) this.#join();
@@ -88,6 +97,7 @@ export class Router {
   }
 
   leave(job: JobView): void {
+    this.#options.deadlocks.delete(job);
     const trip = this.#trips.get(job.task.id);
     if (trip === undefined) return;
     this.#end(trip);
@@ -107,6 +117,7 @@ export class Router {
       clock.after(lastLettersMs, () => this.#known.has(address) || this.broke(address, 'it has ended or is cut off'));
     }
     this.#routeHeld();
+    this.#options.deadlocks.check(hosting.membership.roll);
   }
 
   heard(from: string, { id, say, args }: Word): void {
@@ -122,8 +133,8 @@ export class Router {
     this.#options.answer(trip.job, args[0] as Uint8Array);
   }
 
-  /** Words between this node and that one, or all others, may have been lost. */
-  broke(address: string | undefined, why: string): void {
+  /** Words between this node and that one, or all others, may have been lost. `isUnsent`: none has ever left. */
+  broke(address: string | undefined, why: string, isUnsent: boolean = false): void {
     for (const [from, { visits }] of this.#guests) {
       if (from !== (address ?? from)) continue;
       this.#guests.delete(from);
@@ -132,9 +143,12 @@ export class Router {
     if (address !== undefined) this.#options.post.forget(address);
     for (const trip of [...this.#trips.values()]) {
       if (trip.at === undefined || trip.at !== (address ?? trip.at)) continue;
-      const text = `The copy of the service that runs actor ${trip.name} cannot be reached: ${why}. The message may have taken effect.`;
-      if (trip.executor === undefined && (trip.repeats -= 1) >= 0) this.#again(trip);
-      else this.#fail(trip, new ClusterError('executor_lost', text, { detail: 'copy' }));
+      const text = `The copy of the service that runs actor ${trip.name} cannot be reached: ${why}.`;
+      if (isUnsent)
+        this.#fail(trip, { code: 'unavailable', text: `${text} The message was not sent.`, detail: 'copy' });
+      else if (trip.executor === undefined && (trip.repeats -= 1) >= 0) this.#again(trip);
+      else
+        this.#fail(trip, { code: 'executor_lost', text: `${text} The message may have taken effect.`, detail: 'copy' });
     }
   }
 
@@ -301,13 +315,22 @@ export class Router {
     this.broke(address, 'it has closed');
   }
 
+  /** The actor may be on its way to a copy that has the handler. */
+  #lacks({ job, shard }: Task): Refused {
+    const { hosting, logs } = this.#options;
+    const [kind = '', handler] = job.split('.');
+    const actor = { kind, key: readAddress(shard, job).key, pin: isPinned(shard) ? logs.node : undefined };
+    if (hosting.placeOf(actor) !== 'here') return elsewhere;
+    const text = `The actor ${kind}/${actor.key} runs in another copy of the service, whose code has no handler "${handler}". Try again when that copy has been replaced.`;
+    return { code: 'unknown_job', text, detail: 'copy' };
+  }
+
   #visit(from: string, id: number, task: Task): void {
     const { entryOf, nextTask, clock, leave, hosting } = this.#options;
     if (this.#isClosed) return;
     const entry = entryOf(task.job);
     const tell = (say: string, ...args: unknown[]): void => this.#send(from, id, say, args);
-    if (entry?.actor === undefined || !hosting.shares(entry.actor.rules))
-      return tell('refused', { code: 'unknown_job', text: `The copy that runs the actor has no job "${task.job}".` });
+    if (entry?.actor === undefined || !hosting.shares(entry.actor.rules)) return tell('refused', this.#lacks(task));
     // A store that copies share needs no search for logs, so the node does not wait to be introduced.
     const guest = this.#guests.get(from) ?? {
       session: { incarnation: from, supports: (name: string) => name !== 'actor-homes', lostBy: undefined },

@@ -1,0 +1,95 @@
+import type { Clock } from '@muster/base';
+import { ClusterError } from '@muster/rexi';
+import type { JobView } from '../../../contract/views.ts';
+import type { Listed, Roll, Wait } from './roll.ts';
+
+interface DeadlocksOptions {
+  readonly address: string;
+  readonly clock: Clock;
+  readonly wallClock: () => number;
+  readonly fail: (job: JobView, error: ClusterError) => void;
+}
+
+interface Step extends Wait {
+  readonly member: Listed;
+}
+
+/** Milliseconds after which a call is listed. A coordinator has ended the cycles among its own calls by then. */
+const listedAfterMs = 500;
+/** So many calls fit into an entry. The oldest come first, and those of a cycle only grow older. */
+const maxListed = 200;
+
+/**
+ * Ends cycles of calls that no coordinator sees whole, because they have entered through different copies. Each node lists in its renewals
+ * which actors wait for which. Those are from different moments, so a cycle counts only when all its calls were listed once more.
+ */
+export class Deadlocks {
+  readonly #options: DeadlocksOptions;
+  /** The calls of this node, by the number of their task. */
+  readonly #calls: Map<number, { job: JobView; wait: Wait; since: number; seen?: { cycle: string; at: number } }> =
+    new Map();
+
+  constructor(options: DeadlocksOptions) {
+    this.#options = options;
+  }
+
+  /** What this node lists now. */
+  get waits(): Wait[] {
+    const until = this.#options.clock.now() - listedAfterMs;
+    const open = [...this.#calls.values()].filter(({ job, since }) => since <= until && isAwaited(job));
+    return open.slice(0, maxListed).map(({ wait }) => wait);
+  }
+
+  add(job: JobView, from: string, to: string): void {
+    const [{ id }, { clock, wallClock }] = [job.task, this.#options];
+    this.#calls.set(id, { job, wait: { id, from, to, at: Math.round(wallClock()) }, since: clock.now() });
+  }
+
+  delete({ task }: JobView): void {
+    this.#calls.delete(task.id);
+  }
+
+  /** Fails each call of this node that is the newest of a cycle. */
+  check({ members }: Roll): void {
+    const { address, fail } = this.#options;
+    if (this.#calls.size === 0) return;
+    const steps = [...members.values()].flatMap((member) => member.waits.map((wait) => ({ ...wait, member })));
+    steps.sort(
+      (a, b) => a.at - b.at || (a.member === b.member ? a.id - b.id : a.member.address < b.member.address ? -1 : 1),
+    );
+    const older = new Map<string, Step[]>();
+    for (const step of steps) {
+      const call = step.member.address === address ? this.#calls.get(step.id) : undefined;
+      const way = call && cycleOf(step, older);
+      older.set(step.from, [...(older.get(step.from) ?? []), step]);
+      if (call === undefined || way === undefined) continue;
+      const [cycle, positions] = [
+        way.map(({ member, id }) => `${member.address}/${id}`).join(),
+        way.map(({ member }) => member.position),
+      ];
+      if (call.seen?.cycle !== cycle) call.seen = { cycle, at: Math.max(...positions) };
+      else if (Math.min(...positions) > call.seen.at && this.#calls.delete(step.id)) fail(call.job, errorOf(way));
+    }
+  }
+}
+
+/** A message may go on after its caller has left or has its answer. */
+function isAwaited({ state, isOver, isAnswered }: JobView): boolean {
+  return state !== 'dying' && isOver !== true && isAnswered !== true;
+}
+
+/** The shortest way back to the sender of `first`. */
+function cycleOf(first: Step, bySender: ReadonlyMap<string, readonly Step[]>): Step[] | undefined {
+  const ways = new Map([[first.to, [first]]]);
+  for (const [actor, way] of ways) {
+    if (actor === first.from) return way;
+    for (const step of bySender.get(actor) ?? []) if (!ways.has(step.to)) ways.set(step.to, [...way, step]);
+  }
+  return undefined;
+}
+
+function errorOf(way: readonly Step[]): ClusterError {
+  const actors = [way[0]?.from, ...way.map(({ to }) => to)].join(' → ');
+  const text = `Deadlock: these actors wait for each other in a cycle: ${actors}. An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".`;
+  return new ClusterError('bad_options', text, { detail: 'cycle' });
+}

@@ -1,0 +1,128 @@
+import { virtualClock } from '@muster/base/testing';
+import type { Log } from '@muster/log';
+import { memoryLogs } from '@muster/log';
+import { describe, expect, it } from 'vitest';
+import type { JobView } from '../../../contract/views.ts';
+import { Deadlocks } from './deadlocks.ts';
+import type { HostingOptions } from './hosting.ts';
+import { Hosting } from './hosting.ts';
+
+const keys = Array.from({ length: 24 }, (_, n) => `k${n}`);
+
+function world() {
+  const [clock, store, cut] = [virtualClock(), memoryLogs(), new Set<string>()];
+  const events: string[] = [];
+  const logOf = (address: string): Log =>
+    new Proxy(store.open('copies'), {
+      get(log, name: 'end') {
+        if (cut.has(address)) throw new Error('The store is away.');
+        return log[name]?.bind(log);
+      },
+    });
+  const pass = async (time: number): Promise<void> => {
+    for (let left = time; left > 0; left -= 50) {
+      clock.advance(50);
+      await new Promise(setImmediate);
+    }
+  };
+  const start = async (address: string, handlers = ['read']) => {
+    const entryOf = (kind: string) => ({ actor: { kind, rules: { durable: kind === 'room' } } });
+    const jobs = new Map(handlers.map((name) => [`room.${name}`, entryOf('room')])).set('memo.read', entryOf('memo'));
+    const common = { address, clock, wallClock: () => clock.now() };
+    const deadlocks = new Deadlocks({ ...common, fail: (_job, { text }) => events.push(`${address}: ${text}`) });
+    const hosting: Hosting = new Hosting({
+      ...common,
+      self: { version: 1, address, copy: address, node: 'n', ms: 7_000, pid: 1 },
+      leaseMs: 5_000,
+      works: true,
+      executors: { jobs },
+      logs: { store: async () => ({ open: () => logOf(address) }) },
+      residents: { live: new Map(), inUse: () => new Set() },
+      waits: () => deadlocks.waits,
+      changed: () => deadlocks.check(hosting.membership.roll),
+      note: (event: string) => events.push(`${address}: ${event}`),
+      struckOff: () => events.push(`${address}: struck off`),
+    } as unknown as HostingOptions);
+    await pass(500);
+    let id = 0;
+    return {
+      hosting,
+      places: () =>
+        new Set(
+          keys
+            .map((key) => hosting.placeOf({ kind: 'room', key }))
+            .map((place) => (place === 'here' ? address : Object.values(place).join())),
+        ),
+      call(from: string, to: string) {
+        const job = { task: { id: (id += 1) }, isOver: false };
+        deadlocks.add(job as unknown as JobView, `room/${from}`, `room/${to}`);
+        return job;
+      },
+    };
+  };
+  return { cut, events, pass, start };
+}
+
+describe('A copy of a service', () => {
+  it('sends nothing to its killed predecessor, and warns of no other copy, not even when it leaves', async () => {
+    const { cut, events, pass, start } = world();
+    await start('a');
+    cut.add('a');
+    const b = await start('b');
+    expect(b.places()).toEqual(new Set(['move']));
+    await pass(8_000);
+    expect(b.places()).toEqual(new Set('b'));
+    await b.hosting.membership.leave();
+    expect(events.filter((event) => event.startsWith('b'))).toEqual([]);
+  });
+
+  it('gives up its messages when it learns that it was struck off, and joins again', async () => {
+    const { cut, events, pass, start } = world();
+    const [, b] = [await start('a'), await start('b')];
+    cut.add('b');
+    await pass(9_000);
+    cut.clear();
+    await pass(1_000);
+    expect(events).toContain('b: struck off');
+    expect(b.places()).toEqual(new Set('ab'));
+  });
+
+  it('leaves the actors to copies with more handlers, in a deployment and in its rollback', async () => {
+    const { pass, start } = world();
+    const [a, b, c] = [await start('a'), await start('b', ['read', 'added']), await start('c')];
+    for (const copy of [a, b, c]) expect(copy.places()).toEqual(new Set('b'));
+    await b.hosting.membership.leave();
+    await pass(500);
+    expect(a.places()).toEqual(new Set('ac'));
+  });
+
+  it('starts no actor that the leaving of a third copy brings it, until the earlier home has heard of that', async () => {
+    const { cut, pass, start } = world();
+    const [, b, c] = [await start('a'), await start('b', ['read', 'one']), await start('c', ['read', 'other'])];
+    expect(b.places()).toEqual(new Set('abc'));
+    cut.add('a');
+    await c.hosting.membership.leave();
+    await pass(500);
+    expect(b.places()).toEqual(new Set(['move']));
+    cut.clear();
+    await pass(500);
+    expect(b.places()).toEqual(new Set('b'));
+  });
+
+  it('fails the newest call of a cycle through several copies, and none that only waits for long', async () => {
+    const { events, pass, start } = world();
+    const [a, b] = [await start('a'), await start('b')];
+    events.length = 0;
+    a.call('x', 'y');
+    b.call('y', 'z');
+    const ending = a.call('p', 'q');
+    await pass(30_000);
+    ending.isOver = true;
+    b.call('q', 'p');
+    await pass(5_000);
+    expect(events).toEqual([]);
+    b.call('z', 'x');
+    await pass(5_000);
+    expect(events).toEqual([expect.stringMatching(/^b: Deadlock.*room\/z → room\/x → room\/y → room\/z\./)]);
+  });
+});
