@@ -156,7 +156,9 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     const a = await local('a', { dataDir: file('data') });
     const [b, c] = [await local('b', { plainActors: 'shared' }), await local('c', { plainActors: 'shared', nodes: 1 })];
     await keyAt(a, 'account', 'c');
-    expect(await callAll(a, 'account', 'where')).toEqual(await callAll(b, 'account', 'where'));
+    // Some may still be on their way to the newest copy.
+    const places = async (copy: Cluster): Promise<string> => (await callAll(copy, 'account', 'where')).join();
+    await expect.poll(async () => (await places(a)) === (await places(b)), patience).toBe(true);
     for (const copy of [a, b]) expect(await callAll(copy, 'tally', 'add')).toEqual(keys.map(() => 1));
     await b.close();
     expect(await callAll(c, 'tally', 'add')).toEqual(keys.map(() => 2));

@@ -1,17 +1,18 @@
-import type { Clock } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { JobView } from '../../../contract/views.ts';
 import type { Listed, Roll, Wait } from './roll.ts';
 
 interface DeadlocksOptions {
   readonly address: string;
-  readonly clock: Clock;
   readonly wallClock: () => number;
   readonly fail: (job: JobView, error: ClusterError) => void;
 }
 
 interface Step extends Wait {
-  readonly member: Listed;
+  /** Unique among all nodes. */
+  readonly name: string;
+  /** Of the entry that lists it. */
+  readonly position: number;
 }
 
 /** Milliseconds after which a call is listed. A coordinator has ended the cycles among its own calls by then. */
@@ -26,8 +27,7 @@ const maxListed = 200;
 export class Deadlocks {
   readonly #options: DeadlocksOptions;
   /** The calls of this node, by the number of their task. */
-  readonly #calls: Map<number, { job: JobView; wait: Wait; since: number; seen?: { cycle: string; at: number } }> =
-    new Map();
+  readonly #calls: Map<number, { job: JobView; wait: Wait; seen?: { cycle: string; at: number } }> = new Map();
 
   constructor(options: DeadlocksOptions) {
     this.#options = options;
@@ -35,14 +35,13 @@ export class Deadlocks {
 
   /** What this node lists now. */
   get waits(): Wait[] {
-    const until = this.#options.clock.now() - listedAfterMs;
-    const open = [...this.#calls.values()].filter(({ job, since }) => since <= until && isAwaited(job));
+    const until = this.#options.wallClock() - listedAfterMs;
+    const open = [...this.#calls.values()].filter(({ job, wait }) => wait.at <= until && isAwaited(job));
     return open.slice(0, maxListed).map(({ wait }) => wait);
   }
 
   add(job: JobView, from: string, to: string): void {
-    const [{ id }, { clock, wallClock }] = [job.task, this.#options];
-    this.#calls.set(id, { job, wait: { id, from, to, at: Math.round(wallClock()) }, since: clock.now() });
+    this.#calls.set(job.task.id, { job, wait: { id: job.task.id, from, to, at: this.#options.wallClock() } });
   }
 
   delete({ task }: JobView): void {
@@ -52,21 +51,15 @@ export class Deadlocks {
   /** Fails each call of this node that is the newest of a cycle. */
   check({ members }: Roll): void {
     const { address, fail } = this.#options;
-    if (this.#calls.size === 0) return;
-    const steps = [...members.values()].flatMap((member) => member.waits.map((wait) => ({ ...wait, member })));
-    steps.sort(
-      (a, b) => a.at - b.at || (a.member === b.member ? a.id - b.id : a.member.address < b.member.address ? -1 : 1),
-    );
+    const steps = [...members.values()].flatMap(stepsOf);
+    steps.sort((a, b) => a.at - b.at || (a.name < b.name ? -1 : 1));
     const older = new Map<string, Step[]>();
     for (const step of steps) {
-      const call = step.member.address === address ? this.#calls.get(step.id) : undefined;
+      const call = step.name === `${address}/${step.id}` ? this.#calls.get(step.id) : undefined;
       const way = call && cycleOf(step, older);
       older.set(step.from, [...(older.get(step.from) ?? []), step]);
       if (call === undefined || way === undefined) continue;
-      const [cycle, positions] = [
-        way.map(({ member, id }) => `${member.address}/${id}`).join(),
-        way.map(({ member }) => member.position),
-      ];
+      const [cycle, positions] = [way.map(({ name }) => name).join(), way.map(({ position }) => position)];
       if (call.seen?.cycle !== cycle) call.seen = { cycle, at: Math.max(...positions) };
       else if (Math.min(...positions) > call.seen.at && this.#calls.delete(step.id)) fail(call.job, errorOf(way));
     }
@@ -74,9 +67,10 @@ export class Deadlocks {
 }
 
 /** A message may go on after its caller has left or has its answer. */
-function isAwaited({ state, isOver, isAnswered }: JobView): boolean {
-  return state !== 'dying' && isOver !== true && isAnswered !== true;
-}
+const isAwaited = (job: JobView): boolean => job.state !== 'dying' && job.isOver !== true && job.isAnswered !== true;
+
+const stepsOf = ({ address, position, waits }: Listed): Step[] =>
+  waits.map((wait) => ({ ...wait, name: `${address}/${wait.id}`, position }));
 
 /** The shortest way back to the sender of `first`. */
 function cycleOf(first: Step, bySender: ReadonlyMap<string, readonly Step[]>): Step[] | undefined {

@@ -12,14 +12,13 @@ import { markOf } from './roll.ts';
 export interface HostingOptions
   extends
     Pick<ActorsOptions, 'executors' | 'logs' | 'note'>,
-    Pick<MembershipOptions, 'clock' | 'wallClock' | 'self' | 'leaseMs' | 'hasEnded'> {
+    Pick<MembershipOptions, 'clock' | 'wallClock' | 'self' | 'leaseMs' | 'hasEnded' | 'waits'> {
   readonly residents: Residents;
   /** Whether this copy starts actors at all. */
   readonly works: boolean;
   /** Undefined: each copy has its own, which nobody has chosen. */
   readonly plainActors: 'shared' | 'separate' | undefined;
   readonly met: ((hasOthers: boolean) => void) | undefined;
-  readonly waits: () => Claims['waits'];
   /** A message may have another place now. */
   readonly changed: () => void;
   /** The others have given up all messages from and to this node. */

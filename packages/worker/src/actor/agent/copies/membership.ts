@@ -15,6 +15,7 @@ export interface MembershipOptions {
   readonly hasEnded: (pid: number) => boolean;
   /** What it claims now. */
   readonly claims: () => Claims;
+  readonly waits: () => Claims['waits'];
   /** Called after each entry. `hasMoved`: actors may have other homes. */
   readonly changed: (hasMoved: boolean) => void;
   /** The lease is over, or with `isStruckOff`, others may have run its actors since. */
@@ -23,6 +24,8 @@ export interface MembershipOptions {
 
 /** Clocks of machines differ by less. */
 const skewMs = 60_000;
+/** Milliseconds between renewals while actors wait for each other, at most. So a long lease does not prolong a deadlock. */
+const waitingMs = 1_000;
 
 /** Keeps this node on the roll, and strikes off those that have stopped renewing. */
 export class Membership {
@@ -103,11 +106,12 @@ export class Membership {
   }
 
   async #tend(): Promise<void> {
-    const { clock, leaseMs } = this.#options;
+    const { clock, leaseMs, waits } = this.#options;
+    const everyMs = Math.min(leaseMs / renewalsPerLease, waits().length > 0 ? waitingMs : Infinity);
     if (this.#others.some((member) => this.isSilent(member))) await this.#log.look();
     while (!this.#isLeaving) {
       const dead = this.#others.find((member) => this.#isDead(member));
-      const isDue = this.#isAwaited || !this.#own || clock.now() >= this.#renewedAt + leaseMs / renewalsPerLease;
+      const isDue = this.#isAwaited || !this.#own || clock.now() >= this.#renewedAt + everyMs;
       if (dead !== undefined) await this.#write({ gone: dead.address });
       else if (isDue) await this.#renew();
       else return;
