@@ -32,8 +32,8 @@ describe('The guides', () => {
   });
 });
 
-it('The manual has at most 55,000 words', () => {
-  const manual = pages.filter((page) => page.startsWith('docs/'));
+it('The manual has at most 55,000 words, beside its table of stored formats', () => {
+  const manual = pages.filter((page) => page.startsWith('docs/') && page !== 'docs/reference/formats.md');
   expect(manual.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(55_000);
 });
 

@@ -3,7 +3,7 @@ import { ClusterError, isInteger } from '@muster/base';
 /**
  * Older builds may have to read stored data. So a new generation of formats is only written after the operator has
  * confirmed that all processes can read it: `MUSTER_FORMATS=2` enables the second one, and so on. Each build reads all
- * generations that it knows. ARCHITECTURE.md lists the formats.
+ * generations that it knows. docs/reference/formats.md lists the formats.
  *
  * To add a generation, raise this number. Its writers check `formatsWritten() >= 2`.
  */
