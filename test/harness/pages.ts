@@ -124,6 +124,10 @@ export class Printed {
     for (const block of blocks.filter((one) => isCode(one) && isNamed(one))) {
       const source = join(dir, 'src', folder(block.page), block.file);
       mkdirSync(dirname(source), { recursive: true });
+      // Each page is a project of its own, and so has its own lasting state.
+      const project = join(dir, 'dist', folder(block.page));
+      mkdirSync(join(project, '.git'), { recursive: true });
+      writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
       writeFileSync(source, `${'\n'.repeat(block.line - 1)}${block.code.join('\n')}\n`);
     }
   }
