@@ -146,6 +146,41 @@ describe('With Cluster.start', slow, () => {
     expect(printed).toEqual(['executor_lost', expect.stringContaining('that an earlier job left')]);
   });
 
+  it('jobs that share a promise go on after a timer has thrown, while any has a timeout, and always after a rejection', async () => {
+    const share = (callback: string, ref: boolean) =>
+      run(
+        `const first = await cluster.jobs.audit();
+        print((await Promise.all([cluster.jobs.rates(), cluster.jobs.rates()])).map((one) => one === first));`,
+        {},
+        `import { job } from 'muster/jobs';
+        let timer, loading, waiting = 0;
+        const fail = () => { if (waiting === 2) throw (clearInterval(timer), new Error('no audit')); };
+        const load = () => (loading ??= sleep(4_500, process.pid, { ref: ${ref} }));
+        export const audit = job({ isolation: 'shared', run: () => ((timer = setInterval(${callback}, 20)), process.pid) });
+        export const rates = job({ isolation: 'shared', run: () => ((waiting += 1), load()) });`,
+      );
+    const wentOn = { printed: [true, true], warnings: [expect.stringContaining('no audit')] };
+    expect(await Promise.all([share('fail', true), share('async () => fail()', false)])).toEqual([wentOn, wentOn]);
+  });
+
+  it('a timer that is dropped beside an open connection is named, unless a library has set it', async () => {
+    const { warnings } = await run(
+      `await cluster.jobs.query();
+      print(await leave({ what: 'timeout' }));`,
+      {},
+      `${jobs}
+      import { runInThisContext } from 'node:vm';
+      const closeLater = runInThisContext('() => void setTimeout(() => {}, 600_000)', '/node_modules/pool/index.js');
+      export async function query() {
+        const server = createServer().listen(0, '127.0.0.1');
+        await once(server, 'listening');
+        await once(connect(server.address().port, '127.0.0.1'), 'connect');
+        closeLater();
+      }`,
+    );
+    expect(warnings).toEqual([expect.stringContaining('ended before a timer that the job "leave" left')]);
+  });
+
   it('an error of leftovers fails no later job, and their number is bounded', async () => {
     const { printed, warnings } = await run(`
       const first = await leave({ what: 'error' });
@@ -215,6 +250,7 @@ it.each([
   [{ leftovers: true }, "leftovers must be 'keep' or 'kill'; got true."],
   [{ recycle: 100 }, 'recycle must be an object; got 100.'],
   [{ recycle: { jobs: 0 } }, 'recycle.jobs must be a positive integer; got 0.'],
+  [{ recycle: { memory: 512 } }, 'recycle.memory must be a number of bytes, at least 32 MiB'],
   [{ recycle: { memroy: 1 } }, 'did you mean "recycle.memory"?'],
 ])('Both kinds of cluster refuse %j', async (options, text) => {
   await expect(Cluster.start('jobs.js', options as object)).rejects.toThrow(text);

@@ -17,14 +17,17 @@ export interface ReuseOptions {
     | {
         /** After so many jobs. Messages to actors do not count. */
         readonly jobs?: number | undefined;
-        /** After a job that leaves it with more resident bytes. Its child processes do not count. */
+        /** After a job that leaves it with more resident bytes, at least 32 MiB. Its child processes do not count. */
         readonly memory?: number | undefined;
       }
     | undefined;
 }
 
+/** Every process takes more, so a smaller limit would replace it after each job. */
+const aMemoryLimit = { ...anInteger(32 * 2 ** 20), is: 'a number of bytes, at least 32 MiB (32 * 2 ** 20)' };
+
 /** @throws ClusterError `bad_options` */
 export function checkReuse({ leftovers, recycle }: ReuseOptions, of: string): void {
   checkOptions({ leftovers, recycle }, { leftovers: oneOf('keep', 'kill'), recycle: anObject }, { of });
-  checkOptions(recycle ?? {}, { jobs: anInteger(1), memory: anInteger(1) }, { of, within: 'recycle.' });
+  checkOptions(recycle ?? {}, { jobs: anInteger(1), memory: aMemoryLimit }, { of, within: 'recycle.' });
 }

@@ -25,6 +25,7 @@ const looks = { quiet: 3, ms: 4 };
 export class Exit {
   readonly #options: ExitOptions;
   #hasBegun = false;
+  #hasExported = false;
 
   constructor(options: ExitOptions) {
     this.#options = options;
@@ -58,7 +59,8 @@ export class Exit {
       asNoJob(() => this.#flush()),
       { ms: Math.max(0, left), clock },
     );
-    if (isDone !== true) warn(`Exit hooks and listeners of beforeExit were cut off after ${Math.round(left)} ms.`);
+    const what = this.#hasExported ? 'Exit hooks and listeners of beforeExit were' : 'The export of spans was';
+    if (isDone !== true) warn(`${what} cut off after ${Math.round(left)} ms.`);
     try {
       events.off('exit', kill).on('exit', kill); // Behind those that were added meanwhile.
       process.exit(0);
@@ -72,7 +74,8 @@ export class Exit {
     const before = process.getActiveResourcesInfo();
     const [hooks, listeners] = [events.rawListeners(exitHookEvent), events.rawListeners('beforeExit')];
     events.removeAllListeners('beforeExit');
-    const calls = [flushSpans, ...hooks, ...listeners].map(async (listener) => {
+    const exportSpans = (): Promise<void> => flushSpans().finally(() => (this.#hasExported = true));
+    const calls = [exportSpans, ...hooks, ...listeners].map(async (listener) => {
       try {
         await Reflect.apply(listener, process, [0]);
       } catch (error) {

@@ -221,8 +221,9 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   /**
    * Handles an uncaught error. True: it belonged to one job, or affects none; the executor is replaced afterwards.
    * False: it may affect any job, so the executor must end.
+   * `wasThrown`: it is no rejected promise, so it has cut short a thread or callback that other jobs may wait for.
    */
-  blame(error: unknown): boolean {
+  blame(error: unknown, wasThrown = false): boolean {
     const owner = this.contexts.ownerOf(error);
     // No other job waits for what the signal of an ended one has aborted.
     if (owner instanceof RunningTask && [owner, owner.resident].some((task) => wasAborted(task, error))) return true;
@@ -230,7 +231,8 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     const blame =
       holder instanceof RunningTask && this.residents.get(holder.id)?.isEnding ? { job: holder } : this.#blameOf(owner);
     if (typeof blame === 'object') this.blameOn(blame.job, error);
-    if (blame === 'nobody' && holder?.mayLeave === true) this.#watchingStalls ??= outside(() => this.#watchStalls());
+    if (wasThrown && blame === 'nobody' && holder?.mayLeave === true)
+      this.#watchingStalls ??= outside(() => this.#watchStalls());
     return blame !== 'anybody';
   }
 

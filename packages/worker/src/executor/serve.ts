@@ -273,12 +273,12 @@ function brokenMessage(error: unknown): FromExecutor {
   return { type: 'broken', message: unread === undefined ? placed : `${placed}. ${unread.text}`, stack };
 }
 
-function uncaught(error: unknown): void {
+function uncaught(error: unknown, origin?: unknown): void {
   if (runtime === undefined) return giveUp(brokenMessage(error), 1);
   if (exit.hasBegun) return exit.failed(error);
   // The text after the colon is for the node's log. It may concern another job than those that end with the executor.
   const why = `an error that nobody caught: ${described(error).message}`;
-  if (runtime.blame(error)) runtime.spoil(why);
+  if (runtime.blame(error, origin === 'uncaughtException')) runtime.spoil(why);
   else giveUp({ type: 'fit', verdict: 'spoiled', why }, unattributable);
 }
 

@@ -1,7 +1,7 @@
 import { makeDirectory } from '@muster/base/files';
 import { descriptorIn, isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
-import { badUsage, group, option, storePath, toggle, whole } from '@muster/base/cli';
+import { badUsage, choice, group, option, storePath, toggle, whole } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
@@ -34,6 +34,7 @@ export const dev = command({
       directory: option('DIR', 'the working directory of jobs (default: a temporary one for each process)'),
       data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default: it is removed)'),
       logs: option('FILE', 'a .json file (mode 0600) with the log store of actors, as for muster-worker', storePath),
+      leftovers: option('keep|kill', 'as for muster-worker (default kill)', choice(['keep', 'kill'] as const)),
       set: option('NAME=N,…', 'changes constants of the nodes, as for muster-worker'),
     }),
     inspect: toggle('a debugger can attach to all jobs at 127.0.0.1:9229'),
@@ -59,6 +60,7 @@ export const dev = command({
       port,
       constants: changes,
       directory: args.directory,
+      leftovers: args.leftovers,
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
       data:

@@ -19,6 +19,7 @@ export interface LocalNodesOptions {
   readonly secret: string;
   /** The working directory of jobs. */
   readonly directory?: string | undefined;
+  readonly leftovers?: 'keep' | 'kill' | undefined;
   readonly count: number;
   /** The port of the first node. */
   readonly port: number;
@@ -172,10 +173,11 @@ const day = 86_400_000;
 function settingsOf({
   debugging,
   directory,
+  leftovers,
   constants = {},
 }: LocalNodesOptions): Pick<NodeOptions, 'pool' | 'constants'> {
   const execArgv = ['--enable-source-maps'];
-  const pool = { execArgv, ...(directory !== undefined && { directory }) };
+  const pool = { execArgv, leftovers, ...(directory !== undefined && { directory }) };
   if (debugging === undefined) return { pool, constants };
   return {
     pool: { ...pool, execArgv: [...execArgv, debugging], spares: 1, loadTimeout: day },

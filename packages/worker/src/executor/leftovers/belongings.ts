@@ -55,7 +55,7 @@ const sweepFrom = 64;
 /** Knows who has started what in an executor, and decides whether the work of an ended job goes on. */
 export class Belongings {
   readonly #all: Set<Belonging> = new Set();
-  readonly #requests: WeakMap<Holder, Set<Belonging>> = new WeakMap();
+  readonly #byHolder: WeakMap<Holder, Set<Belonging>> = new WeakMap();
   #limit = sweepFrom;
   /** Belongings of ended holders: when the first look found them, and how many have. */
   #suspects: Map<Belonging, { readonly since: number; readonly looks: number }> = new Map();
@@ -67,15 +67,18 @@ export class Belongings {
     return this.#suspects.size > 0;
   }
 
+  get size(): number {
+    return this.#all.size;
+  }
+
   add(belonging: Belonging): void {
-    const { holder, isRequest } = belonging;
-    if (isRequest === true) this.#requests.set(holder, (this.#requests.get(holder) ?? new Set()).add(belonging));
+    const { holder } = belonging;
+    this.#byHolder.set(holder, (this.#byHolder.get(holder) ?? new Set()).add(belonging));
     if (this.#all.add(belonging).size >= this.#limit) this.#sweep();
   }
 
   hasRequests(holder: Holder): boolean {
-    const requests = this.#requests.get(holder);
-    return requests !== undefined && [...requests].some((request) => request.isOpen());
+    return this.has(holder, ({ isRequest }) => isRequest === true);
   }
 
   hasShortTimer(holder: Holder | undefined): boolean {
@@ -87,13 +90,19 @@ export class Belongings {
     return [...this.#all].filter((each) => each.holder.mayLeave === true && each.isOpen() && each.hasRef?.() !== false);
   }
 
-  /** Those that would end by themselves: requests, and timeouts that no pool of connections may have set. */
+  /** Those that would end by themselves. */
   get unfinished(): Belonging[] {
-    return this.allowed.filter((each) => each.grace !== undefined && (each.counts?.() ?? true));
+    return this.allowed.filter(endsByItself);
   }
 
-  has(holder: Holder): boolean {
-    return [...this.#all].some((each) => each.holder === holder && each.isOpen());
+  /** Whether anything of any holder, running or not, is going to end by itself. */
+  get hasPending(): boolean {
+    return [...this.#all].some((each) => each.isOpen() && endsByItself(each));
+  }
+
+  has(holder: Holder, matches: (belonging: Belonging) => boolean = () => true): boolean {
+    const own = this.#byHolder.get(holder);
+    return own !== undefined && [...own].some((each) => matches(each) && each.isOpen());
   }
 
   /** Where the first thing began that is left. */
@@ -165,7 +174,7 @@ export class Belongings {
     for (const belonging of this.#all) {
       if (belonging.isOpen()) continue;
       this.#all.delete(belonging);
-      this.#requests.get(belonging.holder)?.delete(belonging);
+      this.#byHolder.get(belonging.holder)?.delete(belonging);
     }
     this.#limit = Math.max(sweepFrom, 2 * this.#all.size);
   }
@@ -174,6 +183,11 @@ export class Belongings {
 /** Whether nothing of the holder may go on. */
 export function isDue({ isOver, mayLeave }: Holder): boolean {
   return isOver && mayLeave !== true;
+}
+
+/** Whether it is a request or a referenced timeout. */
+export function endsByItself(belonging: Belonging): boolean {
+  return belonging.grace !== undefined && belonging.hasRef?.() !== false;
 }
 
 function leftBehind({ holder, what, place }: Belonging): string {

@@ -9,14 +9,14 @@ import type { Verdict, Warning } from '../../wire/messages.ts';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder, isNoJob, outside, resumeTracking } from '../job-contexts.ts';
 import type { Turn } from '../turn.ts';
-import type { Follower } from './belongings.ts';
-import { Belongings, isDue } from './belongings.ts';
+import type { Belonging, Follower } from './belongings.ts';
+import { Belongings, endsByItself, isDue } from './belongings.ts';
 import { Connections } from './connections.ts';
 import { writeLogsAtOnce } from './log-writes.ts';
 import { followRequests, mayRequest } from './requests.ts';
 import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
-import { Places, withPlace } from './places.ts';
+import { linesOf, Places, withPlace } from './places.ts';
 import { Programs } from './programs.ts';
 import type { Surroundings } from './surroundings.ts';
 import type { Suspects } from './thread-pool.ts';
@@ -82,7 +82,7 @@ export interface LeftoverOptions {
   readonly idle?: () => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
   readonly stray?: (runs: boolean) => void;
-  /** Tells the agent that there are `losses` now, or none any more. Default: nobody is told. */
+  /** Tells the agent that there may be `losses` now, or none any more. Default: nobody is told. */
   readonly unfinished?: (exists: boolean) => void;
 }
 
@@ -220,7 +220,7 @@ export class LeftoverCheck {
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
     this.#lookAfter(lookMs.soon);
-    if (job.mayLeave === true && !this.#hasUnfinished) this.#lookAtUnfinished();
+    if (job.mayLeave === true && this.#belongings.has(job, endsByItself)) this.#tellUnfinished(true);
     if (job.isCutOff !== true || !this.#hasLeftHelpers) return;
     this.#spoiledBy = `${job.title} has ended early, and a thread or program that another job left may still work for it`;
     if (!isChecked) this.#options.found(this.#spoiledBy);
@@ -228,18 +228,20 @@ export class LeftoverCheck {
 
   /** What the end of the process would drop of successful jobs, with one warning for each job. */
   get losses(): Warning[] {
-    const last = new Map(this.#belongings.unfinished.map((each) => [each.holder.title, each]));
-    return Array.from(last, ([title, { what, place }]) => ({
+    const first = new Map<string, Belonging>(); // Stacks are slow to read, and the process is about to be killed.
+    for (const each of this.#belongings.unfinished)
+      if (!first.has(each.holder.title) && isLoss(each)) first.set(each.holder.title, each);
+    return Array.from(first, ([title, { what, place }]) => ({
       type: 'warning',
       text: `${withPlace(`An executor has ended before ${what} that ${title} left`, place)}. Pass such work to ctx.waitUntil, or clear or unref a timer that does not matter. This is logged only once.`,
       once: `lost by ${title}`,
     }));
   }
 
-  /** What a running job may wait for: work of its `own`, something that jobs have `shared`, or `nothing` that is known. */
+  /** What a running job may wait for: work of its `own` (also another job's that ends by itself), something that jobs have `shared`, or `nothing` that is known. */
   awaitedBy(job: Holder): 'own' | 'shared' | 'nothing' {
     const hasOwn = this.#belongings.has(job) || this.#programs.runsFor((holder) => holder === job);
-    if (hasOwn || this.#connections.awaitsAnswer(0, false)) return 'own';
+    if (hasOwn || this.#belongings.hasPending || this.#connections.awaitsAnswer(0, false)) return 'own';
     const hasHelpers = this.#workers.size > 0 || this.#programs.hasKept;
     const isOpen = this.#connections.hasPool || [...this.#open().keys()].join().includes('Req');
     return hasHelpers || isOpen ? 'shared' : 'nothing';
@@ -252,8 +254,7 @@ export class LeftoverCheck {
     return hasThread || this.#programs.runsFor((holder) => holder?.mayLeave === true);
   }
 
-  #lookAtUnfinished(): void {
-    const exists = this.#allows && this.#belongings.unfinished.length > 0;
+  #tellUnfinished(exists: boolean): void {
     if (exists !== this.#hasUnfinished) this.#options.unfinished?.((this.#hasUnfinished = exists));
   }
 
@@ -346,7 +347,7 @@ export class LeftoverCheck {
 
   #checkBounds(tell: Report): void {
     if ((this.#skips -= 1) >= 0) return tell('clean', '', false);
-    this.#skips = Math.floor(this.#belongings.allowed.length / timersPerSkip);
+    this.#skips = Math.floor(this.#belongings.size / timersPerSkip);
     const { handles, threads } = maxAllowed;
     if (this.#workers.size > threads) tell('spoiled', `jobs have left more than ${threads} threads behind`, false);
     else if (this.#resources.allow(this.#open()) <= handles) tell('clean', '', false);
@@ -411,7 +412,7 @@ export class LeftoverCheck {
     const hasConnections = isIdle && this.#lookAtConnections();
     this.#look = undefined;
     if (this.#suspects !== 'none') this.#threadPool?.follow();
-    this.#lookAtUnfinished();
+    this.#tellUnfinished(this.#allows && this.#belongings.unfinished.length > 0);
     const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms() ?? this.#lookAtBounds();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();
@@ -472,4 +473,11 @@ export class LeftoverCheck {
     if (isWriting()) counts.set('SimpleWriteWrap', (counts.get('SimpleWriteWrap') ?? 1) - 1);
     return counts;
   }
+}
+
+/** Libraries set timers to close idle connections. A timer without a known place is taken for such a one while there is a pool. */
+function isLoss(left: Belonging): boolean {
+  if (left.hasRef === undefined) return true;
+  const [line] = linesOf(left.place);
+  return line === undefined ? left.counts?.() !== false : !line.includes('node_modules');
 }

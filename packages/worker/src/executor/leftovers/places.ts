@@ -35,13 +35,18 @@ export class Places {
   }
 }
 
-/** Adds the first line of the project's code, or else of a library. The text after the colon is only for the node's log. */
-export function withPlace(why: string, place: Place | undefined): string {
+/** The lines of the project and its libraries, the innermost first. */
+export function linesOf(place: Place | undefined): string[] {
   const lines = Array.from(
     String(place?.stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+):\d+\)?$/gm),
     ([, line = '']) => line,
   );
-  const foreign = lines.filter((line) => !line.startsWith('node:') && !line.replaceAll('%20', ' ').includes(ownFolder));
+  return lines.filter((line) => !line.startsWith('node:') && !line.replaceAll('%20', ' ').includes(ownFolder));
+}
+
+/** Adds the first line of the project's code, or else of a library. The text after the colon is only for the node's log. */
+export function withPlace(why: string, place: Place | undefined): string {
+  const foreign = linesOf(place);
   const line = foreign.find((each) => !each.includes('node_modules')) ?? foreign[0];
   return line === undefined ? why : `${why}: it began at ${line}`;
 }
