@@ -54,6 +54,18 @@ async function started(options: object = {}) {
 const forever = new Promise<never>(() => undefined);
 
 describe('A durable actor without apply', () => {
+  it('saves no debit whose credit cannot be sent', async () => {
+    const { scene, run, send, read, restart } = await started({ sends: true });
+    await run((state) => (state.count = 100));
+    const transfer = send((state, ctx) => {
+      state.count -= 30;
+      ctx.send({ kind: 'cart', key: 42 as never }, 'add', 30);
+    });
+    expect(await scene.outcome(transfer.catch(() => 'failed'))).toBe('failed');
+    await restart();
+    expect(await read()).toEqual({ count: 100 });
+  });
+
   it('keeps each acknowledged change through crashes and snapshots, as a plain object would', async () => {
     const { scene, run, read, restart, log } = await started({ snapshotMs: 500 });
     const model: State = { count: 0 };

@@ -115,7 +115,7 @@ export class DurableState {
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
     const { apply = () => undefined } = options;
     this.output = new ActorOutput(actor);
-    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options) : undefined;
+    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options, warn) : undefined;
     this.keyed = new KeyedMessages(actor, this.output, this.stored !== undefined);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
     const isChecked = options.apply !== undefined && actor.job.actor?.rules.isOwn !== true;
@@ -257,7 +257,7 @@ export class DurableState {
       this.#replies += 1;
     } catch (error) {
       // A debit must not be saved without its credit.
-      if (this.keyed.holdsFor(by)) this.#actor.blame(error);
+      if (this.keyed.holdsFor(by) || this.stored?.differs(this.#state) === true) this.#actor.blame(error);
       throw error;
     }
   }

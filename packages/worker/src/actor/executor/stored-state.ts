@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import { maxListBytes } from '../agent/journal/journal-entry.ts';
 import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
@@ -14,8 +15,12 @@ export class StoredState {
   #seen: Buffer = nothing;
   readonly #codec: ValueCodec;
   readonly #options: ActorOptions<unknown, unknown>;
+  /** Undefined: it has warned. */
+  #warn: ((text: string) => void) | undefined;
+  #changes = 0;
 
-  constructor(codec: ValueCodec, options: ActorOptions<unknown, unknown>) {
+  constructor(codec: ValueCodec, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
+    this.#warn = options.snapshot === undefined ? warn : undefined;
     this.#codec = codec;
     this.#options = options;
   }
@@ -50,7 +55,24 @@ export class StoredState {
     if (packed.equals(this.#seen)) return undefined;
     const change = changeBetween(this.bytes, packed);
     this.bytes = this.#seen = packed;
+    this.#changes += 1;
+    // At the first, second, fourth change and so on, so that it costs next to nothing.
+    if (Number.isInteger(Math.log2(this.#changes))) this.#warnOfSharing(state);
     return change;
+  }
+
+  /** Whether the state has changed since `changeOf` looked at it. */
+  differs(state: unknown): boolean {
+    return orUndefined(() => this.#pack(state).equals(this.#seen)) !== true;
+  }
+
+  #warnOfSharing(state: unknown): void {
+    const paths = this.#warn && sharedIn(state, 'state', new Map());
+    if (paths === undefined) return;
+    this.#warn?.(
+      `${paths.join(' and ')} are one object, but will be two when the actor starts again. Keep its key in one of the places, or freeze it if it never changes.`,
+    );
+    this.#warn = undefined;
   }
 
   /** A change that needs no earlier one. */
@@ -66,4 +88,20 @@ export class StoredState {
     const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${packed.length}. Divide it among several actors, or record events.`;
     throw new ClusterError('not_serializable', text, { detail: 'state' });
   }
+}
+
+/** Two paths to one changeable object. `seen`: the path of each object so far. */
+function sharedIn(value: unknown, path: string, seen: Map<object, string>): readonly [string, string] | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (Object.isFrozen(value) || value instanceof Date || ArrayBuffer.isView(value)) return undefined;
+  const first = seen.get(value);
+  if (first !== undefined) return [first, path];
+  seen.set(value, path);
+  const entries: [unknown, unknown][] =
+    value instanceof Map ? [...value] : Object.entries(value instanceof Set ? [...value] : value);
+  for (const [key, part] of entries) {
+    const paths = typeof part === 'object' ? sharedIn(part, `${path}.${String(key)}`, seen) : undefined;
+    if (paths !== undefined) return paths;
+  }
+  return undefined;
 }
