@@ -44,6 +44,8 @@ interface Trip extends Placed {
 const retryMs = 25;
 /** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
 const patienceMs = 10_000;
+/** How long the relay counts as failing after an error, in ms. It tries again sooner. */
+const restMs = 1_000;
 /** Milliseconds for which the last letters of a node that has left the roll may still arrive. */
 const lastLettersMs = 1_000;
 const visitWords: ReadonlySet<string> = new Set(['start', 'credit', 'noted', 'answer', 'abort', 'cancel']);
@@ -66,6 +68,7 @@ export class Router {
   /** Nodes on the roll, and whether they have said that they read no more letters. */
   readonly #known: Map<string, boolean> = new Map();
   #retry: Timer | undefined;
+  #restsUntil = -Infinity;
   #isJoining = false;
   #isClosed = false;
 
@@ -135,6 +138,7 @@ export class Router {
 
   /** Words between this node and that one, or all others, may have been lost. `isUnsent`: none has ever left. */
   broke(address: string | undefined, why: string, isUnsent: boolean = false): void {
+    if (address === undefined && !isUnsent) this.#restsUntil = this.#options.clock.now() + restMs;
     for (const [from, { visits }] of this.#guests) {
       if (from !== (address ?? from)) continue;
       this.#guests.delete(from);
@@ -236,7 +240,7 @@ export class Router {
         earlierAt ??= trip.at;
         continue;
       }
-      const place = this.#options.hosting.placeOf(trip, trip.joins);
+      const place = this.#placeOf(trip);
       const to = place === 'here' ? place : 'at' in place ? place.at : undefined;
       const isBehind = !trip.joins && (isBlocked || (earlierAt ?? to) !== to);
       if (to === undefined || isBehind || this.#known.get(to) === true) isBlocked = this.#wait(trip, place);
@@ -244,6 +248,13 @@ export class Router {
       else if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
       else this.#send((earlierAt = trip.at = to), trip.job.task.id, 'message', [trip.job.task]);
     }
+  }
+
+  /** A message waits while the relay fails, since one that was given to it is in doubt. */
+  #placeOf(trip: Trip): Place {
+    const { hosting, clock } = this.#options;
+    const place = hosting.placeOf(trip, trip.joins);
+    return place !== 'here' && 'at' in place && clock.now() < this.#restsUntil ? { waitsFor: 'database' } : place;
   }
 
   #wait(trip: Trip, place: Place): true {
