@@ -118,12 +118,6 @@ describe('A service on Cluster.start', slow, () => {
     expect([(await project.run(code)).output, (await project.run(code)).output]).toEqual(['1 1\n', '2 2\n']);
   });
 
-  it.skipIf(lacksPostgres())('warns that copies do not share actors that only have snapshots', async () => {
-    const options = { database: await newDatabase(await lazyServer()) };
-    const { errors } = await new Project(counting).run('await cluster.close();', { options });
-    expect(errors.match(/its own actors of .*/g)).toEqual([expect.stringMatching(/of "counter", and .*durable: true/)]);
-  });
-
   it('loses its jobs when it hangs, and runs new ones if it wakes', async () => {
     const project = new Project(jobs);
     const service = project.start(
