@@ -1,5 +1,5 @@
 import type { CallerContext } from '@muster/base';
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock } from '@muster/rexi';
 import type { Incarnation } from './incarnation.ts';
 
 /** A node's line about a job may arrive after the job's reply. So a job that has logged is remembered for one or two such times, in ms. */
@@ -10,7 +10,6 @@ export class Callers {
   readonly #clock: Clock;
   readonly #incarnation: () => Incarnation | undefined;
   readonly #logged: Map<string, { readonly context: CallerContext; isOver: boolean }> = new Map();
-  #timer: Timer | undefined;
 
   constructor(clock: Clock, incarnation: () => Incarnation | undefined) {
     this.#clock = clock;
@@ -18,8 +17,8 @@ export class Callers {
   }
 
   logged(ref: string, context: CallerContext): void {
+    if (this.#logged.size === 0) this.#clock.after(sweepMs, () => this.#sweep());
     this.#logged.set(ref, { context, isOver: false });
-    this.#timer ??= this.#clock.after(sweepMs, () => this.#sweep());
   }
 
   of(ref: string): CallerContext | undefined {
@@ -39,6 +38,6 @@ export class Callers {
       if (entry.isOver) this.#logged.delete(ref);
       else entry.isOver = this.#ofRunning(ref) === undefined;
     }
-    this.#timer = this.#logged.size === 0 ? undefined : this.#clock.after(sweepMs, () => this.#sweep());
+    if (this.#logged.size > 0) this.#clock.after(sweepMs, () => this.#sweep());
   }
 }

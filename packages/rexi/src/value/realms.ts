@@ -26,7 +26,8 @@ export class Realms {
     if (typeof made !== 'function' || made.prototype !== prototype) return undefined;
     // The fake timers of Jest and Sinon put a subclass in the place of `Date`.
     const parent = Object.hasOwn(made, 'isFake') ? (Object.getPrototypeOf(prototype) as object | null) : null;
-    if (parent !== null && this.ownOf(parent) === Date.prototype) return Date.prototype;
+    const date = this.#own.get('Date');
+    if (parent !== null && this.ownOf(parent) === date) return date;
     const [, name = ''] = builtIn.exec(Function.prototype.toString.call(made)) ?? [];
     return this.#own.get(name);
   }

@@ -141,7 +141,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   /** Number of turns of the single running stream. */
   #turns = 0;
   readonly #signs: BusySigns;
-  #watchingStalls: Promise<void> | undefined;
+  #watchesStalls = false;
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
@@ -231,8 +231,10 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     const blame =
       holder instanceof RunningTask && this.residents.get(holder.id)?.isEnding ? { job: holder } : this.#blameOf(owner);
     if (typeof blame === 'object') this.blameOn(blame.job, error);
-    if (wasThrown && blame === 'nobody' && holder?.mayLeave === true)
-      this.#watchingStalls ??= outside(() => this.#watchStalls());
+    if (wasThrown && blame === 'nobody' && holder?.mayLeave === true && !this.#watchesStalls) {
+      this.#watchesStalls = true;
+      void outside(() => this.#watchStalls());
+    }
     return blame !== 'anybody';
   }
 

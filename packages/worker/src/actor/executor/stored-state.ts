@@ -93,6 +93,7 @@ export class StoredState {
 /** Two paths to one changeable object. `seen`: the path of each object so far. */
 function sharedIn(value: unknown, path: string, seen: Map<object, string>): readonly [string, string] | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
+  // oxlint-disable-next-line no-restricted-globals -- it reads no time
   if (Object.isFrozen(value) || value instanceof Date || ArrayBuffer.isView(value)) return undefined;
   const first = seen.get(value);
   if (first !== undefined) return [first, path];
