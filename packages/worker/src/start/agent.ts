@@ -8,6 +8,7 @@ import { memorySnapshots, type Snapshots } from '../actor/agent/snapshots/snapsh
 import { ActorExtension } from '../actor/extension.ts';
 import { noLog } from '../log/log.ts';
 import { Agent as BaseAgent, type AgentOptions as BaseAgentOptions } from '../node/agent.ts';
+import type { Gate } from '../node/jobs/job.ts';
 import type { Jobs } from '../node/jobs/jobs.ts';
 import { queueKinds } from '../queue/kinds.ts';
 
@@ -20,6 +21,8 @@ interface ExtensionOptions extends Pick<BaseAgentOptions, 'log' | 'metrics'> {
   readonly actors?: ((options: ActorsOptions) => Actors) | undefined;
   /** Milliseconds since the epoch. Default: the machine's. */
   readonly wallClock?: () => number;
+  /** Holds queued jobs back until their queue lets them begin. Default: they begin at once. */
+  readonly gate?: Gate | undefined;
 }
 
 export interface AgentOptions extends BaseAgentOptions, ExtensionOptions {}
@@ -42,6 +45,6 @@ export function withExtensions(jobs: Jobs, options: ExtensionOptions): Agent['jo
     actors({ ...host, snapshots, logs, wallClock: options.wallClock ?? wallClock }),
   );
   void extension.load();
-  jobs.extensions.push(extension, { kindOf: queueKinds() });
+  jobs.extensions.push(extension, { kindOf: queueKinds(options.gate) });
   return Object.assign(jobs, { actors: extension.loaded as Actors });
 }
