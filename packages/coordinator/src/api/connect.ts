@@ -15,7 +15,7 @@ let isLoaded = false;
  * cluster does not. `typeof jobs` types the jobs.
  *
  * Without `nodes` it reads the variable `MUSTER_NODES`: addresses separated by commas, `file:PATH` or `dns:NAME`. Without `secret` it reads the
- * file that `MUSTER_SECRET_FILE` names.
+ * file that `MUSTER_SECRET_FILE` names. Without `tls`, those nodes and `wss://` addresses get `MUSTER_TLS_CA`, `_CERT`, `_KEY` and `_PIN`.
  * @example
  * const cluster = await connect<typeof jobs>({
  *   nodes: ['ws://127.0.0.1:7101', 'ws://127.0.0.1:7102'],

@@ -1,14 +1,23 @@
 import { badOptions, serviceEnvironment } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
+import type { TlsOptions } from '@muster/rexi';
 import type { ConnectOptions } from '../hub/connect-options.ts';
 import { nodesFrom } from '../members/nodes-from.ts';
 
-/** Adds the nodes and the secret that the options leave out, from the variables that the commands read too. @throws ClusterError `bad_options` */
+/** Adds the nodes, the secret and the certificates that the options leave out, from the variables that the commands read too. @throws ClusterError `bad_options` */
 export function withEnvironment(
-  options: Partial<ConnectOptions>,
+  given: Partial<ConnectOptions>,
   // oxlint-disable-next-line no-restricted-globals -- the one place where a coordinator reads its settings from there
-  { MUSTER_NODES: list, MUSTER_SECRET_FILE: file }: NodeJS.ProcessEnv = serviceEnvironment(),
+  env: NodeJS.ProcessEnv = serviceEnvironment(),
 ): ConnectOptions {
+  const { MUSTER_NODES: list, MUSTER_SECRET_FILE: file } = env;
+  const { MUSTER_TLS_CA: ca, MUSTER_TLS_CERT: cert, MUSTER_TLS_KEY: key, MUSTER_TLS_PIN: pin } = env;
+  // Nodes that the program names may be those of another cluster, without TLS.
+  const isSecure = Array.isArray(given.nodes)
+    ? /\bwss:/i.test(given.nodes.join())
+    : !given.nodes && !/^ws:/i.test(list ?? '');
+  const tls = given.tls ?? (isSecure && (ca || cert || key) && { ca, cert, key, ...(pin && { pins: pin.split(',') }) });
+  const options = { ...given, ...(tls && { tls: tls as TlsOptions }) };
   if (options.nodes !== undefined && options.secret !== undefined) return options as ConnectOptions;
   const nodes = options.nodes ?? (list ? nodesFrom(list, { secure: options.tls !== undefined }) : options.accept && []);
   if (nodes === undefined)

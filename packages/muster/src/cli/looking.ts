@@ -45,7 +45,9 @@ function reachFlags(subject: string, usualNodes = "this project's muster dev or 
       secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`),
     }),
     ...group('TLS', {
-      ...tlsFlags(`your certificate, whose subject has ${subject} (see muster certs)`),
+      ...tlsFlags(
+        `your certificate, whose subject has ${subject} (see muster certs). Without these flags: MUSTER_TLS_CA, MUSTER_TLS_CERT, MUSTER_TLS_KEY, MUSTER_TLS_PIN`,
+      ),
       'tls-pin': option('A,B', 'accepts only these keys of nodes (sha256/…; default: any key)'),
     }),
   };

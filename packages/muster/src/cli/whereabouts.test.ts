@@ -28,3 +28,13 @@ it('A command takes the secret of the environment if muster dev has none to shar
   const args = located(readFlags([], lookingFlags), { ...dev, secret: undefined }, { MUSTER_SECRET_FILE: 'of-env' });
   expect([args.nodes, args.secret]).toEqual(['ws://d1,ws://d2', 'of-env']);
 });
+
+it.each([
+  ['takes its certificates from the environment', '--nodes wss://a', ['ca', 'cert', 'key', 'pin']],
+  ['takes them for a source of lists, after its flags', '--nodes dns:a --tls-key own', ['ca', 'cert', 'own', 'pin']],
+  ['takes none for nodes without TLS', '--nodes ws://a', [undefined, undefined, undefined, undefined]],
+])('A command %s', (_what, line, found) => {
+  const variables = { MUSTER_TLS_CA: 'ca', MUSTER_TLS_CERT: 'cert', MUSTER_TLS_KEY: 'key', MUSTER_TLS_PIN: 'pin' };
+  const args = located(readFlags(line.split(' '), lookingFlags), dev, variables);
+  expect([args['tls-ca'], args['tls-cert'], args['tls-key'], args['tls-pin']]).toEqual(found);
+});

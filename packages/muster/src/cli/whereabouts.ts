@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell reads the environment, and looks for a process */
-/** Finds the nodes and the secret that a command line leaves out. */
+/** Finds the nodes, the secret and the certificates that a command line leaves out. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { badUsage } from '@muster/base/cli';
@@ -42,12 +42,15 @@ function runningLocal(named: string | undefined): DevNodes | undefined {
   throw badUsage(`This project runs ${all.length} local clusters. Choose one: ${choices.join(', or ')}.`);
 }
 
+const tlsFlags = ['tls-ca', 'tls-cert', 'tls-key', 'tls-pin'] as const;
+type Place = 'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data' | (typeof tlsFlags)[number];
+
 /** The flags that say where to look. A command has only some of them. */
-type Places = Partial<Record<'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data', string | undefined>>;
+type Places = Partial<Record<Place, string | undefined>>;
 
 /**
  * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev` or `Cluster.local`, whose secret goes with
- * their nodes, and with no others. `running`: null leaves both out.
+ * their nodes, and with no others. `running`: null leaves both out. `--tls-ca` comes from `MUSTER_TLS_CA`, and so on, unless the nodes are `ws://`.
  */
 export function located<Arguments extends Places>(
   args: Arguments,
@@ -61,5 +64,15 @@ export function located<Arguments extends Places>(
   const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address.trim())) === true;
   const needsSecret = (nodes ?? args.through) !== undefined && args['role-key'] === undefined;
   const found = (isDev && dev?.secret) || env['MUSTER_SECRET_FILE'] || undefined;
-  return { ...args, nodes, secret: args.secret ?? (needsSecret ? found : undefined) };
+  const isPlain = (nodes ?? args.through)?.split(',').every((address) => /^\s*ws:/i.test(address)) ?? true;
+  const tls = tlsFlags.map((flag) => [
+    flag,
+    args[flag] ?? (env[`MUSTER_TLS_${flag.slice(4).toUpperCase()}`] || undefined),
+  ]);
+  return {
+    ...args,
+    ...(!isPlain && Object.fromEntries(tls)),
+    nodes,
+    secret: args.secret ?? (needsSecret ? found : undefined),
+  };
 }
