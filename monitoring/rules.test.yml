@@ -25,6 +25,38 @@ tests:
               summary: gone takes no jobs
               description: Its /readyz says why. If it does not answer, its process has ended or hangs.
 
+  - name: mixed releases are told after 15 minutes, but not a release that finishes, nor clusters that differ
+    interval: 1m
+    input_series:
+      - { series: 'muster_node_release{job="muster",cluster="stuck",instance="a",muster_release="1"}', values: '1x20' }
+      - { series: 'muster_node_release{job="muster",cluster="stuck",instance="b",muster_release="2"}', values: '1x20' }
+      - { series: 'muster_node_release{job="muster",cluster="ok",instance="c",muster_release="3"}', values: '1x20' }
+      - { series: 'muster_node_release{job="muster",cluster="ok",instance="d",muster_release="2"}', values: '1x5' }
+      - { series: 'muster_node_release{job="muster",cluster="ok",instance="d",muster_release="3"}', values: '_x6 1x14' }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: MusterReleasesMixed, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: MusterReleasesMixed
+        exp_alerts:
+          - exp_labels: { severity: ticket, cluster: stuck }
+            exp_annotations:
+              summary: The nodes run 2 releases
+              description: '"muster nodes" shows them. Finish the release, or roll it back.'
+
+  - name: a failed reload is told, but not one that was repaired at once
+    interval: 1m
+    input_series:
+      - { series: 'muster_node_reload_failed{instance="broken"}', values: '0 1x5' }
+      - { series: 'muster_node_reload_failed{instance="repaired"}', values: '0 1 0x4' }
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: MusterReloadFailed
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: broken }
+            exp_annotations:
+              summary: broken could not load its new jobs
+              description: '"muster nodes" says why. The node runs its old jobs, and may not survive a restart.'
+
   - name: a job that fails too often is told, but not one that callers cancel, and not one of few
     interval: 1m
     input_series:

@@ -58,6 +58,22 @@ groups:
           summary: 'The lane "{{ $labels.muster_lane }}" is down at {{ $labels.instance }}'
           description: Its jobs keep killing their executors. The log of the node has the last cause.
 
+      - alert: MusterReleasesMixed
+        expr: count by (cluster) (count by (cluster, muster_release) (muster_node_release{job="muster"})) > 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The nodes run {{ $value }} releases'
+          description: '"muster nodes" shows them. Finish the release, or roll it back.'
+
+      - alert: MusterReloadFailed
+        expr: muster_node_reload_failed == 1
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} could not load its new jobs'
+          description: '"muster nodes" says why. The node runs its old jobs, and may not survive a restart.'
+
       - alert: MusterQueueStandsStill
         # A queue is at work while it ends attempts, runs long jobs, or waits as its limits say. A refused attempt is no progress.
         # A node that refuses takes no jobs for a moment, so the first reason comes and goes, and must not hide the second.

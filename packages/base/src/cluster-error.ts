@@ -48,6 +48,7 @@ export interface Trace {
 export interface ErrorContext {
   job?: string | undefined;
   node?: string | undefined;
+  release?: string | undefined;
   shard?: number | string | undefined;
   ref?: string | undefined;
   /** Who killed it, which limit, which timeout: the detail of the code. */
@@ -73,6 +74,8 @@ export class ClusterError extends MusterError<ErrorCode> {
   readonly trace: Trace | undefined;
   /** Milliseconds after which another try is worth it, where that is known: a coordinator that is overloaded says so. */
   readonly retryAfter: number | undefined;
+  /** The release on which the job ran, if that is known. */
+  declare readonly release?: string;
   /** In a `map`: the item that has failed, and its index from 0. */
   declare readonly index?: number;
   declare readonly item?: unknown;
@@ -85,6 +88,7 @@ export class ClusterError extends MusterError<ErrorCode> {
     this.retryable = codes[code].retryable;
     this.job = context.job;
     this.node = context.node;
+    if (context.release !== undefined) this.release = context.release;
     this.shard = context.shard;
     this.ref = context.ref;
     this.detail = context.detail;

@@ -19,6 +19,8 @@ export const catalogue = {
     labels: ['muster_node', 'version'],
     help: 'Always 1; its labels name the node and its version.',
   },
+  muster_node_release: { of: 'node', type: 'gauge', labels: ['muster_release'], help: 'Always 1; names its release.' },
+  muster_node_reload_failed: { of: 'node', type: 'gauge', labels: [], help: 'Whether its last reload has failed.' },
   muster_node_ready: { of: 'node', type: 'gauge', labels: [], help: 'Whether the node accepts jobs, as /readyz says.' },
   muster_node_draining: { of: 'node', type: 'gauge', labels: [], help: 'Whether the node is draining.' },
   muster_queue_unreachable_seconds: {

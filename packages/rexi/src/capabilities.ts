@@ -35,6 +35,7 @@ export const capabilities: Readonly<
     | 'recalls'
     | 'sole-keys'
     | 'spans'
+    | 'releases'
     | 'deep-values',
     string
   >
@@ -70,6 +71,8 @@ export const capabilities: Readonly<
   'sole-keys': 'Reads the mark of a key that only its reply has (section 4.1).',
   'deep-values': 'Reads values of more than 32 levels, and keys of more than 256 bytes (section 5).',
   spans: 'Passes the spans and the baggage of a tracer on to jobs: `traced` in `cast` (section 4.4).',
+  releases:
+    'Says, or asks for, the release of jobs: `release` in `session-accepted`, `jobs-changed` and `cast`, and `runs-on`.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -41,7 +41,7 @@ export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd)
   if (isQueued === true && typeof later === 'number' && later >= 0 && later < Infinity) return 'stopped';
   // An actor or executor that cannot start has crashed. The others are not the fault of this job.
   if (code === 'unavailable')
-    return ['lane', 'lane-kill', shardMoved, shardMoving].includes(detail ?? '') ? 'stopped' : 'failed';
+    return ['lane', 'lane-kill', 'release', shardMoved, shardMoving].includes(detail ?? '') ? 'stopped' : 'failed';
   // A queue waits for a node that has the job.
   if (code === 'unknown_job') return isQueued === true ? 'stopped' : 'failed';
   // It has run, and its value has found no room.

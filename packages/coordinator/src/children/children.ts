@@ -10,6 +10,7 @@ import type { MapFollower } from '../hub/map-follower.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
 import { staysInOrder } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
+import { ReleasePin } from '../session/release-pin.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles, waitsFor } from './cycles.ts';
@@ -165,7 +166,10 @@ export class Children {
   }
 
   #run(parent: Parent, { verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown {
-    args.context = parent.node.session.casts.get(parent.counter)?.context;
+    const cast = parent.node.session.casts.get(parent.counter);
+    args.context = cast?.context;
+    if (options.release === 'same') args.pin = cast?.pin ?? (parent.pin ??= new ReleasePin('same'));
+    else if (options.release === undefined && actor === undefined) args.pin = cast?.pin;
     const { caller } = this.#options;
     const { groups, ...others } = options as { readonly groups?: unknown };
     if (verb === 'scatter' && groups === true) return caller.groups(job, args, others as never);

@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '@muster/base';
 import type { ChildBegin } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
+import type { ReleasePin } from '../session/release-pin.ts';
 import type { ChildRequest } from './child-request.ts';
 import { Pieces } from './pieces.ts';
 
@@ -14,6 +15,8 @@ export class Parent {
   /** Whether it can fetch answers in pieces. */
   fetches = false;
   holds: ChildBegin['holds'];
+  /** Shared by its requests for the same release, since each item of its maps is one of them. */
+  pin: ReleasePin | undefined;
   /** How long its requests may go on after its cast, in ms. */
   finishMs = 0;
   /** Exists during that time. */

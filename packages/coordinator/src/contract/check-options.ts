@@ -72,6 +72,7 @@ const request: Rules<RequestOptions> = {
   priority: { ...anInteger(0, 255), is: '0 to 255' },
   retry: { holds: isObject, is: 'an object with retries per error code, e.g. { overloaded: 3 }' },
   exclusive: aSwitch,
+  release: { holds: (value) => typeof value === 'string' && value !== '', is: "'same' or the name of a release" },
   trace: anObject,
   explain: {
     holds: (value) => value === true || typeof value === 'function',
@@ -128,9 +129,10 @@ const idempotencyKey: Rule = {
   holds: (value) => typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= 256,
   is: 'a string of 1 to 256 bytes',
 };
-/** Messages to an actor have no target options. */
-const actorCall: Rules<ActorCallOptions> = { ...request, result, idempotencyKey };
-const actorStream: Rules<ActorStreamOptions> = { ...request, limit };
+/** Messages to an actor have no target options, and run where it lives. */
+const { release: _r, ...message } = request;
+const actorCall: Rules<ActorCallOptions> = { ...message, result, idempotencyKey };
+const actorStream: Rules<ActorStreamOptions> = { ...message, limit };
 const parts: Rules<Omit<ScatterOptions<unknown>, 'merge' | 'limit' | 'skip' | 'startAfter'>> = {
   ...request,
   over: {

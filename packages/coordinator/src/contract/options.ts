@@ -62,6 +62,12 @@ export interface RequestOptions {
    * lost. Default: false.
    */
   readonly exclusive?: boolean;
+  /**
+   * Runs all parts, retries and child jobs on the release with this name, or with `'same'` on any one. The request waits for nodes that have it,
+   * for half of its `timeout` or else 5 s. Then it fails with `unavailable` and the detail `release`, as does a part whose last
+   * such node reloads before the job begins. Actors and queued jobs run on the release of their node. Default: releases may mix.
+   */
+  readonly release?: string;
   /** 0 to 255. Higher ones run first within a lane. Default 128. */
   readonly priority?: number;
   /**
@@ -258,7 +264,7 @@ export type StreamOptions = RequestOptions &
   };
 
 /** Options of a call to an actor: those of any call, except the target. */
-export type ActorCallOptions = RequestOptions &
+export type ActorCallOptions = Omit<RequestOptions, 'release'> &
   Pick<CallOptions, 'result'> & {
     /**
      * A name for this message to a durable actor, of 1 to 256 bytes. A later call of the same handler with the same key is not handled
@@ -269,7 +275,7 @@ export type ActorCallOptions = RequestOptions &
   };
 
 /** Options of a stream from an actor. */
-export type ActorStreamOptions = RequestOptions & Pick<StreamOptions, 'limit'>;
+export type ActorStreamOptions = Omit<RequestOptions, 'release'> & Pick<StreamOptions, 'limit'>;
 
 /** Compares two rows, or their keys. Negative: `a` comes first. */
 export type Compare<T> = (a: T, b: T) => number;

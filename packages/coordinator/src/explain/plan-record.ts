@@ -24,7 +24,7 @@ export interface AskedAttempt {
 }
 
 /** Records what happens to a request. It exists only for requests with `explain`. */
-export class PlanRecord<Copy extends object> {
+export class PlanRecord<Copy extends { readonly release?: string | undefined }> {
   readonly #options: PlanRecordOptions;
   readonly #began: number;
   readonly #attempts: Map<Copy, Writable<CopyPlan>> = new Map();
@@ -95,6 +95,7 @@ export class PlanRecord<Copy extends object> {
   /** The plan at this moment. */
   get plan(): RequestPlan {
     const { id, job, trace } = this.#options;
+    for (const [{ release }, plan] of this.#attempts) if (release !== undefined) plan.release = release;
     const took = this.#over?.took ?? this.#time();
     return printable({
       id,

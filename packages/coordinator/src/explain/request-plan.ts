@@ -6,6 +6,8 @@ export type CopyReason = 'first' | 'race' | 'hedge' | 'replacement';
 /** One attempt of a part. Times are in ms since the start of the request. */
 export interface CopyPlan {
   readonly node: string;
+  /** The release on which it ran. Absent: unknown. */
+  readonly release?: string;
   /** Undefined if the node was not up. */
   readonly ref: string | undefined;
   readonly why: CopyReason;
@@ -45,6 +47,8 @@ export interface RequestPlan {
   /** Number of delivered rows or values. */
   readonly rows: number;
   readonly parts: readonly PartPlan[];
+  /** Present if the answer comes from several releases. `unknown` stands for nodes that know none. */
+  readonly mixedReleases?: readonly string[];
   /** For `groups`: the ms since all shards had answered and reading began, and the nodes that combined them. None: the service did. */
   readonly combining?: { readonly took: number; readonly parts: readonly PartPlan[] };
   /** The plan as text, with one line per attempt. */
@@ -53,6 +57,11 @@ export interface RequestPlan {
 
 /** Adds `toString`. It is not enumerable, because the plan may be logged as data. */
 export function printable(plan: Omit<RequestPlan, 'toString'>): RequestPlan {
+  const used = plan.parts.flatMap(({ copies }) =>
+    copies.filter((one) => one.outcome === 'answered' || 'firstRow' in one),
+  );
+  const releases = new Set(used.map(({ release = 'unknown' }) => release));
+  if (releases.size > 1) Object.assign(plan, { mixedReleases: [...releases].sort() });
   return Object.defineProperty(plan, 'toString', { value: () => asText(plan) });
 }
 
@@ -73,13 +82,14 @@ function later(copy: CopyPlan, by: number): CopyPlan {
 }
 
 /** Formats a plan: one line for the request, and one per attempt. */
-function asText({ id, job, outcome, waited, took, rows, parts, combining }: Omit<RequestPlan, 'toString'>): string {
-  const head = `request ${id} of ${job}: ${outcome ?? 'under way'} after ${ms(took)}, ${ms(waited)} of them waiting; ${rows} rows of ${parts.length} parts`;
+function asText(plan: Omit<RequestPlan, 'toString'>): string {
+  const { id, job, outcome, waited, took, rows, parts, combining, mixedReleases: mixed } = plan;
+  const head = `request ${id} of ${job}: ${outcome ?? 'under way'} after ${ms(took)}, ${ms(waited)} of them waiting; ${rows} rows of ${parts.length} parts${mixed ? `; mixed releases: ${mixed.join(', ')}` : ''}`;
   const reducers = combining?.parts.map((part) => ({ ...part, shard: 'combining' })) ?? [];
   const lines = [...parts, ...reducers].flatMap(({ shard = '-', copies }) =>
     copies.length === 0
       ? [[String(shard), 'no node was asked']]
-      : copies.map((copy, i) => [i === 0 ? String(shard) : '', ...cells(copy)]),
+      : copies.map((copy, i) => [i === 0 ? String(shard) : '', ...cells(copy), (mixed && copy.release) ?? '']),
   );
   const widths = lines.reduce<number[]>((most, line) => line.map((cell, i) => Math.max(most[i] ?? 0, cell.length)), []);
   return [

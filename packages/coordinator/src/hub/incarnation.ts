@@ -198,7 +198,7 @@ export class Incarnation {
         options.changed(node);
       }),
       troubled: notice(options.troubled),
-      jobsChanged: options.jobsChanged,
+      jobsChanged: notice((node) => options.jobsChanged?.(node)),
       connect: (addresses, hooks) =>
         new ClusterNode({
           ...about,

@@ -21,6 +21,8 @@ export interface NodeInfo {
    */
   readonly circuit: CircuitState;
   readonly jobs: readonly string[];
+  /** The release of its jobs: the name in `muster-release.txt`, or a digest of their code. Undefined: unknown. */
+  readonly release?: string | undefined;
   /** Its configured labels, e.g. `{ zone: 'a' }`. Known once it is up. */
   readonly labels: Readonly<Record<string, string>>;
   /**
@@ -52,6 +54,7 @@ export function infoOf(node: ClusterNode): NodeInfo {
     pace,
     circuit,
     jobs: shownJobs(jobs.keys()),
+    release: node.release,
     labels,
     listed,
     trouble,

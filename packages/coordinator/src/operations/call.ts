@@ -138,7 +138,7 @@ class Call implements OpenRequest, CastHandler {
     const at = clock.now();
     try {
       const [counter = 0] = node.session.cast(cast, [{ shard: part.value, handler: this }]);
-      if (this.#state.is === 'ready') this.#state = { is: 'sent', node, counter, at };
+      if (this.#state.is === 'ready') this.#state = { is: 'sent', node, counter, at, release: node.release };
       onCast?.(node, [counter]);
       metrics.asked(job, 'first');
     } catch {
@@ -203,6 +203,10 @@ class Call implements OpenRequest, CastHandler {
     this.#handOver().inherited?.init?.();
   }
 
+  runsOn(release: string | undefined): void {
+    this.#handOver().inherited?.runsOn?.(release);
+  }
+
   rows(message: Rows): void {
     this.#handOver().inherited?.rows?.(message);
   }
@@ -242,9 +246,9 @@ class Call implements OpenRequest, CastHandler {
 
 /** Whether the request needs nothing but one small cast, as long as all goes well. */
 function isPlain(spec: RequestSpec<unknown>): boolean {
-  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, messageTimeout, args } = spec;
+  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, pin, messageTimeout, args } = spec;
   const hasExtras =
-    (hedge ?? retry ?? trace ?? parent ?? explain ?? after ?? isOrder ?? escorts) !== undefined ||
+    (hedge ?? retry ?? trace ?? parent ?? explain ?? after ?? isOrder ?? escorts ?? pin) !== undefined ||
     messageTimeout !== Infinity;
   return !hasExtras && args.length <= maxArgs && !staysInOrder(spec);
 }

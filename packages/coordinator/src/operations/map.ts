@@ -8,6 +8,7 @@ import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { asClusterError, exitError } from '../request/exit-error.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
+import { ReleasePin } from '../session/release-pin.ts';
 import { callAt } from './call.ts';
 import { MapWindow } from './map-window.ts';
 import { askReplicas } from './replies.ts';
@@ -22,7 +23,8 @@ export function mapItems(
   options: MapOptions & Partial<ByKey>,
 ): MapStream<unknown> {
   checkRequest('map', job, options);
-  const { retry: _, key, ...ofCalls } = options;
+  const pin = options.release === undefined ? undefined : new ReleasePin(options.release);
+  const { retry: _, key, ...ofCalls } = { ...options, pin };
   const { clock } = coordinator.current();
   const window = new MapWindow(coordinator, job, options);
   const send = key === undefined ? callAt : callShard;
@@ -38,7 +40,8 @@ export function mapItems(
   ): Promise<unknown> => {
     try {
       const target = key === undefined ? ofCalls : { key: keyOfItem(job, key, args), prefer: options.prefer ?? [] };
-      const best = coordinator.placement.single(target);
+      const first = coordinator.placement.single(target);
+      const best = (pin && coordinator.placement.onAllReleases([first])[0]) ?? first;
       const part = value === undefined ? best : { ...best, value };
       if (given?.signal !== signal || given.retry !== retry || hasListeners)
         given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };

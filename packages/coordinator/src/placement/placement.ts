@@ -118,6 +118,13 @@ export class Placement {
     };
   }
 
+  /** In a large cluster, a part that may run anywhere has only a few candidates. This adds one of each release. */
+  onAllReleases(parts: readonly PartSpec[]): PartSpec[] {
+    const up = this.#nodes().all.filter(({ state }) => state === 'up');
+    const more = [...new Map(up.map(({ release, name }) => [release, name])).values()];
+    return parts.map((part) => (part.prefer ? { ...part, nodes: [...new Set([...part.nodes, ...more])] } : part));
+  }
+
   /** Places a call once per replica, or at the `max` best replicas. */
   replicas(target: Target, max: number = Infinity): PartSpec[] {
     const part = max <= maxCandidates ? this.single(target) : this.#one(target, () => this.#nodes().all);

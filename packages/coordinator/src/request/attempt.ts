@@ -9,6 +9,7 @@ import { WindowDemand } from '../limits/window-demand.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { CastHandler, FreeCast } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
+import type { ReleasePin } from '../session/release-pin.ts';
 import { acking } from './acking.ts';
 import { exitError } from './exit-error.ts';
 import { warnOfReturnedRows } from './returned-rows.ts';
@@ -72,6 +73,7 @@ export interface AttemptOptions<P extends TriedPart> {
   readonly trace: (counter: number, part: P) => Trace | undefined;
   readonly httpErrors?: boolean | undefined;
   readonly context?: CallerContext | undefined;
+  readonly pin?: ReleasePin | undefined;
   readonly areAllUp: () => boolean;
   readonly events: AttemptEvents<P>;
   readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
@@ -89,6 +91,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   readonly #options: AttemptOptions<P>;
   #batches: Batch[] = none;
   counter = 0;
+  /** The release on which its job runs. */
+  release: string | undefined;
   state: 'cast' | 'ready' | 'started' | 'complete' | 'failed' | 'over' = 'cast';
   /** Its error, while earlier rows are still read. */
   failure: ClusterError | undefined;
@@ -127,12 +131,17 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#options = options;
     this.part = part;
     this.node = node;
+    this.release = node.release;
     this.ordinal = ordinal;
     this.castAt = this.heard = this.#ackedAt = now;
   }
 
   get context(): CallerContext | undefined {
     return this.#options.context;
+  }
+
+  get pin(): ReleasePin | undefined {
+    return this.#options.pin;
   }
 
   get free(): FreeCast {
@@ -221,6 +230,10 @@ export class Attempt<P extends TriedPart> implements CastHandler {
       if (single) this.node.session.discard(bytes);
       else batches.release(bytes);
     }
+  }
+
+  runsOn(release: string | undefined): void {
+    this.release = release;
   }
 
   init(): void {
@@ -361,7 +374,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   }
 
   #about(): ErrorContext {
-    return { job: this.#options.job, shard: this.part.spec.shard, ...this.origin };
+    return { job: this.#options.job, shard: this.part.spec.shard, release: this.release, ...this.origin };
   }
 }
 

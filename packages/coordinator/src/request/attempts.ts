@@ -78,6 +78,7 @@ export interface SentCast {
   readonly counter: number;
   /** When it left. */
   readonly at: number;
+  readonly release: string | undefined;
 }
 
 /** How long a write without a timeout waits for a move, in ms. The mover may have crashed. */
@@ -164,10 +165,11 @@ export class Attempts {
   }
 
   /** Begins the part of a function whose first cast has left already. */
-  inherit(part: Part, { node, counter, at }: SentCast): PartAttempt {
+  inherit(part: Part, { node, counter, at, release }: SentCast): PartAttempt {
     this.#hasCast = true;
     part.plan.begin(false); // It asks for that cast alone.
     const attempt = new Attempt(this.#common, { part, node, ordinal: 0 }, at);
+    attempt.release = release;
     attempt.counter = counter;
     part.add(attempt);
     return attempt;
@@ -346,9 +348,12 @@ export class Attempts {
         { detail: 'replicas' },
       );
     const node = this.#incarnation.node(name);
-    if (node === undefined || !this.#takes(node)) {
+    const { job, pin } = this.#spec;
+    const isUp = node !== undefined && this.#takes(node);
+    if (!isUp || pin?.admits(node) === false) {
       for (const { part, ordinal } of casts) {
-        const error = this.#incarnation.unreachable(name, this.#spec.job, part.spec.nodes);
+        const error =
+          isUp && pin ? pin.refusal(job, [node]) : this.#incarnation.unreachable(name, job, part.spec.nodes);
         this.#record?.notAsked(this.#asked(part, name), error.code);
         this.perform(part, part.plan.notCast(ordinal, error));
       }
@@ -378,6 +383,7 @@ export class Attempts {
       ofMap,
       trace: this.#trace,
       traced: tracedOf(parts),
+      release: node.release && (pin ?? this.#record) ? { name: node.release, isPinned: pin !== undefined } : undefined,
       priority,
       deadline,
     };
@@ -455,7 +461,7 @@ export class Attempts {
 
   #commonOf({ incarnation, request, events }: AttemptsOptions): AttemptOptions<Part> {
     const { codec, constants, clock, windows } = incarnation;
-    const { job, onProgress, onLog, httpErrors, callers, context } = request.spec;
+    const { job, onProgress, onLog, httpErrors, callers, context, pin } = request.spec;
     const trace = this.#trace;
     return {
       job,
@@ -466,6 +472,7 @@ export class Attempts {
       onReturn: request.spec.onReturn,
       httpErrors,
       context,
+      pin,
       areAllUp: () => incarnation.nodes.every(({ state }) => state === 'up' || state === 'resting'),
       clock,
       ref: (counter) => incarnation.ref(counter),
@@ -537,7 +544,7 @@ export class Attempts {
     if (verdictOf(error) === 'failed') part.failures = { count: count + 1, first };
     part.remove(attempt);
     if (error.detail === shardMoved || error.detail === shardMoving) void part.spec.maps?.look();
-    else attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
+    else if (error.detail !== 'release') attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
     this.#record?.ended(attempt, error.code);
     if (!givesRows(error)) this.#spans?.failed(attempt, error);
     this.options.events.lost(part, attempt);

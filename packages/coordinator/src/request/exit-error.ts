@@ -56,8 +56,8 @@ const passing: ReadonlySet<ErrorCode> = new Set(['deadline', 'timeout']);
 
 /** Copies an error with another text or more context. The error of a job stays a `JobError`. */
 export function retold(error: ClusterError, text: string, context: ErrorContext = {}): ClusterError {
-  const { job, node, shard, ref, detail, trace, retryAfter, cause } = error;
-  const known = { job, node, shard, ref, detail, trace, retryAfter, cause, ...context };
+  const { job, node, release, shard, ref, detail, trace, retryAfter, cause } = error;
+  const known = { job, node, release, shard, ref, detail, trace, retryAfter, cause, ...context };
   return error instanceof JobError ? new JobError(text, known) : new ClusterError(error.code, text, known);
 }
 
@@ -81,7 +81,7 @@ export class ScatterError extends ClusterError {
 
   constructor(job: string, parts: readonly MissingPart[], trace?: Trace) {
     const [first] = parts;
-    const { text = 'unknown reason', node, ref } = first?.error ?? {};
+    const { text = 'unknown reason', node, release, ref } = first?.error ?? {};
     const shards = listed(
       parts.map(({ shard }) => shard ?? '?'),
       10,
@@ -90,7 +90,12 @@ export class ScatterError extends ClusterError {
     const one = parts.length === 1;
     const at = node === undefined ? '' : `, at node ${node}`;
     const missing = one ? `part ${shards}: ${text}` : `${parts.length} parts: ${shards}. The first${at}: ${text}`;
-    super('incomplete', `No answer for ${missing}`, { job, trace, ...(one && { node, ref }), cause: first?.error });
+    super('incomplete', `No answer for ${missing}`, {
+      job,
+      trace,
+      ...(one && { node, release, ref }),
+      cause: first?.error,
+    });
     this.parts = parts;
     this.retryable = parts.every(({ error }) => error.retryable);
   }

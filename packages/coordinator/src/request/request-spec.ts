@@ -10,6 +10,7 @@ import { noNodes } from '../hub/when-up.ts';
 import type { JobTimes } from '../limits/hedging.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { ClusterNode } from '../session/node.ts';
+import { ReleasePin } from '../session/release-pin.ts';
 import type { RowOrder } from './row-order.ts';
 import { activeParent, remoteParent, type TraceParent } from './trace-parent.ts';
 
@@ -98,6 +99,7 @@ export interface RequestSpec<T> {
   /** Never runs two attempts of a part at once. */
   readonly exclusive?: boolean | undefined;
   readonly retry?: RetryPolicy | undefined;
+  readonly pin?: ReleasePin | undefined;
   /** Rows to skip at the beginning. */
   readonly skip?: number | undefined;
   /** Where the parts resume. */
@@ -145,6 +147,7 @@ export class ChildArgs {
   readonly carrier: Carrier | undefined;
   /** That of the request for which its parent runs. */
   context: CallerContext | undefined;
+  pin: ReleasePin | undefined;
 
   constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast'], carrier?: Carrier) {
     this.carrier = carrier;
@@ -159,7 +162,7 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
   readonly [
     Name in Exclude<
       keyof RequestSpec<T>,
-      'job' | 'args' | 'escorts' | 'isChild' | 'ofQueue' | 'onCast' | 'parent' | keyof RequestOptions
+      'job' | 'args' | 'escorts' | 'isChild' | 'ofQueue' | 'onCast' | 'parent' | 'pin' | keyof RequestOptions
     >
   ]?: RequestSpec<T>[Name] | undefined;
 };
@@ -178,7 +181,7 @@ export function specOf<T>(
   coordinator: Coordinator,
   job: string,
   args: unknown,
-  options: RequestOptions,
+  options: RequestOptions & Pick<RequestSpec<T>, 'pin'>,
   overrides: RequestOverrides<T>,
 ): Complete<RequestSpec<T>> {
   let packed: Uint8Array | undefined;
@@ -206,6 +209,7 @@ export function specOf<T>(
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
+    const pin = (isChild ? args.pin : options.pin) ?? (options.release ? new ReleasePin(options.release) : undefined);
     return {
       job,
       args: packed,
@@ -232,7 +236,8 @@ export function specOf<T>(
       messageTimeout,
       race: overrides.race === true && !isHeld,
       partial: overrides.partial ?? false,
-      parts: overrides.parts,
+      pin,
+      parts: pin === undefined ? overrides.parts : coordinator.placement.onAllReleases(overrides.parts),
       stream: overrides.stream,
       single: overrides.single,
       limit: overrides.limit,

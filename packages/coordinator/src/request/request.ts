@@ -9,6 +9,7 @@ import { printable } from '../explain/request-plan.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
 import type { CastHandler } from '../session/casts.ts';
+import type { ReleasePin } from '../session/release-pin.ts';
 import type { SentCast } from './attempts.ts';
 import { callBack } from './attempts.ts';
 import { bookmarkOf, rowAt, standsStill, uniqueBookmark } from './bookmark.ts';
@@ -39,6 +40,7 @@ type RequestState =
 
 const waiting: RequestState = { is: 'waiting' };
 const running: RequestState = { is: 'running' };
+const isUp = ({ state }: { readonly state: string }): boolean => state === 'up';
 
 /** Starts a request. @throws ClusterError if it cannot be made */
 export function startRequest<T>(
@@ -126,19 +128,43 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   }
 
   #awaitNodes(): void {
-    const { parts, timeout, partial } = this.spec;
+    const { parts, timeout, partial, pin } = this.spec;
     const incarnation = this.#incarnation;
-    if (incarnation.areUp(parts) && !partial) return this.#run(0);
+    const run = (until: number): void => (pin === undefined ? this.#run(until) : this.#awaitRelease(pin, until));
+    if (incarnation.areUp(parts) && !partial) return run(0);
     // Overlapping parts begin together. Half of the time is left for their answers.
     const wait = Math.min(partial && this.#parts.overlap ? timeout / 2 : timeout, incarnation.constants.connect);
     const until = incarnation.clock.now() + wait;
     const reached = incarnation.whenReachable(
       parts.map(({ nodes }) => nodes),
       wait,
-      (isUp) => this.#parts.canBeginWith(parts.filter((_, part) => isUp(part))),
+      (hasNode) => this.#parts.canBeginWith(parts.filter((_, part) => hasNode(part))),
     );
-    if (reached === undefined) this.#run(until);
-    else this.#stepAfter(reached, () => this.#run(until));
+    if (reached === undefined) run(until);
+    else this.#stepAfter(reached, () => run(until));
+  }
+
+  /** Begins when one release can answer, so that a request that cannot succeed runs nothing. Parts without any node end as usual. */
+  #awaitRelease(pin: ReleasePin, until: number): void {
+    const { job, parts, timeout, partial, settles = partial } = this.spec;
+    const incarnation = this.#incarnation;
+    const look = () => {
+      const up = parts.map(({ nodes }) => nodes.flatMap((name) => incarnation.node(name) ?? []).filter(isUp));
+      const best = pin.bestFor(up);
+      const served = up.map((nodes) => best !== undefined && nodes.some(({ release }) => release === best));
+      const isCovered = this.#parts.overlap && this.#parts.canBeginWith(parts.filter((_, at) => served[at]));
+      return { best, others: isCovered ? [] : up.filter((_, at) => !served[at]).flat() };
+    };
+    const begin = (): void => {
+      const { best, others } = look();
+      pin.name = best;
+      if (others.length > 0 && !settles) this.failWith(pin.refusal(job, others));
+      else this.#run(until);
+    };
+    const wait = timeout === Infinity ? incarnation.constants.connect : timeout / 2;
+    const found = incarnation.until(() => this.hasBegun || look().others.length === 0, wait);
+    if (found === undefined) begin();
+    else this.#stepAfter(found, begin);
   }
 
   /** `until`: how long parts that cannot be reached are waited for. */

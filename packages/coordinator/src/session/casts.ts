@@ -1,6 +1,7 @@
 import { ClusterError, SerialMap, type CallerContext } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
 import { deepValues, hasEscapedKeys, isBatchPart, isDeep, isLarge, largeValues, tooOld } from '@muster/rexi';
+import type { ReleasePin } from './release-pin.ts';
 
 export interface CastSpec {
   readonly job: string;
@@ -13,6 +14,7 @@ export interface CastSpec {
   readonly ofMap?: number | undefined;
   readonly trace?: CastTrace | undefined;
   readonly traced?: Cast['traced'] | undefined;
+  readonly release?: Cast['release'] | undefined;
   readonly priority: number;
   /** On the coordinator's clock. Infinity: none. */
   readonly deadline: number;
@@ -63,12 +65,13 @@ export function partBytes({ shard }: { readonly shard: Uint8Array }): number {
 
 /** Builds the cast message. `now`: when its first byte is written to the socket. `follow`: without its arguments. */
 export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, follow = false): Cast {
-  const { job, inlineUpTo, trace, priority, deadline, ofMap, traced } = spec;
+  const { job, inlineUpTo, trace, priority, deadline, ofMap, traced, release } = spec;
   const timeLeft = deadline === Infinity ? 0 : Math.min(maxTimeLeft, Math.max(1, Math.ceil(deadline - now)));
   const args = follow ? nothing : spec.args;
   const plain: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
   if (ofMap !== undefined) Object.assign(plain, { ofMap }); // V8 is slow to add a field to a copy.
   if (traced !== undefined) Object.assign(plain, { traced });
+  if (release !== undefined) Object.assign(plain, { release });
   const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }
@@ -82,6 +85,8 @@ export interface CastHandler {
   readonly free?: FreeCast | undefined;
   /** The async context of its request, if the service has a logger. */
   readonly context?: CallerContext | undefined;
+  readonly pin?: ReleasePin | undefined;
+  runsOn?(release: string | undefined): void;
   init?(): void;
   rows?(message: Rows): void;
   ping?(): void;

@@ -62,6 +62,8 @@ export class ClusterNode {
   incarnation: string | undefined;
   /** The node's jobs. Known when it is up. */
   jobs: ReadonlyMap<string, JobManner> = new Map();
+  /** The release of these jobs. Undefined: unknown. */
+  release: string | undefined;
   /** How many of a job can run there at once, if that is less than a map would send. */
   places: ReadonlyMap<string, number> = new Map();
   /** The node's labels. Known when it is up. */
@@ -395,7 +397,8 @@ export class ClusterNode {
     this.session.failCasts(error);
   }
 
-  #setJobs({ jobs, writers }: { jobs: readonly JobManner[]; writers?: readonly string[] | undefined }): void {
+  #setJobs({ jobs, writers, release }: Omit<Extract<Message, { type: 'jobs-changed' }>, 'type'>): void {
+    this.release = release;
     const before = this.jobs;
     this.jobs = new Map(jobs.map((job) => [job.name, writers?.includes(job.name) ? { ...job, writes: true } : job]));
     this.#options.jobsChanged?.(this, before);

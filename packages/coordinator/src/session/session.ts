@@ -150,6 +150,8 @@ export class Session {
       case 'rows':
         handler.rows?.(message);
         return void largeMemory.release(message.batch);
+      case 'runs-on':
+        return handler.runsOn?.(message.release || undefined);
       case 'ping':
         return handler.ping?.();
       case 'progress':

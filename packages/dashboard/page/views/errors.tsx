@@ -96,6 +96,7 @@ function Failure({ job: ref, message }: { readonly job: string; readonly message
       <Fact name="Last job" text={failure?.ref ?? ref} />
       <Fact name="Trace" text={trace?.traceparent?.split('-')[1]} />
       <Fact name="Correlation id" text={trace?.correlationId} />
+      <Fact name="Release" text={failure?.release} />
       <Fact name="Thrown at" text={where} />
       <Fact name="Stack" text={stack} />
       {causes.map((cause, at) => (

@@ -61,6 +61,7 @@ function Summary(node: NodeLook): JSX.Element {
       node.done === undefined ? undefined : `${count(node.done)} done, ${count(node.failed ?? 0)} failed`,
     ],
     ['Up for', uptime === 0 ? undefined : time(uptime)],
+    ['Release', node.release],
     ['Version', version ?? (uptime === 0 ? undefined : 'older build')],
     [
       'Labels',

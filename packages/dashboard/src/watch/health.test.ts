@@ -34,6 +34,11 @@ describe('The verdict on a cluster', () => {
     ['warn: 2 services avoid b', { avoided: [{ node: 'b', services: 2 }] }],
     ['warn: The objects of b fill 95 % of their room', { full: [{ node: 'b', used: 0.95 }] }],
     ['bad: There is no list of nodes', { nodes: [], unlisted: 'the file is missing' }],
+    ['warn: The nodes run mixed releases', { nodes: [node('a', { release: 'v1' }), node('b', { release: 'v2' })] }],
+    [
+      'warn: The last reload of a has failed',
+      { nodes: [node('a', { release: 'v1', reloadFailure: 'no' }), node('b')] },
+    ],
     ['note: b drains', { nodes: [node('a'), node('b', { state: 'draining' })] }],
     ['note: b is of an older build', { nodes: [node('a'), node('b', { most: undefined })] }],
   ])('says "%s"', (sentence, facts) => {

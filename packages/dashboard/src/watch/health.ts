@@ -37,6 +37,8 @@ export function problemsOf(signs: Signs): Problem[] {
     ...(signs.ofQueues ?? []),
     ...late(signs),
     ...failing(signs),
+    ...notReloaded(signs),
+    ...mixed(signs),
     ...waiting(signs),
     ...avoided(signs),
     ...full(signs),
@@ -91,6 +93,20 @@ function failing({ nodes, failures }: Signs): Problem[] {
   const hint = most && `For example: ${most.job}, ${most.code}: ${most.text}`;
   const text = `${percent(share)} of all jobs fail: ${failed.toLocaleString('en')} in the last minute`;
   return [{ level: share < manyFail ? 'warn' : 'bad', text, hint, view: 'errors' }];
+}
+
+function notReloaded({ nodes }: Signs): Problem[] {
+  const found = nodes.filter(({ state, reloadFailure }) => state === 'up' && reloadFailure !== undefined);
+  if (found.length === 0) return [];
+  const text = `The last reload of ${namesOf(found)} has failed`;
+  return [{ level: 'warn', text, hint: found[0]?.reloadFailure, ...aboutOf(found) }];
+}
+
+function mixed({ nodes }: Signs): Problem[] {
+  const up = nodes.filter(({ state }) => state === 'up');
+  const releases = [...new Set(up.flatMap(({ release }) => release ?? []))];
+  const hint = releases.map((one) => `${one} on ${namesOf(up.filter(({ release }) => release === one))}`).join('; ');
+  return releases.length > 1 ? [{ level: 'warn', text: 'The nodes run mixed releases', hint, view: 'overview' }] : [];
 }
 
 function waiting({ nodes }: Signs): Problem[] {

@@ -10,7 +10,7 @@ export function lookAt(node: NodeWatch, now: number): NodeLook {
   const lostAt = silence && Math.round(silence.since);
   const base = { address, id: node.name, state, trouble, lostAt, level: levelOf(state, trouble) };
   if (facts === undefined) return { ...base, labels: {}, running: 0, waiting: 0, sessions: 0, uptime: 0 };
-  const { labels, executors, sessions, version, uptime, ended } = facts;
+  const { labels, executors, sessions, version, release, reloadFailure, uptime, ended } = facts;
   return {
     ...base,
     labels,
@@ -22,6 +22,8 @@ export function lookAt(node: NodeWatch, now: number): NodeLook {
     cpu: node.cpu === undefined ? undefined : Math.round(100 * node.cpu) / 100,
     sessions,
     version,
+    release,
+    reloadFailure,
     uptime,
   };
 }

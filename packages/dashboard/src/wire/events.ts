@@ -64,6 +64,8 @@ export interface NodeLook {
   readonly cpu?: number | undefined;
   readonly sessions: number;
   readonly version?: string | undefined;
+  readonly release?: string | undefined;
+  readonly reloadFailure?: string | undefined;
   readonly uptime: number;
 }
 

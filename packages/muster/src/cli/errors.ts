@@ -54,6 +54,7 @@ function detailLines(failure: Failure, all: readonly Failure[]): string[] {
   const fields: [string, string | undefined][] = [
     ['ref', ref],
     ['code', code],
+    ['release', failure.release],
     ['where', where],
     [
       'attempt',

@@ -1,5 +1,5 @@
 /** What commands show, as lines for people. */
-import { duration, many, shortened, table } from '@muster/base/text';
+import { duration, many, printable, shortened, table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { FailureFacts, JobFacts, NodeFacts, OperationAnswers, SessionFacts } from '@muster/rexi';
@@ -61,6 +61,7 @@ const nodeColumns: readonly Column<NodeRow>[] = [
   { head: 'COORDINATORS', of: (row) => ('error' in row ? '' : coordinatorsOf(row.value)) },
   { head: 'FORMATS', of: fact(({ formats = 1 }) => formats), right: true },
   { head: 'UP', of: (row) => ('error' in row ? '' : duration(row.value.uptime)), right: true },
+  { head: 'RELEASE', of: (row) => ('error' in row ? '' : (row.value.release ?? 'unknown')) },
 ];
 
 function fact(of: (facts: NodeFacts) => number): (row: NodeRow) => string {
@@ -93,7 +94,12 @@ function sum(numbers: readonly number[]): number {
 
 export function nodeLines({ answers, failures }: Answers<NodeFacts>): string[] {
   const lost = failures.map(({ node = '?', address, error }) => ({ node, address, error }));
-  return table(nodeColumns, [...answers, ...lost]);
+  const releases = new Set(answers.flatMap(({ value }) => value.release ?? []));
+  const mixed = releases.size > 1 ? [`The nodes run mixed releases: ${[...releases].join(', ')}.`] : [];
+  const failed = answers.flatMap(({ node, value: { reloadFailure } }) =>
+    reloadFailure === undefined ? [] : `The last reload of ${node} has failed: ${reloadFailure}`,
+  );
+  return [...table(nodeColumns, [...answers, ...lost]), ...[...mixed, ...failed].map(printable)];
 }
 
 const sessionColumns: readonly Column<At<SessionFacts>>[] = [

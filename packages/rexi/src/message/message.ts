@@ -42,6 +42,8 @@ export interface SessionAccepted {
   readonly places?: readonly { readonly job: string; readonly most: number }[] | undefined;
   /** The jobs that change their shard. Absent: none. */
   readonly writers?: readonly string[] | undefined;
+  /** The release of its jobs. Absent: unknown. */
+  readonly release?: string | undefined;
 }
 
 /**
@@ -79,6 +81,8 @@ export interface Cast {
   readonly ofMap?: number;
   /** A tracer has made `trace`. `spans`: 8 bytes for each part, in place of the computed ones. `baggage`: the W3C header, or empty. */
   readonly traced?: { readonly spans: Uint8Array; readonly baggage: string };
+  /** The release that the coordinator expects. If it `isPinned`, a job that would begin on another ends with `unavailable` and the detail `release`. */
+  readonly release?: { readonly name: string; readonly isPinned: boolean };
 }
 
 /** The arguments of a cast that was sent without them, so that later casts can overtake them. */
@@ -375,6 +379,16 @@ export interface JobsChanged {
   readonly jobs: readonly JobManner[];
   /** The jobs that change their shard. Absent: none. */
   readonly writers?: readonly string[] | undefined;
+  /** The release of its jobs. Absent: unknown. */
+  readonly release?: string | undefined;
+}
+
+/** The job begins on another release than its cast names, or than the node had when a cast without one arrived. */
+export interface RunsOn {
+  readonly type: 'runs-on';
+  readonly counter: number;
+  /** Empty: unknown. */
+  readonly release: string;
 }
 
 /** A request of a job, for the coordinator that has started the job. */
@@ -442,6 +456,7 @@ export type Message =
   | DrainTime
   | Overdue
   | Recall
-  | Recast;
+  | Recast
+  | RunsOn;
 
 export type MessageType = Message['type'];

@@ -94,7 +94,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     says: 'The node, and counts of what it has.',
     takes: 'nothing',
     answers:
-      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots, uses?, queues?, formerQueues?}`',
+      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots, uses?, queues?, formerQueues?, release?, reloadFailure?, regressions?}`',
   },
   'node-sessions': {
     from: people,
@@ -120,7 +120,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes:
       '`{search?}`: only those with this reference, trace, correlation id, series or job, also among the last of each group. Earlier builds ignore it',
     answers:
-      'a list of `{ref, job, code, detail, message, age, trace?, attempt?, where?, stack?, causes?, lines?, args?}`',
+      'a list of `{ref, job, code, detail, message, age, trace?, attempt?, release?, where?, stack?, causes?, lines?, args?}`',
   },
   'node-config': {
     from: people,
@@ -203,7 +203,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     changes: true,
     says: 'Loads the jobs module again, as SIGHUP does. Running jobs finish in the old one. If the new one does not load, the node keeps the old one.',
     takes: 'nothing',
-    answers: '`{jobs}`: the names of all jobs',
+    answers: '`{jobs, release?}`: the names of all jobs, and their release',
   },
   'log-level': {
     from: operator,
@@ -246,6 +246,13 @@ export interface NodeFacts {
   readonly logLevel: LogLevel;
   /** Of its build; undefined: it is of the first release. */
   readonly version?: string | undefined;
+  /** The release of its jobs: the name in `muster-release.txt`, or a digest of their code. Undefined: unknown. */
+  readonly release?: string | undefined;
+  /** Why its last reload has failed. */
+  readonly reloadFailure?: string | undefined;
+  /** Jobs that fail clearly more often since its last reload than on the release before. Undefined: it is of an older build. */
+  readonly regressions?:
+    readonly { readonly job: string; readonly failed: number; readonly runs: number }[] | undefined;
   /** Coordinators that have a link to it, by the versions of their builds. */
   readonly coordinators?: Readonly<Record<string, number>> | undefined;
   /** The newest generation of stored formats that it writes; undefined: it is of the first release, and knows no other than 1. */
@@ -360,6 +367,8 @@ export interface FailureFacts {
    * or `run/checkpoint`.
    */
   readonly attempt?: { readonly number: number; readonly of?: number | undefined; readonly series: string } | undefined;
+  /** The release on which it ran. */
+  readonly release?: string | undefined;
   /** The first place of the stack outside of Node and of packages, as `/srv/app/jobs.mjs:12:9`. */
   readonly where?: string | undefined;
   readonly stack?: string | undefined;
@@ -427,6 +436,6 @@ export interface OperationAnswers {
   'node-tree': readonly PartFacts[];
   kill: { readonly killed: number; readonly unknown: readonly string[]; readonly left: readonly string[] };
   drain: { readonly jobs: number; readonly ms: number };
-  reload: { readonly jobs: readonly string[] };
+  reload: { readonly jobs: readonly string[]; readonly release?: string | undefined };
   'log-level': { readonly before: LogLevel; readonly level: LogLevel };
 }

@@ -52,6 +52,7 @@ const allowed: Readonly<Record<MessageType, string>> = {
   'cast-args': 'c.....',
   'drain-time': '...w..',
   overdue: 'c.....',
+  'runs-on': '...w..',
   recast: 'c.....',
   recall: 'c.....',
 };

@@ -169,6 +169,8 @@ export interface ExecutorEvents {
 export interface Executor {
   readonly id: number;
   readonly soleKeys?: SoleKeys;
+  /** The release that it has loaded. Absent: unknown. */
+  readonly jobsRelease?: string | undefined;
   readonly pid: number | undefined;
   readonly isolation: Isolation;
   /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */
@@ -293,6 +295,8 @@ export interface ExecutorProcess {
 /** Provides executors. */
 export interface Executors {
   readonly jobs: ReadonlyMap<string, JobEntry>;
+  /** That of the executors for new jobs. */
+  readonly jobsRelease?: string | undefined;
   /** All processes, and how many there may be. Absent: it starts none. */
   readonly processes?: { readonly all: readonly ExecutorProcess[]; readonly most: number } | undefined;
   /** The reason if no executor can be started. */

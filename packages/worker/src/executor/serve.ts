@@ -3,7 +3,7 @@ import { onOtherBuild, readMemory } from '@muster/base';
 import type { Reader } from '@muster/rexi';
 import { formatsWritten, largeMemory, onJobWaits, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
-import { importJobs, loadAsBefore } from '../imprint/load.ts';
+import { importJobs, loadAsBefore, releaseNameOf } from '../imprint/load.ts';
 import type { LoadedJob, LoadModule } from '../job/load.ts';
 import { outsideWaits } from './tasks/outside-waits.ts';
 import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from './job-contexts.ts';
@@ -30,7 +30,7 @@ import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
-import type { FromExecutor, Init, RunMessage, Warning } from '../wire/messages.ts';
+import type { FromExecutor, Init, Loaded, RunMessage, Warning } from '../wire/messages.ts';
 import { announced } from '../wire/messages.ts';
 import { codecsFor, valueTypes } from '../wire/message-codec.ts';
 import { BlockingRequests } from './blocking-requests.ts';
@@ -179,7 +179,8 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
     Object.defineProperty(globalThis, Symbol.for('muster.moduleOutsideJobs'), {
       get: () => ((currentHolder() ?? runtime?.running) === undefined ? entry : undefined),
     });
-    const loaded = asNoJob(() => (anew ? importJobs(entry) : loadAsBefore(jobs, imprint)));
+    let release = anew ? releaseNameOf(entry) : undefined;
+    const loaded = asNoJob(() => (anew ? importJobs(entry) : loadAsBefore(jobs, imprint, (its) => (release = its))));
     const table = await loadModule(await loaded, async () => {
       // Loaded only when needed.
       const { loadedFiles } = await import('../imprint/loaded-files.ts');
@@ -189,7 +190,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
     stopTracking();
     const isOfJob = (): boolean => (currentHolder() ?? runtime?.untracked) !== undefined;
     (process as NodeJS.EventEmitter).emit('muster:loaded', isOfJob); // See port-guard.ts.
-    const unkept = anew ? await keep(imprint, entry) : '';
+    const kept = anew ? await keep(imprint, entry, release) : { release, unkept: '' };
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
     let blocking: BlockingRequests | undefined;
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
@@ -224,7 +225,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
       congested,
     });
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
-    send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), unkept, understands: announced });
+    send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), ...kept, understands: announced });
     warn(unread);
     exit.whenAwaited(exiting, () => send({ type: 'awaits-exit' }));
   } catch (error) {
@@ -238,15 +239,14 @@ function refuseFinishing(jobs: Iterable<LoadedJob>): void {
     throw new Error(`The actor "${kind}" has the option finishMs, but the node runs an older version; restart it.`);
 }
 
-/** Copies the loaded files for later executors. Returns the error message if that fails. */
-async function keep(dir: string, entry: string): Promise<string> {
+/** Copies the loaded files for later executors. */
+async function keep(dir: string, entry: string, named?: string): Promise<Pick<Loaded, 'release' | 'unkept'>> {
   try {
     // Loaded only when needed: one of many executors does this.
     const { takeImprint } = await import('../imprint/take.ts');
-    await takeImprint({ dir, entry, since: performance.timeOrigin });
-    return '';
+    return { release: await takeImprint({ dir, entry, since: performance.timeOrigin, named }), unkept: '' };
   } catch (error) {
-    return described(error).message;
+    return { release: named, unkept: described(error).message };
   }
 }
 

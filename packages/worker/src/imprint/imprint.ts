@@ -13,6 +13,8 @@ export interface Imprint {
    * release.
    */
   readonly entry: string;
+  /** Absent: an earlier build has taken it. */
+  readonly release?: string;
   /** Show whether a file, or a link to a package, has changed. */
   readonly stamps: Readonly<Record<string, string>>;
   /** The names of the copies in the same directory. */
@@ -27,6 +29,9 @@ export interface Imprint {
 
 /** Why an executor gives up its start. The next one loads the copies. */
 export const changedMeanwhile = 'its files have changed while it was loaded';
+
+/** The names of releases. `same` is a value of the option `release`. */
+export const releasePattern: RegExp = /^(?!same$)[\w.+@:/-]{1,128}$/;
 
 export function imprintFile(dir: string): string {
   return join(dir, 'imprint.json');

@@ -1,17 +1,20 @@
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import type { Imprint } from './imprint.ts';
-import { changedMeanwhile, isCurrent, readImprint } from './imprint.ts';
+import { changedMeanwhile, isCurrent, readImprint, releasePattern, resolved } from './imprint.ts';
 import { findsOtherCopy } from './own-build.ts';
-import { importModule } from './typescript.ts';
+import { above, importModule } from './typescript.ts';
 
 /**
  * Loads a jobs module as it was when its imprint was taken. Usually the files have not changed and are loaded directly.
- * Without an imprint, the module is loaded as it is.
+ * Without an imprint, the module is loaded as it is. The last call of `note` has the release of what was loaded.
  */
-export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
+export async function loadAsBefore(jobs: string, dir: string, note?: (release?: string) => void): Promise<object> {
+  const loadCurrent = (): Promise<object> => (note?.(releaseNameOf(resolved(jobs))), importJobs(jobs));
   const imprint = readImprint(dir);
-  if (imprint === undefined) return importJobs(jobs);
+  if (imprint === undefined) return loadCurrent();
+  note?.(imprint.release);
   if (isCurrent(imprint, dir)) {
     // Neither the jobs nor the error of changed files are those of this version.
     return importJobs(imprint.entry).finally(() => {
@@ -21,7 +24,7 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   const doubt = join(dir, 'doubt');
   const isDoubted = existsSync(doubt);
   try {
-    if (isDoubted) return await importJobs(jobs);
+    if (isDoubted) return await loadCurrent();
     await useCopies(imprint, dir);
     const { checkRequiredModules } = await import('./replay.ts');
     const loaded = await importJobs(imprint.entry);
@@ -36,6 +39,15 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
     const text = `its files have changed and their copies fail, so the next executor tries the current files: ${error.message}`;
     throw new Error(text, { cause: error });
   }
+}
+
+/** The name that the operator has given. It is in a file beside or above the jobs module, since a flag would outlive a reload. */
+export function releaseNameOf(entry: string): string | undefined {
+  const [file] = above(fileURLToPath(entry), 'muster-release.txt');
+  const name = file && readFileSync(file, 'utf8').trim();
+  if (name === undefined || releasePattern.test(name)) return name;
+  const got = JSON.stringify(name.slice(0, 130));
+  throw new Error(`${file} must have a name of 1 to 128 letters, digits and _.+@:/-, other than "same"; got ${got}`);
 }
 
 /** Imports a jobs module, which gets the Muster that this process runs. */

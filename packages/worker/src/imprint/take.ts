@@ -4,8 +4,10 @@ import { dirname, extname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { compileFunction } from 'node:vm';
+import { digestOf, type Source } from './digest.ts';
 import type { Imprint } from './imprint.ts';
 import { edge, imprintFile, resolved, stampOf } from './imprint.ts';
+import { isMuster } from './own-build.ts';
 import { above } from './typescript.ts';
 
 /** Maximum size of all files in bytes. For a larger jobs module, no imprint is taken. */
@@ -37,13 +39,15 @@ export interface TakeOptions {
   readonly entry: string;
   /** In ms since 1970, before this process loaded anything. */
   readonly since: number;
+  /** The name of the release. Default: a digest of the files. */
+  readonly named?: string | undefined;
 }
 
 /**
- * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later.
+ * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later. Returns its release.
  * @throws Error if that is not possible.
  */
-export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<void> {
+export async function takeImprint({ dir, entry, since, named }: TakeOptions): Promise<string> {
   const cache = requiredModules();
   const stamps: Record<string, string> = {};
   const copies: Record<string, string> = {};
@@ -51,12 +55,14 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
   const imports: Record<string, string> = {};
   const requires: Record<string, string> = {};
   const imported = new Map<string, string>();
+  const sources = new Map<string, Source>();
   const packageOf = packageFinder();
+  const main = fileURLToPath(entry);
   let count = 0;
   let size = 0;
   mkdirSync(dir, { recursive: true });
   // Grows during the loop.
-  const paths = new Set([fileURLToPath(entry), ...Object.keys(cache)]);
+  const paths = new Set([main, ...Object.keys(cache)]);
   for (const path of paths) {
     const bytes = copied.test(path) ? attempt(() => readFileSync(path)) : undefined;
     if (bytes === undefined) continue;
@@ -65,7 +71,9 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
     if (lstatSync(path).ctimeMs >= since) throw new Error(`${path} has changed while it was loaded`);
     size += bytes.length;
     if (size > maxBytes) throw new Error(`it is loaded from more than ${maxBytes / 2 ** 20} MiB`);
-    const text = path.endsWith('.json') ? '' : bytes.toString();
+    const source: Source = { text: bytes.toString(), imports: [] };
+    if (!packageOf(path).mayDiffer || packageOf(path).file === packageOf(main).file) sources.set(path, source);
+    const text = path.endsWith('.json') ? '' : source.text;
     const exported: unknown = cache[path]?.exports;
     const kind = isCommonJs(path, text, exported, packageOf) ? 'c' : 'm';
     copies[path] = `${(count += 1)}${endingOf(path, kind)}`;
@@ -77,10 +85,13 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
       // A compiler may have made `require` of it, and would run the file a second time.
       if (url !== undefined && (kind === 'm' || !/\.(?:[cm]?ts|tsx)$/.test(entry))) imported.set(found, url);
       paths.add(found);
+      source.imports.push(found);
       // That says which file the name stands for.
       if (!name.startsWith('.')) paths.add(packageOf(found).file);
       for (const link of linksTo(found, name, path)) stamps[link] = stampOf(link);
     }
+    // Those that it has required by a computed name.
+    for (const { filename } of cache[path]?.children ?? []) source.imports.push(filename);
   }
   for (const [path, url] of imported) {
     // One that ran under another name would run again.
@@ -88,8 +99,10 @@ export async function takeImprint({ dir, entry, since }: TakeOptions): Promise<v
     const namespace = (await import(url).catch(() => undefined)) as object | undefined;
     if (namespace !== undefined) names[path] = Object.keys(namespace).filter((name) => name !== 'default');
   }
-  const imprint: Imprint = { entry, stamps, copies, names, imports, requires };
+  const release = named ?? digestOf(main, sources);
+  const imprint: Imprint = { entry, release, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
+  return release;
 }
 
 /** By path. On Node 20, tsx runs a CommonJS file that is imported under a `data:` URL, which ends with the path. */
@@ -119,6 +132,8 @@ interface Package {
   /** The path of its package.json. Empty: there is none. */
   readonly file: string;
   readonly isModule: boolean;
+  /** Nodes of one release may have different files of it: it is Muster, or made for one platform. */
+  readonly mayDiffer: boolean;
 }
 
 /** Finds the package that a file belongs to, once for each folder. */
@@ -128,8 +143,10 @@ function packageFinder(): (path: string) => Package {
     let found = known.get(dirname(path));
     if (found !== undefined) return found;
     const [file = ''] = above(path, 'package.json');
-    const said = attempt(() => JSON.parse(readFileSync(file, 'utf8').trim()) as { readonly type?: unknown });
-    known.set(dirname(path), (found = { file, isModule: said?.type === 'module' }));
+    const said = attempt(() => JSON.parse(readFileSync(file, 'utf8').trim()) as Record<string, unknown>);
+    const { type, name, os, cpu } = said ?? {};
+    const mayDiffer = isMuster(String(name)) || (file.includes('node_modules') && (os ?? cpu) !== undefined);
+    known.set(dirname(path), (found = { file, isModule: type === 'module', mayDiffer }));
     return found;
   };
 }

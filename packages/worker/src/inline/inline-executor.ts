@@ -41,6 +41,7 @@ export class InlineExecutor implements Executor {
   readonly isolation = 'inline';
   readonly ending: boolean = false;
   readonly soleKeys: SoleKeys = new SoleKeys();
+  jobsRelease: string | undefined;
   readonly #options: InlineOptions;
   readonly #runtime: GuestRuntime;
   readonly #watch: LoopWatch;

@@ -19,12 +19,17 @@ export class WithInline implements Executors {
     this.request = others.request?.bind(others);
     this.#others = others;
     this.#inline = inline;
+    inline.jobsRelease = others.jobsRelease;
     this.#outdated = outdated;
     this.#closed = closed;
   }
 
   get jobs(): ReadonlyMap<string, JobEntry> {
     return this.#others.jobs;
+  }
+
+  get jobsRelease(): string | undefined {
+    return this.#others.jobsRelease;
   }
 
   get trouble(): string | undefined {

@@ -250,7 +250,7 @@ export class Agent {
     const jobs = jobsOf(this.#executors);
     for (const session of this.#sessions.all)
       if (session.state === 'open')
-        this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs, session), ...this.#writers });
+        this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs, session), ...this.#aboutJobs });
   }
 
   /** Ends all links and jobs. This takes at most K, or `saveMs` if extensions need that. */
@@ -533,9 +533,9 @@ export class Agent {
     return [...jobs, ...this.jobs.extensions.flatMap((each) => each.announced?.(reader) ?? [])];
   }
 
-  get #writers(): { writers?: string[] } {
-    const writers = this.jobs.writers();
-    return writers.length > 0 ? { writers } : {};
+  get #aboutJobs(): { writers?: string[]; release?: string } {
+    const [writers, release] = [this.jobs.writers(), this.#executors.jobsRelease];
+    return { ...(writers.length > 0 && { writers }), ...(release !== undefined && { release }) };
   }
 
   #sendTo({ link, message }: Extract<SessionEffect, { do: 'send' }>): void {
@@ -547,7 +547,7 @@ export class Agent {
             ...message,
             jobs: this.#withMarks(message.jobs, channel.peer),
             ...(places.length > 0 && { places }),
-            ...this.#writers,
+            ...this.#aboutJobs,
           }
         : message,
     );

@@ -97,6 +97,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   #up = false;
   #isDraining = false;
   #isClosing = false;
+  #reloadFailure: string | undefined;
 
   constructor(options: BaseNodeOptions, assembly: Assembly<Extensions>) {
     const { clock = systemClock, entropy = systemEntropy, transport } = options.seams ?? {};
@@ -119,6 +120,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       cameUp: (lane) => this.#tell('info', 'lane-up', 'a lane takes jobs again', { lane }),
     });
     this.#registry.observed('muster_node_ready', () => Number(this.#health.ready));
+    this.#registry.observed('muster_node_reload_failed', () => Number(this.#reloadFailure !== undefined));
     observeProcess(this.#registry);
     this.constants = tableOf(options.constants);
     this.identity = newIdentity('worker', options.id, entropy);
@@ -157,16 +159,20 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   /** @throws ClusterError `unavailable` if the jobs module cannot be loaded; then the old module stays in use */
   async reload(): Promise<void> {
     const { exits } = this.agent.jobs;
+    const before = this.executors.jobsRelease;
     exits.reloads += 1;
     try {
       await this.executors.reload?.();
     } catch (error) {
-      const why = messageOf(error);
+      const why = (this.#reloadFailure = messageOf(error));
       this.log.write('error', 'the jobs module was not reloaded; the previous one stays in use', { why });
       throw error;
     } finally {
       exits.reloads -= 1;
     }
+    const release = this.executors.jobsRelease;
+    this.#reloadFailure = undefined;
+    exits.regressions.reloaded(release === before);
     await this.#addLanes();
     await this.#prepare().catch((error: unknown) =>
       this.log.write('error', 'a part of the jobs module does not work until the node restarts', {
@@ -177,7 +183,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     await Promise.all(this.extensions.map(async (each) => each.reloaded?.()));
     this.#warnOfLimits?.();
     this.#options.embedding?.reloaded();
-    this.log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
+    this.log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()), release });
   }
 
   async close(): Promise<void> {
@@ -463,6 +469,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
         throw new ClusterError('bad_options', 'This node runs inside its service, and ends with it. Stop the service.');
       },
       reload: () => this.#reloadAll(),
+      reloadFailure: () => this.#reloadFailure,
       config: () => ({
         ...configOf(this.#options, this.listener.address),
         objectBudget: this.objects.table.stats().budget,

@@ -35,6 +35,7 @@ import type {
 } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType, valueTypes } from '../wire/message-codec.ts';
+import { releasePattern } from '../imprint/imprint.ts';
 import { SoleKeys } from '../contract/sole-keys.ts';
 
 export interface ExecutorProcessOptions {
@@ -75,6 +76,7 @@ export class ExecutorProcess implements PooledExecutor {
   steps = 0;
   progress = 0;
   lastRef = '';
+  jobsRelease: string | undefined;
   hasUnfinished = false;
   took: number | undefined;
   ahead: SentAhead<Waiter> | undefined;
@@ -416,6 +418,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'broken') return this.#keeper.broken(message.message, message.stack);
     this.#codecs = codecsFor(message.understands);
     if (this.#spawned.drain !== undefined && this.understands('ahead')) this.ahead = this.#newAhead();
+    if (releasePattern.test(message.release ?? '')) this.jobsRelease = message.release;
     this.#keeper.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
   }
 

@@ -136,6 +136,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return this.#starts.jobs;
   }
 
+  get jobsRelease(): string | undefined {
+    return this.#starts.jobsRelease;
+  }
+
   get trouble(): string | undefined {
     return this.#starts.trouble;
   }

@@ -66,6 +66,7 @@ export class Starts<E extends PooledExecutor> {
   /** Starts that delay others. */
   readonly #busy: Set<PoolSlot> = new Set();
   jobs: ReadonlyMap<string, JobEntry> = new Map();
+  jobsRelease: string | undefined;
   #opening: { resolve(): void; reject(error: Error): void } | undefined;
   /** The executor that tries to load a new version of the jobs module. Its success decides for all others. */
   #reload: Trial | undefined;
@@ -170,6 +171,8 @@ export class Starts<E extends PooledExecutor> {
   /** An executor has loaded the jobs module. Returns whether that completes a reload. */
   loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string): boolean {
     if (slot.anew) this.#options.launcher.follow(slot.executor as E);
+    // Without an imprint, a later executor may have loaded other files.
+    if (slot.anew || !slot.spoiled) this.jobsRelease = slot.executor?.jobsRelease;
     if (unkept !== '')
       this.#options.warn(
         `The files of the jobs module cannot be copied (${unkept}); after they change, new executors load the changed files.`,

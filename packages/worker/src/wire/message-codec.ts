@@ -85,7 +85,7 @@ export const toExecutor: Layouts<ToExecutor> = {
 };
 
 export const fromExecutor: Layouts<FromExecutor> = {
-  loaded: { fields: { jobs: text, unkept: text, understands: atTheEnd(texts) } },
+  loaded: { fields: { jobs: text, unkept: text, understands: atTheEnd(texts), release: atTheEnd(text) } },
   broken: { fields: { message: text, stack: text } },
   taken: { fields: { task: u48 } },
   rows: { fields: { task: u48, count: u32 }, payload: 'batch' },

@@ -156,12 +156,18 @@ export class Admission {
       actor: undefined, // V8 is slow to add a field to a copy.
     };
     const job = newJob({ session, counter, kind, entry, task, priority: cast.priority, limits, since: arrival.now });
+    job.release = cast.release?.name ?? this.#jobs.executors.jobsRelease;
+    job.isPinned = cast.release?.isPinned === true;
     arrival.table.jobs.set(counter, job);
     return job;
   }
 
   /** Why a job that has waited for its executor must not run after all. */
-  recheck({ entry: { name, stream }, task }: Job, executor: Executor): ClusterError | undefined {
+  recheck({ entry: { name, stream }, task, release, isPinned }: Job, executor: Executor): ClusterError | undefined {
+    if (isPinned && executor.jobsRelease !== release) {
+      const text = `The request needs release ${release}, but the node has loaded ${executor.jobsRelease ?? 'another one'} before the job could begin. Send it again.`;
+      return new ClusterError('unavailable', text, { detail: 'release' });
+    }
     if (this.#jobs.executors.jobs.get(name)?.stream !== stream)
       return new ClusterError(
         'unknown_job',

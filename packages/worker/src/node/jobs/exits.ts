@@ -12,11 +12,12 @@ import type { Session } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
 import { storyOf, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
+import { Regressions } from './regressions.ts';
 
 export interface ExitsOptions {
   readonly clock: Clock;
   readonly port: JobsPort;
-  readonly executors: Pick<Executors, 'jobs'>;
+  readonly executors: Pick<Executors, 'jobs' | 'jobsRelease'>;
   readonly metrics: JobMetrics;
   /** Whether failures keep the arguments and last log lines of their jobs. */
   readonly showsData: boolean;
@@ -35,6 +36,7 @@ const nothing = new Uint8Array(0);
 /** Tells coordinators and operators of jobs that end without a value. Every failure of the node is judged and counted here. */
 export class Exits {
   readonly failures: Failures = new Failures();
+  readonly regressions: Regressions = new Regressions();
   /** Reloads of the jobs module that are under way. */
   reloads = 0;
   readonly #options: ExitsOptions;
@@ -126,6 +128,7 @@ export class Exits {
     job.failures += 1;
     return this.#keep(job.task, reason, {
       ...(attempt && { attempt }),
+      ...(job.release !== undefined && { release: job.release }),
       ...errorTexts(thrown, showsData),
       ...(showsData && { lines: lines.slice(-shownLines).map(lineText) }),
       ...(args !== undefined && { args }),
@@ -141,6 +144,8 @@ export class Exits {
     const texts = { detail: clipped(detail, 256), message: clipped(message, 1_024) };
     const record = { ref, job: shownName(job), code, ...texts, ...(trace && { trace }), ...more, at: clock.now() };
     this.failures.add(record);
+    if ((more.release ?? executors.jobsRelease) === executors.jobsRelease)
+      this.regressions.count(executors.jobs.has(job) ? job : 'unknown jobs', 0, 1);
     metrics.failed(executors.jobs.get(job));
     return record;
   }

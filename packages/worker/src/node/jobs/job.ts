@@ -103,6 +103,10 @@ export interface Job extends JobView {
   began: number | undefined;
   /** It has waited inside its executor, so the agent has heard late that it began. */
   wasSentAhead: boolean;
+  /** The release on which it runs, and before that the one that its coordinator expects. */
+  release: string | undefined;
+  /** It must not begin on another release. */
+  isPinned: boolean;
   /** The map among whose places it counts. */
   map: string | undefined;
   /** Since when it waits for credit. */
@@ -175,6 +179,8 @@ export function newJob(base: Admitted): Job {
     since,
     began: undefined,
     wasSentAhead: false,
+    release: undefined,
+    isPinned: false,
     map: undefined,
     parkedSince: undefined,
     stall: undefined,

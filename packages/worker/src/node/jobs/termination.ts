@@ -350,7 +350,10 @@ export class Termination {
     this.stopWaiting(job);
     if (job.isOver) return job.kind.host?.finished(job, true);
     table.delete(job);
-    this.done += succeededOf(job);
+    const succeeded = succeededOf(job);
+    this.done += succeeded;
+    if (succeeded > 0 && job.release === executors.jobsRelease)
+      this.#jobs.exits.regressions.count(job.entry.name, succeeded, 0);
     history.ended(job);
     outlets.forget(job);
     metrics.over(job);

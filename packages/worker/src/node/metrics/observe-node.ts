@@ -24,6 +24,7 @@ const shownState: Readonly<Record<JobState, (typeof jobStates)[number]>> = {
 export function observeNode(registry: Registry, node: RequestedNode): void {
   const { agent, lanes, executors, objects } = node;
   registry.observed('muster_node_info', () => [[agent.id, ownBuild.version, 1]]);
+  registry.observed('muster_node_release', () => [[executors.jobsRelease ?? 'unknown', 1]]);
   registry.observed('muster_node_draining', () => Number(agent.jobs.admission.draining));
   registry.observed('muster_jobs', () => jobsByState(node));
   registry.observed('muster_job_parked_seconds_total', () => parkedNow(node));

@@ -275,6 +275,7 @@ function sample(type: Message['type']): Message {
     ok: true,
     trace: undefined,
     traced: undefined,
+    release: type === 'cast' ? undefined : 'v1',
     args: Buffer.of(),
     parts: [{ counter: 9, shard: Buffer.of() }],
   };

@@ -61,7 +61,7 @@ export async function reload(
 ): Promise<OperationAnswers['reload']> {
   note('operator', { by: id, did: 'reload' });
   await shell.reload();
-  return { jobs: shownJobs(executors.jobs.keys()) };
+  return { jobs: shownJobs(executors.jobs.keys()), release: executors.jobsRelease };
 }
 
 export function logLevel({ shell, note }: RequestedNode, { id }: Peer, value: unknown): OperationAnswers['log-level'] {

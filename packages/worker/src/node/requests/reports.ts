@@ -39,6 +39,9 @@ export function nodeFacts({
     draining: admission.draining,
     logLevel: shell.log.level,
     version: ownBuild.version,
+    release: executors.jobsRelease,
+    reloadFailure: shell.reloadFailure?.(),
+    regressions: exits.regressions.found,
     coordinators: versionsOf(agent.peers.filter(({ role }) => role === 'coordinator')),
     formats: formatsWritten(),
     troubles: [executors.trouble, ...names.map((lane) => lanes.watch?.trouble(lane))].filter(

@@ -13,6 +13,7 @@ export interface Shell {
   drain(ms: number): void;
   /** Reloads the jobs module. @throws ClusterError `unavailable` if it fails; the old module then stays in use. */
   reload(): Promise<void>;
+  reloadFailure?(): string | undefined;
   /** The node's options as plain values, including defaults but without secrets. */
   config(): Readonly<Record<string, unknown>>;
   /** The parts of the node. Absent: they are not supervised. */
