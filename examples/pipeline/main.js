@@ -6,7 +6,6 @@ import { nodes, openSonnets } from './sonnets.js';
 
 const cluster = await Cluster.local({
   jobs: new URL('jobs.js', import.meta.url),
-  directory: '.',
   nodes: nodes.length,
   logs: { kind: 'memory' },
 });

@@ -5,11 +5,11 @@ import { Cluster, connect, progressBar } from 'muster';
 
 const [from = 'photos', to = 'thumbnails'] = process.argv.slice(2);
 
-// NODES lists the nodes of your machines. Without it, two nodes start here.
+// NODES lists the nodes of your machines. Without it, the jobs run on this one.
 const { NODES, SECRET = 'secret' } = process.env;
 const cluster = NODES
   ? await connect({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') })
-  : await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), directory: '.', nodes: 2 });
+  : await Cluster.start(new URL('jobs.js', import.meta.url));
 
 const names = (await readdir(from)).filter((name) => /\.(jpe?g|png|webp)$/i.test(name)).sort();
 await mkdir(to, { recursive: true });

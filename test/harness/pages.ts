@@ -85,13 +85,19 @@ export function isSlow({ page, file }: Shown): boolean {
   const texts = new Map(blocksOf(page).map((block) => [block.file, block.code.join('\n')]));
   const modules = Array.from(texts.get(file)?.matchAll(/from '\.\/(.+?)'/g) ?? [], ([, name = '']) => name);
   return (
-    page.startsWith('docs/') && [file, ...modules].some((name) => /Cluster\.local|chaosLab/.test(texts.get(name) ?? ''))
+    page.startsWith('docs/') &&
+    [file, ...modules].some((name) => /Cluster\.(?:local|start)|chaosLab/.test(texts.get(name) ?? ''))
   );
 }
 
 /** The programs whose pages show what they print. */
 export function shownPrograms(): Shown[] {
   return pages.flatMap(shownIn);
+}
+
+/** A program for `Cluster.start` and one for `Cluster.local` that need no package but Muster. */
+export function firstPrograms(): Shown[] {
+  return ['README.md', 'packages/muster/README.md'].flatMap(shownIn);
 }
 
 /** Writes the programs of a page into a folder, as a reader does. */
@@ -149,7 +155,7 @@ export class Printed {
 
 /** An error about a variable, a module, an export or a property, but not of a type that JavaScript cannot tell more precisely. */
 function isUnknownName(error: string): boolean {
-  const isVague = /on type '(\w+Jobs<|Reply<|\{\}|never|object|string \|)/.test(error);
+  const isVague = /on type '(\w+Jobs<|ActorKinds<|Reply<|\{\}|never|object|string \|)/.test(error);
   return /error TS(2304|2305|2307|2339|2551|2552|2614|2724):/.test(error) && !isVague;
 }
 

@@ -7,22 +7,23 @@ import type { StatsCompilation } from 'webpack';
 import webpack from 'webpack';
 import { Lab } from '../harness/lab.ts';
 import { linkDependencies, packedIn } from '../harness/packed.ts';
-import { copyPrograms, shownIn } from '../harness/pages.ts';
+import { copyPrograms, firstPrograms } from '../harness/pages.ts';
 
 const lab = new Lab({ spares: 0 });
 const { project, modules, installPackage, outputOf, bundling } = packedIn(lab);
 beforeAll(installPackage, 300_000);
 afterAll(() => lab.close());
 
-it('The package runs the first job of the README where pnpm has installed it, behind a link', async () => {
+it('The package runs the first programs where pnpm has installed it, behind a link', async () => {
   const folder = mkdtempSync(join(lab.dir, 'pnpm-'));
   const store = join(folder, 'node_modules/.pnpm/muster/node_modules');
   cpSync(join(modules, 'muster'), join(store, 'muster'), { recursive: true });
   linkDependencies(store);
   symlinkSync('.pnpm/muster/node_modules/muster', join(folder, 'node_modules/muster'));
-  copyPrograms('README.md', folder);
-  const [{ file, prints } = { file: '', prints: [] }] = shownIn('README.md');
-  expect(await outputOf(process.execPath, [file], folder)).toBe(`${prints.join('\n')}\n`);
+  for (const { page, file, prints } of firstPrograms()) {
+    copyPrograms(page, folder);
+    expect(await outputOf(process.execPath, [file], folder)).toBe(`${prints.join('\n')}\n`);
+  }
 });
 
 describe('A service that a bundler has joined, where nothing else is installed', () => {

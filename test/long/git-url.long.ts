@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+import { copyPrograms, firstPrograms, root } from '../harness/pages.ts';
 import { forRegistry } from '../harness/registry.ts';
 
 const lab = new Lab();
@@ -20,10 +20,9 @@ const noCompiler = {
 };
 
 /** npm installs and builds the last commit of the workspace for this, which takes minutes and a package registry. */
-it('A project that has installed Muster from its Git URL, without a compiler, runs the first job of the README', () => {
+it('A project that has installed Muster from its Git URL, without a compiler, runs the first programs', () => {
   const project = join(lab.dir, 'own');
   mkdirSync(project);
-  copyPrograms('README.md', project);
   const run = (command: string, ...args: string[]): string => {
     // npm may have its registry from the environment. Its clone is not built, even if this one is.
     const forNpm = { ...process.env, ...lab.env, ...forRegistry, ...noCompiler, MUSTER_BUILT: undefined };
@@ -33,8 +32,10 @@ it('A project that has installed Muster from its Git URL, without a compiler, ru
     return stdout;
   };
   run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(root).href}`);
-  const [{ file, prints } = { file: '', prints: [] }] = shownIn('README.md');
-  expect(run(process.execPath, file)).toBe(`${prints.join('\n')}\n`);
+  for (const { page, file, prints } of firstPrograms()) {
+    copyPrograms(page, project);
+    expect(run(process.execPath, file)).toBe(`${prints.join('\n')}\n`);
+  }
   const store = "import { openStore } from 'muster/store'; console.log(typeof openStore)";
   expect(run(process.execPath, '--input-type=module', '--eval', store)).toBe('function\n');
   for (const command of ['muster', 'muster-worker'])

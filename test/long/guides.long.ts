@@ -36,12 +36,9 @@ describe('The program in', () => {
     await cluster.close();
   });
 
-  it('the guide to services answers, says when it cannot, answers again, and ends by itself on SIGTERM', async () => {
-    const page = 'docs/guides/http.md';
-    const node = await lab.node('service', { jobs: printed.path(page, 'jobs.ts') });
+  it('the guide to services streams its rows, and ends by itself on SIGTERM', async () => {
     const port = await freePort();
-    const env = { NODES: node.address, SECRET: lab.secretFile, PORT: String(port) };
-    const service = start([printed.path(page, 'service.ts')], env);
+    const service = start([printed.path('docs/guides/http.md', 'service.ts')], { PORT: String(port) });
     const ask = (): Promise<Response | undefined> =>
       fetch(`http://127.0.0.1:${port}/cities?q=Ber`).catch(() => undefined);
     const answer = await until('the service answers', ask);
@@ -50,13 +47,6 @@ describe('The program in', () => {
       '{"name":"Berlin"}',
       '{"name":"Bern"}',
     ]);
-    node.signal('SIGKILL');
-    await until('the service says that its node is lost', () => service.errors.includes('is dialling'));
-    // It waits for the node as long as it may, which is less than the 5 s after which a node counts as lost.
-    expect((await ask())?.status).toBe(504);
-    const again = { jobs: printed.path(page, 'jobs.ts'), args: ['--listen', node.address] };
-    await lab.node('service', again);
-    await until('the service answers again', async () => (await ask())?.ok);
     service.signal('SIGTERM');
     expect((await within('the service has ended', 25_000, service.ended)).code).toBe(0);
   });
@@ -84,7 +74,7 @@ describe('The program in', () => {
 
   it('the guide to nodes that dial has a service that such a node reaches', async () => {
     const port = await freePort();
-    const jobs = printed.path('README.md', 'jobs.mjs');
+    const jobs = printed.path('packages/muster/README.md', 'jobs.mjs');
     await lab.node('edge-1', { jobs, args: ['--dial', `127.0.0.1:${port}`] });
     expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.ts', `127.0.0.1:${port}`)).toEqual([
       "[ 'edge-1' ]",
@@ -101,7 +91,7 @@ describe('The program in', () => {
       string,
     ];
     const args = ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
-    const { address } = await lab.node('tls', { jobs: printed.path('README.md', 'jobs.mjs'), args });
+    const { address } = await lab.node('tls', { jobs: printed.path('packages/muster/README.md', 'jobs.mjs'), args });
     expect(address).toMatch(/^wss:/);
     expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.ts', address)).toEqual(['3']);
   });

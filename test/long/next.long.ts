@@ -29,6 +29,14 @@ const files = {
     const open = () => Cluster.local({ jobs: join(process.cwd(), 'jobs.mjs'), nodes: 1 });
     export const getCluster = () => (globalThis.cluster ??= open());`,
   'app/local/route.js': route(0),
+  'app/started/route.js': `
+    import { join } from 'node:path';
+    import { Cluster } from 'muster';
+    export const dynamic = 'force-dynamic';
+    export async function GET() {
+      const cluster = await (globalThis.started ??= Cluster.start(join(process.cwd(), 'jobs.mjs')));
+      return Response.json(await cluster.jobs.add({ a: 1, b: 2 }));
+    }`,
   'app/remote/route.js': `
     import { connect } from 'muster';
     export const dynamic = 'force-dynamic';
@@ -103,6 +111,7 @@ it('Next.js: a service that was built without settings calls a cluster of its ow
   const { address } = await lab.node('remote', { jobs: join(project, 'jobs.mjs') });
   const { service, ask } = await serve('start', { NODE: address, SECRET: lab.secret });
   expect(await ask('remote')).toBe(3);
+  expect(await ask('started')).toBe(3);
   expect(await ask('local')).toEqual({ sum: 3, version: 0 });
   await stop(service);
 });

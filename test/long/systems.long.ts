@@ -18,7 +18,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { assemble } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
-import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+import { copyPrograms, firstPrograms, root } from '../harness/pages.ts';
 import type { Platform, System } from '../harness/systems.ts';
 import { lacksSystem, openSystem, ownNpm } from '../harness/systems.ts';
 
@@ -92,12 +92,13 @@ for (const platform of platforms)
       expect(await system.npm(project, 'run', '--silent', 'help')).toMatch(/muster [^]*muster-worker/);
     });
 
-    it('the first example of the README prints what that says', async () => {
+    it('the first programs print what their pages say', async () => {
       const own = join(project, 'readme');
       mkdirSync(own);
-      copyPrograms('README.md', own);
-      const [{ file, prints } = { file: '', prints: [] }] = shownIn('README.md');
-      expect(await system.node(own, file)).toContain(`${prints.join('\n')}\n`);
+      for (const { page, file, prints } of firstPrograms()) {
+        copyPrograms(page, own);
+        expect(await system.node(own, file)).toContain(`${prints.join('\n')}\n`);
+      }
     });
 
     it.each([
@@ -150,7 +151,7 @@ for (const platform of platforms)
     it.runIf(triesGit)('a project that has installed from the Git URL runs a job', async () => {
       const own = join(system.home, 'from-git');
       mkdirSync(own);
-      copyPrograms('README.md', own);
+      copyPrograms('packages/muster/README.md', own);
       await system.npm(
         own,
         'install',
@@ -160,7 +161,7 @@ for (const platform of platforms)
         own,
         `git+${pathToFileURL(root).href}`,
       );
-      expect(await system.node(own, 'main.mjs')).toMatch(/^3$/m);
+      expect(await system.node(own, 'local.mjs')).toMatch(/^3$/m);
     });
 
     // The real systems run all unit tests.

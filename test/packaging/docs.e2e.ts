@@ -1,12 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/cli/main.js';
 import { holdPort } from '@muster/rigs/held-port';
 import { freePort, lacks, startBroker } from '@muster/rigs/servers';
 import { usage as workerUsage } from '../../packages/worker/dist/bin/options.js';
-import { Lab, withoutSpares } from '../harness/lab.ts';
+import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
 import {
   blocksOf,
@@ -33,6 +34,7 @@ const { start, outputOf } = readerIn(lab, printed);
 
 /** Programs that need something from outside, which tests below or in test/long give them; and modules that nothing in their page loads. */
 const runApart = [
+  'README.md: report.mjs',
   'README.md: server.mjs',
   'docs/guides/beyond-one-machine.md: main.ts',
   'docs/guides/dashboard.md: service.ts',
@@ -118,24 +120,36 @@ describe('A program prints what its page says', () => {
 });
 
 describe('The program in', () => {
-  /** Two nodes with the jobs of the README, which most guides assume. */
+  /** Two nodes with the job `add`, which most guides assume. */
   let addresses: string[];
   beforeAll(async () => {
-    const nodes = await lab.nodes(['a', 'b'], { jobs: printed.path('README.md', 'jobs.mjs') });
+    const nodes = await lab.nodes(['a', 'b'], { jobs: printed.path('packages/muster/README.md', 'jobs.mjs') });
     addresses = nodes.map(({ address }) => address);
   });
 
-  it('README.md serves the primes below 1,000, and exits at SIGTERM', async () => {
+  it('README.md answers a damaged image with an error, and a photo with its thumbnail', async () => {
     const port = await freePort();
-    const server = start([printed.path('README.md', 'server.mjs')], {
-      PORT: String(port),
-      NODE_OPTIONS: withoutSpares,
-    });
-    await until('the server listens', () => server.output.includes('listening'), 60_000);
-    const rows = await (await fetch(`http://127.0.0.1:${port}`)).text();
-    expect(rows.match(/"n":/g)).toHaveLength(168);
-    server.signal('SIGTERM');
-    expect((await within('the server has exited', 60_000, server.ended)).code, server.errors).toBe(0);
+    start([printed.path('README.md', 'server.mjs')], { PORT: String(port) });
+    const post = (photo: string): Promise<Response> =>
+      fetch(`http://127.0.0.1:${port}`, {
+        method: 'POST',
+        headers: { 'content-type': 'image/jpeg' },
+        body: readFileSync(join(root, 'examples/thumbnails/photos', photo)),
+      });
+    const refusal = await until('the server answers', () => post('torn.jpg').catch(() => undefined), 60_000);
+    expect(refusal.status).toBe(500);
+    const thumbnail = Buffer.from(await (await post('hills.jpg')).arrayBuffer());
+    // The format and the width, from the header. Loading sharp here would change the environment of other tests.
+    expect([thumbnail.toString('latin1', 8, 16), thumbnail.readUInt16LE(26)]).toEqual(['WEBPVP8 ', 200]);
+  });
+
+  it('README.md averages over a folder of Parquet files', async () => {
+    mkdirSync(join(lab.dir, 'sales'));
+    const database = await (await DuckDBInstance.create()).connect();
+    for (const [name, rows] of Object.entries({ may: "('Oslo', 1), ('Oslo', 2)", june: "('Oslo', 9), ('Bern', 5)" }))
+      await database.run(`COPY (FROM (VALUES ${rows}) AS sales (city, price)) TO '${lab.dir}/sales/${name}.parquet'`);
+    database.closeSync();
+    expect(await outputOf('README.md', 'report.mjs')).toEqual(['Bern 5', 'Oslo 4']);
   });
 
   it.each([
@@ -147,7 +161,7 @@ describe('The program in', () => {
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
     const port = await freePort();
-    const service = start([printed.path('docs/guides/dashboard.md', 'service.ts'), ...addresses], {
+    const service = start([printed.path('docs/guides/dashboard.md', 'service.ts')], {
       PORT: String(port),
       ADMIN_COOKIES: 'session=ann',
     });
@@ -213,7 +227,7 @@ describe('The program in', () => {
   });
 
   it("the worker's README starts a node, and drains it", async () => {
-    copyFileSync(printed.path('README.md', 'jobs.mjs'), join(lab.dir, 'jobs.mjs'));
+    copyFileSync(printed.path('packages/muster/README.md', 'jobs.mjs'), join(lab.dir, 'jobs.mjs'));
     const [line] = await outputOf('packages/worker/README.md', 'node.mjs');
     expect(line).toMatch(/^ws:\/\/127\.0\.0\.1:\d+ \[ 'add', 'primes' \]$/);
   });

@@ -1,4 +1,4 @@
-// A guide teaches one task. What does not fit belongs in a doc comment, or in docs/guarantees.
+// A guide teaches one task. What does not fit belongs in a doc comment, or in the reference.
 import { describe, expect, it } from 'vitest';
 import { blocksOf, isCode, pages, readPage } from '../harness/pages.ts';
 
@@ -17,9 +17,10 @@ describe('The guides', () => {
     expect(guides.filter((page) => wordsIn(page) > 1_200)).toEqual([]);
   });
 
-  it('have at most 30,000 words together', () => {
+  it('have at most 34,000 words together with the guarantees', () => {
     expect(guides).toContain('docs/guides/quick-start.md');
-    expect(guides.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(30_000);
+    const all = [...guides, ...pages.filter((page) => page.startsWith('docs/guarantees/'))];
+    expect(all.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(34_000);
   });
 
   it('list at most three warnings each', () => {

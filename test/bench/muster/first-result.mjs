@@ -1,5 +1,5 @@
 // @ts-check
-// The first call of the README, on one node.
+// A first call, on one node.
 import { Cluster } from 'muster';
 
 /** @type {Cluster<typeof import('../jobs/start.mjs')>} */
