@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
+import { lacksPostgres, newDatabase, startPostgres } from '@muster/rigs/postgres';
 import type { LocalOptions, StartOptions } from 'muster';
 import { Cluster } from 'muster';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -13,8 +13,8 @@ const jobs = new URL('../fixtures/jobs/actor-copies.mjs', import.meta.url);
 const keys = Array.from({ length: 24 }, (_, n) => `k${n}`);
 
 /** Starts copies one after the other. Their jobs know their names. */
-async function service() {
-  const [url, dir] = [await newDatabase(await lazyServer()), mkdtempSync(join(tmpdir(), 'copies-'))];
+async function service(server?: { readonly url: string }) {
+  const [url, dir] = [await newDatabase(server ?? (await lazyServer())), mkdtempSync(join(tmpdir(), 'copies-'))];
   const said: string[] = [];
   const say = (facts: object, message: string): void => void said.push(`${message} ${JSON.stringify(facts)}`);
   const common = { spares: 0, constants: patient, logger: { info: () => undefined, warn: say, error: say } };
@@ -149,6 +149,20 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     await load;
     expect(new Set(await callAll(web, 'account', 'where'))).toEqual(new Set('b'));
     expect([readFileSync(file('began'), 'utf8'), said]).toEqual(['a\n', []]);
+  });
+
+  it('hold the messages to each other while the database restarts', async () => {
+    const server = await startPostgres();
+    onTestFinished(() => server.stop());
+    const { start } = await service(server);
+    const [a] = [await start('a'), await start('b')];
+    const far = a.actor('account', await keyAt(a, 'account', 'b'));
+    const rows = far.stream('follow');
+    await rows.next();
+
+    await server.kill('SIGTERM');
+    await expect(rows.next()).rejects.toMatchObject({ code: 'executor_lost' });
+    expect(await Promise.all([far.call('add'), server.revive()])).toEqual([1, undefined]);
   });
 
   it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {
