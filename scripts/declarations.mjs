@@ -70,6 +70,11 @@ function exportsOf(checker, file) {
   });
 }
 
+/** A project that exports its cluster or queue has to name their classes. The compiler looks only in entries that it has read. */
+function importsOf(entry) {
+  return flat(entry) === 'muster-index' ? "import '../coordinator/public.js';\nimport '../queue/index.js';\n" : '';
+}
+
 /** The chunks, and for each entry one list of its names for `import`, and one for `require`. */
 function* filesOf(chunks, folder, entries) {
   const roots = entries.map((entry) => join(folder, entry));
@@ -80,7 +85,7 @@ function* filesOf(chunks, folder, entries) {
     const names = exportsOf(program.getTypeChecker(), program.getSourceFile(join(folder, entry)));
     for (const file of [entry, entry.replace('./lib/', './lib/types/')]) {
       const from = posix.relative(posix.dirname(file), `${shared}/${flat(entry)}.js`);
-      yield [file, `export {\n${names.map((name) => `  ${name},\n`).join('')}} from '${from}';\n`];
+      yield [file, `${importsOf(entry)}export {\n${names.map((name) => `  ${name},\n`).join('')}} from '${from}';\n`];
     }
   }
 }

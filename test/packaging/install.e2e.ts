@@ -46,6 +46,13 @@ import { child, ref } from './required.cjs';
 declare module 'muster' { interface JobContext { tenant: string } }
 export const same: ObjectRef<number> = ref;
 export const run = (ctx: JobContext): unknown => [ctx.tenant.length, ctx.cluster.queue('mail'), child(ctx)];`;
+const inferred = `
+import { Cluster, connect } from 'muster';
+type Jobs = { double(n: number): number };
+export const start = () => Cluster.start<Jobs>('jobs.js');
+export const guarded = () => Cluster.start<Jobs & { gross(net: number, rate?: number): number }>('jobs.js');
+export const connected = () => connect<Jobs>();
+export const mails = async () => (await start()).queue('mails');`;
 
 describe('The package that people install', () => {
   it("is described by the workspace's package.json, from which npm installs it where a Git URL is given", () => {
@@ -91,6 +98,14 @@ describe('The package that people install', () => {
     const options = '--noEmit --strict --module nodenext --types node --lib es2023,esnext.disposable'.split(' ');
     const compiler = join(root, 'node_modules/typescript-native/bin/tsc');
     expect(await outputOf(process.execPath, [compiler, ...options, 'imported.mts'], folder)).toBe('');
+  });
+
+  it.each(['mts', 'cts'])('lets a .%s file with declarations export its cluster and queue', async (ending) => {
+    const folder = mkdtempSync(join(project, 'inferred-'));
+    writeFileSync(join(folder, `cluster.${ending}`), inferred);
+    const options = '--declaration --strict --skipLibCheck --module nodenext --types node'.split(' ');
+    const compiler = join(root, 'node_modules/typescript-native/bin/tsc');
+    expect(await outputOf(process.execPath, [compiler, ...options, `cluster.${ending}`], folder)).toBe('');
   });
 
   it('finds the native decoder of strings all the same', async () => {

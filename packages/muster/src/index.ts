@@ -2,6 +2,7 @@
 export { Cluster } from './cluster.ts';
 export type { LocalOptions } from './local/local-cluster.ts';
 export type { StartOptions } from './start/start-cluster.ts';
+export type { GuardedCluster } from './start/started.ts';
 export {
   connect,
   moveCopy,
@@ -72,6 +73,7 @@ export type {
   PartialResult,
   PartOutcome,
   PartReply,
+  QueuedJobs,
   QuorumOptions,
   QuorumResult,
   PartPlan,

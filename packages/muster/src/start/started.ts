@@ -39,17 +39,16 @@ type Guarded<Verbs, Names> = {
   readonly [Name in keyof Verbs]: Name extends Names ? Refused & Record<keyof Verbs[Name], Refused> : Verbs[Name];
 };
 
-interface GuardedCluster<Jobs, Verbs extends ClusterJobs<Jobs>, Queued extends QueuedJobs<Jobs>> extends Cluster<Jobs> {
+interface WithJobs<Jobs, Verbs extends ClusterJobs<Jobs>, Queued extends QueuedJobs<Jobs>> extends Cluster<Jobs> {
   readonly jobs: Verbs;
   queue(name: string, options?: QueueHandleOptions): Queue<Queued>;
 }
 
-/** A `Cluster` on which a job cannot be called if its second parameter is no context. */
-export type Started<Jobs> = [Misfits<Jobs>] extends [never]
-  ? Cluster<Jobs>
-  : [Guarded<ClusterJobs<Jobs>, Misfits<Jobs>>, Guarded<QueuedJobs<Jobs>, Misfits<Jobs>>] extends [
-        infer Verbs extends ClusterJobs<Jobs>,
-        infer Queued extends QueuedJobs<Jobs>,
-      ]
-    ? GuardedCluster<Jobs, Verbs, Queued>
-    : Cluster<Jobs>;
+/** What `Cluster.start` returns if the second parameter of some job is no context: a `Cluster` on which that job cannot be called. */
+export type GuardedCluster<Jobs> = WithJobs<
+  Jobs,
+  Extract<Guarded<ClusterJobs<Jobs>, Misfits<Jobs>>, ClusterJobs<Jobs>>,
+  Extract<Guarded<QueuedJobs<Jobs>, Misfits<Jobs>>, QueuedJobs<Jobs>>
+>;
+
+export type Started<Jobs> = [Misfits<Jobs>] extends [never] ? Cluster<Jobs> : GuardedCluster<Jobs>;
