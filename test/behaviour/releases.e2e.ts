@@ -5,9 +5,8 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
-import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
-import { blocksOf } from '../harness/pages.ts';
+import { blocksOf, root } from '../harness/pages.ts';
 import { lacksRelease, releasedBuild } from '../harness/released-build.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
@@ -260,12 +259,19 @@ describe('muster reload --rolling', () => {
 
 it('The commands of the guide release jobs under systemd, with their files, and roll them back', async () => {
   const app = join(lab.dir, 'app');
+  const bin = (name: string): string => join(root, `packages/muster/dist/bin/${name}.js`);
+  mkdirSync(join(lab.dir, 'installed/.bin'), { recursive: true });
+  symlinkSync(bin('muster-worker'), join(lab.dir, 'installed/.bin/muster-worker'));
+  writeFileSync(join(lab.dir, 'installed/.bin/muster'), `#!/bin/sh\nexec node '${bin('muster')}' "$@"`, {
+    mode: 0o755,
+  });
   for (const name of ['v1', 'v2']) {
     write(`app/${name}`, {
       data: name,
       'jobs.js': `import fs from 'node:fs'; export const read = async () => '${name} ' + fs.readFileSync('data');`,
     });
-    installMuster(join(app, name));
+    write(`app/${name}`, { 'package.json': '{ "type": "module" }' });
+    symlinkSync(join(lab.dir, 'installed'), join(app, name, 'node_modules'));
   }
   symlinkSync('v1', join(app, 'current'));
   const [unit = '', release = '', rollback = ''] = blocksOf('docs/guides/release-jobs.md').map(({ code }) =>

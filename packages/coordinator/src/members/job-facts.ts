@@ -1,9 +1,10 @@
 import type { JobManner } from '@muster/rexi';
 
-type Declared = 'stream' | 'idempotent' | 'resumable' | 'ranged' | 'writes';
+const declared = ['stream', 'idempotent', 'resumable', 'ranged', 'writes'] as const;
+type Declared = (typeof declared)[number];
 
 /** The number of nodes that have a job, and of those that declare each property. */
-type Counts = { nodes: number } & Record<Declared, number>;
+type Counts = { nodes: number } & Partial<Record<Declared, number>>;
 
 /**
  * What the nodes declare about each job. It is updated with each change, so that requests can read it quickly in a
@@ -45,17 +46,9 @@ export class JobFacts {
   }
 
   #count(job: JobManner & { readonly writes?: boolean }, by: 1 | -1): void {
-    const counts = this.#jobs.get(job.name) ?? {
-      nodes: 0,
-      stream: 0,
-      idempotent: 0,
-      resumable: 0,
-      ranged: 0,
-      writes: 0,
-    };
+    const counts = this.#jobs.get(job.name) ?? { nodes: 0 };
     counts.nodes += by;
-    for (const what of ['stream', 'idempotent', 'resumable', 'ranged', 'writes'] as const)
-      if (job[what]) counts[what] += by;
+    for (const what of declared) if (job[what]) counts[what] = (counts[what] ?? 0) + by;
     if (counts.nodes === 0) this.#jobs.delete(job.name);
     else this.#jobs.set(job.name, counts);
   }

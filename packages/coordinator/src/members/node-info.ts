@@ -42,23 +42,10 @@ export interface DiscoveryInfo {
 }
 
 export function infoOf(node: ClusterNode): NodeInfo {
-  const { id, name, address, state, load, slowness: pace, circuitState: circuit, jobs, labels, trouble } = node;
-  const listed = node.isListed;
-  return {
-    id,
-    name,
-    address,
-    state,
-    load,
-    queued: node.session.queued,
-    pace,
-    circuit,
-    jobs: shownJobs(jobs.keys()),
-    release: node.release,
-    labels,
-    listed,
-    trouble,
-  };
+  const { id, name, address, state, load, slowness: pace, circuitState: circuit, isListed: listed } = node;
+  const { session, release, labels, trouble } = node;
+  const [queued, jobs] = [session.queued, shownJobs(node.jobs.keys())];
+  return { id, name, address, state, load, queued, pace, circuit, jobs, release, labels, listed, trouble };
 }
 
 /** Represents the source of node lists in trouble events. */

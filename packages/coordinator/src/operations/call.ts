@@ -124,17 +124,8 @@ class Call implements OpenRequest, CastHandler {
     const node = this.#incarnation.node(part?.nodes[0] ?? '');
     // No job is cast before the guardian knows of it, or it could outlive a killed service.
     if (part === undefined || node?.takesJobs !== true || !guardian.has(1)) return void this.#handOver();
-    const cast = {
-      job,
-      args,
-      inlineUpTo,
-      isKeyed,
-      ofQueue,
-      ofMap,
-      trace: undefined,
-      priority,
-      deadline: this.#began + timeout,
-    };
+    const deadline = this.#began + timeout;
+    const cast = { job, args, inlineUpTo, isKeyed, ofQueue, ofMap, trace: undefined, priority, deadline };
     const at = clock.now();
     try {
       const [counter = 0] = node.session.cast(cast, [{ shard: part.value, handler: this }]);

@@ -72,6 +72,8 @@ export interface EventSelection {
 }
 
 type OperationName = keyof OperationTakes;
+type Asked<Name extends OperationName> = Promise<Answers<OperationAnswers[Name]>>;
+type Limited = Selection & { readonly limit?: number };
 
 interface Request {
   readonly name: string;
@@ -107,21 +109,17 @@ export class Operator implements AsyncDisposable {
   }
 
   /** The nodes with their numbers of jobs, sessions, etc. */
-  nodes(selection?: Selection): Promise<Answers<OperationAnswers['node-info']>> {
+  nodes(selection?: Selection): Asked<'node-info'> {
     return this.#ask('node-info', undefined, selection);
   }
 
   /** The sessions of coordinators at the nodes. */
-  sessions({ limit, ...selection }: Selection & { readonly limit?: number } = {}): Promise<
-    Answers<OperationAnswers['node-sessions']>
-  > {
+  sessions({ limit, ...selection }: Limited = {}): Asked<'node-sessions'> {
     return this.#ask('node-sessions', given({ limit }), selection);
   }
 
   /** The jobs of the nodes, oldest first. Returns at most `limit` (default 1000) per node, and the number of others. */
-  jobs({ limit, coordinator, job, sort, ...selection }: Selection & JobSelection = {}): Promise<
-    Answers<OperationAnswers['node-jobs']>
-  > {
+  jobs({ limit, coordinator, job, sort, ...selection }: Selection & JobSelection = {}): Asked<'node-jobs'> {
     return this.#ask('node-jobs', given({ limit, coordinator, job, sort }), selection);
   }
 
@@ -129,34 +127,22 @@ export class Operator implements AsyncDisposable {
    * What has happened at the nodes, such as the starts and ends of jobs. A node remembers that only while somebody has asked
    * within 30 s. Each counts its own events, so ask them one by one for what follows.
    */
-  events({ after, wait, limit, rate, ...selection }: Selection & EventSelection = {}): Promise<
-    Answers<OperationAnswers['node-events']>
-  > {
+  events({ after, wait, limit, rate, ...selection }: Selection & EventSelection = {}): Asked<'node-events'> {
     return this.#ask('node-events', given({ after, wait, limit, rate }), selection, wait);
   }
 
   /** The processes in which jobs run. */
-  executors({ limit, ...selection }: Selection & { readonly limit?: number } = {}): Promise<
-    Answers<OperationAnswers['node-executors']>
-  > {
+  executors({ limit, ...selection }: Limited = {}): Asked<'node-executors'> {
     return this.#ask('node-executors', given({ limit }), selection);
   }
 
   /** Failed jobs in groups of the same job, code and message, the latest first. */
-  failures({ limit, ...selection }: Selection & { readonly limit?: number } = {}): Promise<
-    Answers<OperationAnswers['node-failures']>
-  > {
+  failures({ limit, ...selection }: Limited = {}): Asked<'node-failures'> {
     return this.#ask('node-failures', given({ limit }), selection);
   }
 
   /** The actors, those with the most waiting messages first. */
-  actors({
-    limit,
-    kind,
-    ...selection
-  }: Selection & { readonly limit?: number; readonly kind?: string | undefined } = {}): Promise<
-    Answers<OperationAnswers['node-actors']>
-  > {
+  actors({ limit, kind, ...selection }: Limited & { readonly kind?: string | undefined } = {}): Asked<'node-actors'> {
     return this.#ask('node-actors', given({ limit, kind }), selection);
   }
 
@@ -166,14 +152,12 @@ export class Operator implements AsyncDisposable {
   }
 
   /** Who owns objects at the nodes, the largest owners first. */
-  objects({ limit, ...selection }: Selection & { readonly limit?: number } = {}): Promise<
-    Answers<OperationAnswers['node-objects']>
-  > {
+  objects({ limit, ...selection }: Limited = {}): Asked<'node-objects'> {
     return this.#ask('node-objects', given({ limit }), selection);
   }
 
   /** The parts of the nodes as their supervisors see them. */
-  tree(selection?: Selection): Promise<Answers<OperationAnswers['node-tree']>> {
+  tree(selection?: Selection): Asked<'node-tree'> {
     return this.#ask('node-tree', undefined, selection);
   }
 
@@ -181,9 +165,10 @@ export class Operator implements AsyncDisposable {
    * The last 100 failed attempts of each node, newest first. `search`: only those with this reference, trace, correlation id, id of a
    * queued job, run or job name.
    */
-  async errors({ search, ...selection }: Selection & { readonly search?: string | undefined } = {}): Promise<
-    Answers<OperationAnswers['node-errors']>
-  > {
+  async errors({
+    search,
+    ...selection
+  }: Selection & { readonly search?: string | undefined } = {}): Asked<'node-errors'> {
     const found = await this.#ask('node-errors', given({ search }), selection);
     if (search === undefined) return found;
     // Nodes of earlier builds answer with all.
@@ -195,7 +180,7 @@ export class Operator implements AsyncDisposable {
   }
 
   /** The options of each node, including defaults. */
-  config(selection?: Selection): Promise<Answers<OperationAnswers['node-config']>> {
+  config(selection?: Selection): Asked<'node-config'> {
     return this.#ask('node-config', undefined, selection);
   }
 
@@ -219,7 +204,7 @@ export class Operator implements AsyncDisposable {
    * Drains the nodes: running jobs may finish within `ms` milliseconds (default: `drain`), then the nodes exit. Use
    * `whenGone` to wait for that.
    */
-  drain({ ms, ...selection }: Selection & { readonly ms?: number } = {}): Promise<Answers<OperationAnswers['drain']>> {
+  drain({ ms, ...selection }: Selection & { readonly ms?: number } = {}): Asked<'drain'> {
     return this.#ask('drain', given({ ms }), selection);
   }
 
@@ -232,12 +217,12 @@ export class Operator implements AsyncDisposable {
    * Reloads the jobs modules. A node that cannot load the new module is among the failures, and continues with the old
    * one. If a module takes long to load, increase the `timeout` of `operate`.
    */
-  reload(selection?: Selection): Promise<Answers<OperationAnswers['reload']>> {
+  reload(selection?: Selection): Asked<'reload'> {
     return this.#ask('reload', undefined, selection);
   }
 
   /** Sets the log level of the nodes. */
-  logLevel(level: LogLevel, selection?: Selection): Promise<Answers<OperationAnswers['log-level']>> {
+  logLevel(level: LogLevel, selection?: Selection): Asked<'log-level'> {
     return this.#ask('log-level', { level }, selection);
   }
 
@@ -256,7 +241,7 @@ export class Operator implements AsyncDisposable {
     value: OperationTakes[Name],
     selection: Selection = {},
     held = 0,
-  ): Promise<Answers<OperationAnswers[Name]>> {
+  ): Asked<Name> {
     const asked: string = name;
     const { only } = selection;
     warnOfUnknown(selection, ['only'], `the nodes that an operator asks (${name})`);
@@ -323,7 +308,5 @@ function selected(nodes: readonly OperatedNode[], only: readonly string[] | unde
 
 /** Removes undefined fields. */
 function given<T extends object>(fields: T): { [Name in keyof T]?: Exclude<T[Name], undefined> } {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as {
-    [Name in keyof T]?: Exclude<T[Name], undefined>;
-  };
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 }

@@ -580,13 +580,7 @@ export class Attempts {
 
   #sendKills(): void {
     if (this.#toKill.length === 0) return;
-    const byNode = new Map<ClusterNode, number[]>();
-    for (const { node, counter } of this.#toKill.splice(0)) {
-      const counters = byNode.get(node);
-      if (counters === undefined) byNode.set(node, [counter]);
-      else counters.push(counter);
-    }
-    for (const [node, counters] of byNode)
+    for (const [node, counters] of countersByNode(this.#toKill.splice(0)))
       void node.session.kill(counters, this.#incarnation.constants.killGrace, false);
   }
 
@@ -618,14 +612,18 @@ function isTimeUp({ code, cause }: ClusterError): boolean {
 
 /** Without this, a node takes the kills that follow for cancellations. */
 function tellOverdue(code: 'deadline' | 'timeout', attempts: readonly PartAttempt[]): void {
+  const held = attempts.filter(({ node, counter }) => node.holds(counter) && node.session.supports('attempt-facts'));
+  for (const [node, counters] of countersByNode(held)) node.session.send({ type: 'overdue', code, counters });
+}
+
+function countersByNode(attempts: readonly PartAttempt[]): Map<ClusterNode, number[]> {
   const byNode = new Map<ClusterNode, number[]>();
   for (const { node, counter } of attempts) {
-    if (!node.holds(counter) || !node.session.supports('attempt-facts')) continue;
     const counters = byNode.get(node);
     if (counters === undefined) byNode.set(node, [counter]);
     else counters.push(counter);
   }
-  for (const [node, counters] of byNode) node.session.send({ type: 'overdue', code, counters });
+  return byNode;
 }
 
 /** The job that sent a notice, with the range of its part if parts may overlap. */

@@ -51,6 +51,7 @@ const states: Readonly<Record<NodeLook['state'], string>> = {
 function Summary(node: NodeLook): JSX.Element {
   const { id, address, labels, level, state, trouble, running, waiting, busy, most, memory, cpu, version, uptime } =
     node;
+  const pairs = Object.entries(labels).map((pair) => pair.join('='));
   const facts: readonly (readonly [string, string | undefined])[] = [
     ['Jobs', `${count(running)} running, ${count(waiting)} waiting`],
     ['Executors', most === undefined ? undefined : `${busy} of ${most} busy`],
@@ -63,12 +64,7 @@ function Summary(node: NodeLook): JSX.Element {
     ['Up for', uptime === 0 ? undefined : time(uptime)],
     ['Release', node.release],
     ['Version', version ?? (uptime === 0 ? undefined : 'older build')],
-    [
-      'Labels',
-      Object.entries(labels)
-        .map(([name, value]) => `${name}=${value}`)
-        .join(', ') || undefined,
-    ],
+    ['Labels', pairs.join(', ') || undefined],
     ['Address', address],
   ];
   return (

@@ -30,29 +30,13 @@ const levels: readonly Level[] = ['good', 'note', 'warn', 'bad'];
 
 /** The problems of a cluster, the worst first. */
 export function problemsOf(signs: Signs): Problem[] {
-  const found = [
-    ...unlisted(signs),
-    ...lost(signs),
-    ...troubled(signs),
-    ...(signs.ofQueues ?? []),
-    ...late(signs),
-    ...failing(signs),
-    ...notReloaded(signs),
-    ...mixed(signs),
-    ...waiting(signs),
-    ...avoided(signs),
-    ...full(signs),
-    ...draining(signs),
-    ...older(signs),
-  ];
+  const checks = [unlisted, lost, troubled, queues, late, failing, reloads, mixed, waiting, avoided, full];
+  const found = [...checks, draining, older].flatMap((check) => check(signs));
   return found.sort((a, b) => levels.indexOf(b.level) - levels.indexOf(a.level));
 }
 
 export function worst(found: readonly { readonly level: Level }[]): Level {
-  return found.reduce<Level>(
-    (most, { level }) => (levels.indexOf(level) > levels.indexOf(most) ? level : most),
-    'good',
-  );
+  return levels.findLast((one) => found.some(({ level }) => level === one)) ?? 'good';
 }
 
 function unlisted({ unlisted: why }: Signs): Problem[] {
@@ -76,6 +60,8 @@ function troubled({ nodes }: Signs): Problem[] {
     .map((node) => ({ level: 'bad', text: `${node.id}: ${node.trouble}`, view: 'node', node: node.id }));
 }
 
+const queues = ({ ofQueues = [] }: Signs): readonly Problem[] => ofQueues;
+
 function late({ late: found }: Signs): Problem[] {
   const [slowest] = [...found].sort((a, b) => b.ms - a.ms);
   if (slowest === undefined) return [];
@@ -95,7 +81,7 @@ function failing({ nodes, failures }: Signs): Problem[] {
   return [{ level: share < manyFail ? 'warn' : 'bad', text, hint, view: 'errors' }];
 }
 
-function notReloaded({ nodes }: Signs): Problem[] {
+function reloads({ nodes }: Signs): Problem[] {
   const found = nodes.filter(({ state, reloadFailure }) => state === 'up' && reloadFailure !== undefined);
   if (found.length === 0) return [];
   const text = `The last reload of ${namesOf(found)} has failed`;
@@ -114,14 +100,8 @@ function waiting({ nodes }: Signs): Problem[] {
   if (crowded.length === 0) return [];
   const jobs = crowded.reduce((all, node) => all + node.waiting, 0);
   const text = `${jobs.toLocaleString('en')} jobs wait for ${namesOf(crowded)}`;
-  return [
-    {
-      level: 'warn',
-      text,
-      hint: 'More arrive than can run. Add nodes, or raise the concurrency of the lane.',
-      ...aboutOf(crowded),
-    },
-  ];
+  const hint = 'More arrive than can run. Add nodes, or raise the concurrency of the lane.';
+  return [{ level: 'warn', text, hint, ...aboutOf(crowded) }];
 }
 
 function avoided({ avoided: found }: Signs): Problem[] {
@@ -155,14 +135,8 @@ function older({ nodes }: Signs): Problem[] {
   const found = nodes.filter(({ state, most }) => state === 'up' && most === undefined);
   if (found.length === 0) return [];
   const text = `${namesOf(found)} ${does(found, 'is', 'are')} of an older build`;
-  return [
-    {
-      level: 'note',
-      text,
-      hint: `${does(found, 'It tells', 'They tell')} less: no task stream, no executors.`,
-      ...aboutOf(found),
-    },
-  ];
+  const hint = `${does(found, 'It tells', 'They tell')} less: no task stream, no executors.`;
+  return [{ level: 'note', text, hint, ...aboutOf(found) }];
 }
 
 /** One node has a view of its own; several are on the map. */

@@ -216,10 +216,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
       sendsLarge: codecs.understands('large-values'),
       escapes: codecs.understands('escaped-keys'),
       allowsLateWork: codecs.understands('late-work'),
-      cpuMs: () => {
-        const { user, system } = process.cpuUsage();
-        return (user + system) / 1_000;
-      },
+      cpuMs,
       send: (message) => backlog.send(message),
       flush: () => outbox.flush(),
       congested,

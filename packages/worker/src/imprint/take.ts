@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { lstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, extname, isAbsolute, join, resolve } from 'node:path';
@@ -64,7 +65,7 @@ export async function takeImprint({ dir, entry, since, named }: TakeOptions): Pr
   // Grows during the loop.
   const paths = new Set([main, ...Object.keys(cache)]);
   for (const path of paths) {
-    const bytes = copied.test(path) ? attempt(() => readFileSync(path)) : undefined;
+    const bytes = copied.test(path) ? orUndefined(() => readFileSync(path)) : undefined;
     if (bytes === undefined) continue;
     stamps[path] = stampOf(path);
     // Unlike mtime, ctime cannot be set.
@@ -125,7 +126,7 @@ function isCommonJs(path: string, text: string, exported: unknown, packageOf: (p
   if (exported !== undefined) return !types.isModuleNamespaceObject(exported);
   if (!/\.[jt]sx?$/.test(path)) return /\.c[jt]s$/.test(path);
   if (packageOf(path).isModule) return false;
-  return path.endsWith('.js') ? attempt(() => compileFunction(text)) !== undefined : !esmPattern.test(text);
+  return path.endsWith('.js') ? orUndefined(() => compileFunction(text)) !== undefined : !esmPattern.test(text);
 }
 
 interface Package {
@@ -143,7 +144,7 @@ function packageFinder(): (path: string) => Package {
     let found = known.get(dirname(path));
     if (found !== undefined) return found;
     const [file = ''] = above(path, 'package.json');
-    const said = attempt(() => JSON.parse(readFileSync(file, 'utf8').trim()) as Record<string, unknown>);
+    const said = orUndefined(() => JSON.parse(readFileSync(file, 'utf8').trim()) as Record<string, unknown>);
     const { type, name, os, cpu } = said ?? {};
     const mayDiffer = isMuster(String(name)) || (file.includes('node_modules') && (os ?? cpu) !== undefined);
     known.set(dirname(path), (found = { file, isModule: type === 'module', mayDiffer }));
@@ -159,28 +160,19 @@ interface ResolvedImport {
   readonly url: string | undefined;
 }
 
-/** The files that the names in a source file resolve to. */
+/** The files that the names in a source file resolve to. Missing ones are optional, or mentioned only in a comment. */
 function* resolvedImports(path: string, text: string, cache: object, isCommon: boolean): Generator<ResolvedImport> {
   const from = pathToFileURL(path).href;
   const { resolve: required } = createRequire(path);
   for (const [, isUrl, isRequired, , written = ''] of text.matchAll(importPattern)) {
     const name = isUrl && !/^(?:[./]|\w+:)/.test(written) ? `./${written}` : written;
-    const url = isRequired ? undefined : attempt(() => resolved(name, from));
-    const file = url?.startsWith('file:') ? attempt(() => fileURLToPath(url)) : undefined;
+    const url = isRequired ? undefined : orUndefined(() => resolved(name, from));
+    const file = url?.startsWith('file:') ? orUndefined(() => fileURLToPath(url)) : undefined;
     if (file !== undefined) yield { name, found: file, url };
     // In a CommonJS project, a compiler makes `require` of `import`.
-    const found = isRequired || isCommon ? attempt(() => required(name)) : undefined;
+    const found = isRequired || isCommon ? orUndefined(() => required(name)) : undefined;
     if (found !== undefined && isAbsolute(found) && (name.startsWith('.') || found in cache))
       yield { name, found, url: undefined };
-  }
-}
-
-/** Missing files are optional, or mentioned only in a comment. */
-function attempt<T>(find: () => T): T | undefined {
-  try {
-    return find();
-  } catch {
-    return undefined;
   }
 }
 
@@ -198,7 +190,7 @@ function linksTo(found: string, name: string, from: string): string[] {
   if (found.startsWith(written)) return [];
   const links = [];
   for (let path = written; path !== dirname(path); path = dirname(path))
-    if (attempt(() => lstatSync(path))?.isSymbolicLink()) links.push(path);
+    if (orUndefined(() => lstatSync(path))?.isSymbolicLink()) links.push(path);
   return links;
 }
 

@@ -494,39 +494,12 @@ function mayPoll({ polling = true, seams }: BaseNodeOptions): boolean {
 }
 
 /** The options of the node without secrets. */
-function configOf(
-  {
-    id,
-    jobs,
-    dataDir,
-    advertise = [],
-    plaintext = false,
-    pool = {},
-    labels = {},
-    limits: most = {},
-    inline = false,
-    polling = true,
-    showJobData = false,
-  }: BaseNodeOptions,
-  listen: string,
-): object {
-  const { limits, spares, loadTimeout } = poolSettings(pool);
-  return {
-    id,
-    listen,
-    advertise,
-    plaintext,
-    labels,
-    jobs,
-    dataDir,
-    ...limits,
-    spares,
-    inline,
-    polling,
-    showJobData,
-    loadTimeout,
-    limits: most,
-  };
+function configOf(options: BaseNodeOptions, listen: string): object {
+  const { id, jobs, dataDir, advertise = [], plaintext = false, labels = {} } = options;
+  const { pool = {}, limits = {}, inline = false, polling = true, showJobData = false } = options;
+  const { limits: ofPool, spares, loadTimeout } = poolSettings(pool);
+  const ofJobs = { ...ofPool, spares, inline, polling, showJobData, loadTimeout, limits };
+  return { id, listen, advertise, plaintext, labels, jobs, dataDir, ...ofJobs };
 }
 
 function publicAddress(bound: string, advertise: readonly string[] | undefined): string {

@@ -17,16 +17,8 @@ export const limit: FieldType<number> = whole(1, mostListed);
 /** The value for a node without inline jobs. */
 export const noHolds: HoldFacts = { times: 0, longest: 0 };
 
-export function nodeFacts({
-  agent,
-  clock,
-  began,
-  shell,
-  sessions,
-  lanes,
-  executors,
-  objects,
-}: RequestedNode): NodeFacts {
+export function nodeFacts(node: RequestedNode): NodeFacts {
+  const { agent, clock, began, shell, sessions, lanes, executors, objects } = node;
   const { all, admission, exits, streams, table, termination } = agent.jobs;
   const { done } = termination;
   const names = Object.keys(lanes.load);
