@@ -1,4 +1,6 @@
 import type { Cluster, RequestPlan } from '@muster/coordinator';
+import { operate } from '@muster/coordinator';
+import { dashboard } from '@muster/dashboard';
 import { execFile } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -69,6 +71,19 @@ async function occupy(node: string): Promise<() => Promise<unknown>> {
   return () => (writeFileSync(file, ''), held);
 }
 
+async function expectOnDashboard(texts: readonly string[]): Promise<void> {
+  await using observer = operate({ nodes: nodes.map(({ address }) => address), secret: lab.secret });
+  const page = dashboard({ observer });
+  onTestFinished(() => page.close());
+  const { body } = await page.fetch(new Request('http://localhost/api/events'));
+  let events = '';
+  for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    events += text;
+    if (texts.every((one) => events.includes(one))) break;
+  }
+  for (const text of texts) expect(events).toContain(text);
+}
+
 beforeAll(async () => {
   for (const id of ids) deploy(id, 'v1');
   const args = ['--lane', 'default=1', '--health-port', '0'];
@@ -110,7 +125,7 @@ describe('the release of a node', () => {
     expect(new Set([first, second, third, undefined]).size).toBe(4);
   });
 
-  it('shows in commands, errors and metrics, as do mixed releases and a failed reload until they are mended', async () => {
+  it('shows in commands, errors, metrics and the dashboard, as do mixed releases and a failed reload until they are mended', async () => {
     await run('v2', 'v1', 'v1');
     const metrics = async (): Promise<string> =>
       (await fetch(`${String(nodes[0]?.lines('ready')[0]?.['health'])}/metrics`)).text();
@@ -123,6 +138,7 @@ describe('the release of a node', () => {
     );
     expect(await metrics()).toContain('muster_node_release{muster_release="v2"} 1');
     expect(await metrics()).toContain('muster_node_reload_failed 1');
+    await expectOnDashboard(['v2 on a; v1 on b and c', 'The last reload of a has failed']);
     await run('v1', 'v1', 'v1');
     expect(await muster('nodes')).not.toMatch(/mixed|failed/);
     expect(await metrics()).toContain('muster_node_reload_failed 0');

@@ -95,6 +95,15 @@ describe('The parts of a request', () => {
     expect(some.replicas({})).toHaveLength(1_001);
   });
 
+  it('find the only node of a release in a large cluster, unless they belong to a shard', () => {
+    const some = parts(
+      ...Array.from({ length: 1_000 }, (_, i) => ({ name: `n${i}`, release: i === 777 ? 'v2' : 'v1' })),
+    );
+    const plain = [some.single({}), some.single({ shard: 'a' })];
+    const found = [...plain, ...some.onAllReleases(plain)].map(({ nodes }) => nodes.includes('n777'));
+    expect(found).toEqual([false, false, true, false]);
+  });
+
   it('tell the job its shard, if there is one', () => {
     const some = parts({ name: 'n1' });
     expect(codec.unpack(some.single({ shard: 'a' }).value)).toEqual({ id: 'a', range: [0, 9] });
