@@ -10,3 +10,8 @@ components:
   # - autoscaling # more nodes when processors are busy
 images:
   - { name: jobs, newName: jobs, newTag: '1' }
+patches:
+  - target: { kind: StatefulSet, name: muster }
+    # Relative paths of jobs start at the project, which is read-only. Jobs write to ctx.tmpDir and ctx.dataDir.
+    patch: |
+      - { op: add, path: /spec/template/spec/containers/0/args/-, value: --directory=. }

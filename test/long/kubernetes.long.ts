@@ -25,10 +25,11 @@ cpSync(join(root, 'deploy'), join(project, 'deploy'), { recursive: true });
 writeFileSync(join(project, 'secret'), lab.secret, { mode: 0o600 });
 writeFileSync(
   join(project, 'jobs.mjs'),
-  `import { actor } from 'muster/jobs';
+  `import { readFileSync } from 'node:fs';
+  import { actor } from 'muster/jobs';
   import { queue } from 'muster/queue';
   export const later = queue();
-  export const where = async (_, { node }) => node;
+  export const where = async (_, { node }) => (readFileSync('jobs.mjs'), node); // Fails without --directory.
   export const everywhere = (_, { cluster }) => cluster.scatter('where', {}, { over: 'nodes' }).toArray();
   export const cart = actor({ init: () => [], handlers: { add: (all, one) => all.push(one) }, snapshot: (all) => all, restore: (_, all) => all });`,
 );
@@ -56,6 +57,7 @@ interface Container {
   /** The names under which others know it. */
   readonly hosts: readonly string[];
   readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
   /** Directories at the root of the container, and where they are here. */
   readonly mounts: Readonly<Record<string, string>>;
 }
@@ -66,8 +68,13 @@ const listName = '_muster._tcp.muster.muster.svc.cluster.local';
 /**
  * Runs containers as processes, each in a network of its own, and then the service beside the first one. Returns what that prints.
  * Their state must be in PostgreSQL afterwards, whose host is `database`. `connecting` is the code that exports the service's `cluster`.
+ * `inspect` can run further programs of Node in the first container.
  */
-async function serve(containers: readonly Container[], connecting: string): Promise<string> {
+async function serve(
+  containers: readonly Container[],
+  connecting: string,
+  inspect: (exec: (words: readonly string[]) => Child) => Promise<void>,
+): Promise<string> {
   writeFileSync(join(project, 'cluster.mjs'), connecting);
   const database = await startPostgres();
   onTestFinished(() => database.stop());
@@ -82,12 +89,12 @@ async function serve(containers: readonly Container[], connecting: string): Prom
     containers.map(({ name }) => name),
     { hosts: { ...Object.fromEntries(hosts), database: ['127.0.0.1'] } },
   );
-  const run = (name: string, words: readonly string[]): Child => {
+  const run = (name: string, words: readonly string[], env: object = {}): Child => {
     const [program, all] = machines.within(name)(process.execPath, words);
     return new Child(
       spawn(program, all, {
         cwd: project,
-        env: { ...lab.env, TSX_DISABLE_CACHE: '1' },
+        env: { ...lab.env, TSX_DISABLE_CACHE: '1', ...env },
         stdio: ['ignore', 'pipe', 'pipe'],
       }),
     );
@@ -96,18 +103,21 @@ async function serve(containers: readonly Container[], connecting: string): Prom
   const surroundings = containers.map(({ name }) =>
     run(name, [...program, socket, listName, ...hosts.map(([host]) => host)]),
   );
-  const start = ({ name, args, mounts }: Container): Child => {
-    const place = (_: string, before: string, dir: string): string => before + (mounts[dir] ?? dir);
-    return run(
-      name,
-      [...entrypoint, ...args].map((word) => word.replace(/^([^/]*=|)(\/\w+)/, place)),
-    );
-  };
   const children = [...surroundings];
+  const start = ({ name, env, mounts }: Container, words: readonly string[]): Child => {
+    const placed = (word: string): string =>
+      word.replace(/^([^/]*=|)(\/\w+)/, (_, before: string, dir: string) => before + (mounts[dir] ?? dir));
+    const child = run(
+      name,
+      words.map(placed),
+      Object.fromEntries(Object.entries(env).map(([key, value]) => [key, placed(value)])),
+    );
+    children.push(child);
+    return child;
+  };
   try {
     await until('names and the database answer', () => surroundings.every(({ output }) => output !== ''), 40_000);
-    const nodes = containers.map(start);
-    children.push(...nodes);
+    const nodes = containers.map((one) => start(one, [...entrypoint, ...one.args]));
     for (const node of nodes) {
       await until('the node is ready', () => / is ready at /.test(node.output) || node.ending !== undefined, 40_000);
       expect([node.errors, node.ending]).toEqual([expect.not.stringMatching(/muster-worker:| warn /), undefined]);
@@ -116,6 +126,7 @@ async function serve(containers: readonly Container[], connecting: string): Prom
     children.push(service);
     await service.gone('the service', 60_000);
     expect(service.errors).toBe('');
+    await inspect((words) => start(containers[0] as Container, words));
     for (const node of nodes) node.signal('SIGTERM');
     await Promise.all(nodes.map((node) => node.gone('the node', 45_000)));
     const logs = JSON.stringify(await sql(database, "select distinct encode(log, 'escape') from muster.records"));
@@ -127,6 +138,15 @@ async function serve(containers: readonly Container[], connecting: string): Prom
     await machines.close();
   }
 }
+
+async function expectSuccess(child: Child, output: RegExp): Promise<void> {
+  await child.gone('the command', 40_000);
+  expect([child.errors, child.ending?.code, child.output]).toEqual(['', 0, expect.stringMatching(output)]);
+}
+
+const guide = blocksOf('docs/guides/kubernetes.md');
+const scriptsWith = (command: string, blocks = guide): (readonly string[])[] =>
+  blocks.flatMap(({ language, code }) => (language === 'sh' && code.join().includes(command) ? [code] : []));
 
 /** A directory for a volume, with files. */
 function volume(name: string, files: Readonly<Record<string, Buffer | string>> = {}): string {
@@ -147,10 +167,12 @@ interface Pod {
       readonly persistentVolumeClaim?: object;
     }[];
     readonly containers: readonly {
+      readonly image: string;
       readonly args: readonly string[];
       readonly env: readonly {
         readonly name: string;
-        readonly valueFrom: { readonly fieldRef: { fieldPath: string } };
+        readonly value?: string;
+        readonly valueFrom?: { readonly fieldRef: { fieldPath: string } };
       }[];
       readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
     }[];
@@ -161,8 +183,6 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
   let kubernetes: Kubernetes;
   beforeAll(async () => void (kubernetes = await Kubernetes.start(join(lab.dir, 'kubernetes'))), 120_000);
   afterAll(() => kubernetes.stop());
-
-  const guide = blocksOf('docs/guides/kubernetes.md');
 
   async function podsIn(namespace: string, count: number): Promise<Pod[]> {
     await until(`there are ${count} pods`, () => kubernetes.list('pods', namespace).length === count, 20_000);
@@ -180,7 +200,11 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     const { name, namespace } = metadata;
     const [{ args, env, volumeMounts } = { args: [], env: [], volumeMounts: [] }] = spec.containers;
     const fields: Readonly<Record<string, string>> = { 'metadata.name': name, 'metadata.namespace': namespace };
-    const variables = new Map(env.map((one) => [one.name, fields[one.valueFrom.fieldRef.fieldPath] ?? '']));
+    const variables: Record<string, string> = {};
+    const expanded = (text: string): string =>
+      text.replaceAll(/\$\((\w+)\)/g, (_, key: string) => variables[key] ?? '');
+    for (const one of env)
+      variables[one.name] = fields[one.valueFrom?.fieldRef.fieldPath ?? ''] ?? expanded(one.value ?? '');
     const contentOf = (mounted: string): string => {
       const { secret } = spec.volumes.find((one) => one.name === mounted) ?? {};
       if (secret === undefined) return volume(`${name}-${mounted}`);
@@ -192,13 +216,14 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     return {
       name,
       hosts: [`${spec.hostname}.${spec.subdomain}.${namespace}.svc.cluster.local`],
-      args: args.map((arg) => arg.replaceAll(/\$\((\w+)\)/g, (_, variable: string) => variables.get(variable) ?? '')),
+      args: args.map(expanded),
+      env: variables,
       mounts: Object.fromEntries(volumeMounts.map((one) => [one.mountPath, contentOf(one.name)])),
     };
   }
 
   it('starts nodes that process a queue over TLS and keep their state in the database, with the commands of the guide', async () => {
-    for (const { code } of guide.filter(({ language }) => language === 'sh')) {
+    for (const code of scriptsWith('kubectl create')) {
       const { status, errors } = kubernetes.run(
         ['DATABASE_URL=postgres://postgres@database/postgres', ...code].join('\n'),
         project,
@@ -212,7 +237,50 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
       .join('\n')
       .replaceAll("'/secrets", `'${volume('service-secret', filesOf('muster', 'muster'))}`)
       .replaceAll("'/tls", `'${volume('service-tls', filesOf('service-tls', 'muster'))}`);
-    expect(await serve(pods.map(containerOf), connecting)).toBe('muster-0,muster-1,muster-2\n');
+    const [ps = [], dashboard = []] = scriptsWith('kubectl exec')
+      .flat()
+      .map((line) => line.replace(/.* -- /, '').split(' '));
+    const printed = await serve(pods.map(containerOf), connecting, async (exec) => {
+      await expectSuccess(exec(ps), /No jobs\.|REF/);
+      await expectSuccess(exec([...ps.slice(0, 1), 'reload', 'muster-1']), /muster-1 now has/);
+      const page = exec(dashboard);
+      await until('the dashboard listens', () => page.output + page.errors !== '', 40_000);
+      const ask =
+        "fetch('http://localhost:7190/api/config?node=muster-2').then((page) => page.text()).then(console.log)";
+      await expectSuccess(exec(['-e', ask]), /jobs\.mjs/);
+    });
+    expect(printed).toBe('muster-0,muster-1,muster-2\n');
+  });
+
+  it('releases an image, stops at a pod that is not ready, and rolls back, with the commands of the guide', async () => {
+    const [set = '', status = '', undo = ''] = scriptsWith('kubectl', blocksOf('docs/guides/release-jobs.md')).flat();
+    const ready = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } });
+    /** Does the work of a kubelet for images with these tags, until the pods have the `wanted` ones. */
+    const settle = (working: string, wanted: string): Promise<unknown> =>
+      until(
+        `the pods have the tags ${wanted}`,
+        () => {
+          const tags = kubernetes.list<Pod>('pods', 'muster').map(({ metadata: { name }, spec }) => {
+            const tag = spec.containers[0]?.image.at(-1) ?? '';
+            if (working.includes(tag))
+              kubernetes.run(`kubectl patch pod ${name} -n muster --subresource=status -p '${ready}'`);
+            return tag;
+          });
+          return tags.join('') === wanted;
+        },
+        40_000,
+      );
+    await settle('1', '111');
+    for (const [command, working, wanted] of [
+      [set, '1', '112'],
+      [undo, '1', '111'],
+      [set, '2', '222'],
+      [status, '2', '222'],
+      [undo, '1', '111'],
+    ] as const) {
+      expect(kubernetes.run(command).status).toBe(0);
+      await settle(working, wanted);
+    }
   });
 
   it('accepts the service of the guide', () => {
@@ -265,26 +333,50 @@ const lacksCompose = lacks('docker-compose', 'micromamba install -c conda-forge 
 it.skipIf(lacksCompose || lacksMachines || lacksPostgres())(
   'deploy/compose.yaml starts three nodes that process a queue and keep their state in the database',
   async () => {
-    const words = ['-f', 'deploy/compose.yaml', 'config', '--format', 'json'];
-    const env = { ...lab.env, DATABASE_PASSWORD: 'unchecked' };
-    const { stdout, stderr } = spawnSync('docker-compose', words, { cwd: project, env, encoding: 'utf8' });
-    expect(stderr).toBe('');
-    const { services, secrets, configs } = JSON.parse(stdout) as {
-      readonly services: Readonly<Record<string, { readonly command: readonly string[] }>>;
-      readonly configs: { readonly store: { readonly content: string } };
-      readonly secrets: { readonly muster: { readonly file: string } };
+    // In place of an engine, Compose says what it would start.
+    const script = scriptsWith('docker compose').flat().join('\n').replace('docker compose', 'docker-compose');
+    const compose = (words: string): string => {
+      const options = { cwd: project, env: lab.env, encoding: 'utf8' } as const;
+      const { stdout, stderr } = spawnSync('sh', ['-ec', script.replace(/ up .*/, ` config ${words}`)], options);
+      expect(stderr).toBe('');
+      return stdout;
     };
+    const { services, secrets, configs } = JSON.parse(compose('--format json')) as {
+      readonly services: Readonly<
+        Record<
+          string,
+          {
+            readonly command: string[];
+            readonly environment: Container['env'];
+            readonly healthcheck: { readonly test: string[] };
+          }
+        >
+      >;
+      readonly configs: { readonly store: { readonly content: string } };
+      readonly secrets: { readonly muster: { readonly environment: string } };
+    };
+    const secret = new RegExp(`^${secrets.muster.environment}=(.*)`, 'm').exec(compose('--environment'))?.[1] ?? '';
+    for (const service of Object.values(services))
+      expect(service).toMatchObject({ restart: 'unless-stopped', mem_limit: expect.anything(), healthcheck: {} });
+    const uid = /^USER (\d+)$/m.exec(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8'))?.[1];
     const containers = Object.entries(services)
       .filter(([name]) => name !== 'database')
-      .map(([name, { command }]) => {
-        mkdirSync(join(volume(`${name}-run`, { 'store.json': configs.store.content }), 'secrets'));
-        cpSync(secrets.muster.file, join(volume(`${name}-run`), 'secrets/muster'));
-        const mounts = { '/data': volume(`${name}-data`), '/run': volume(`${name}-run`) };
-        return { name, hosts: [name], args: command, mounts };
+      .map(([name, service]) => {
+        expect(service).toMatchObject({ secrets: [{ uid, mode: expect.toBeOneOf(['0400', 0o400]) }] });
+        volume(`${name}-run/secrets`, { muster: secret });
+        const mounts = {
+          '/data': volume(`${name}-data`),
+          '/run': volume(`${name}-run`, { 'store.json': configs.store.content }),
+        };
+        return { name, hosts: [name], args: service.command, env: service.environment, mounts };
       });
     const nodes = containers.map(({ name }) => `ws://${name}:7101`);
-    const options = JSON.stringify({ nodes, minNodes: 3, secret: readFileSync(secrets.muster.file, 'utf8') });
+    const options = JSON.stringify({ nodes, minNodes: 3, secret: readFileSync(join(project, 'secret'), 'utf8') });
     const connecting = `import { connect } from 'muster'; export const cluster = await connect(${options});`;
-    expect(await serve(containers, connecting)).toBe('a,b,c\n');
+    const printed = await serve(containers, connecting, async (exec) => {
+      await expectSuccess(exec(services['a']?.healthcheck.test.slice(2) ?? []), /^$/);
+      await expectSuccess(exec(['node_modules/.bin/muster', 'ps']), /No jobs\.|REF/);
+    });
+    expect(printed).toBe('a,b,c\n');
   },
 );

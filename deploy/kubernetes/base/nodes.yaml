@@ -34,6 +34,9 @@ spec:
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            # For commands in the pod, such as muster ps.
+            - { name: MUSTER_NODES, value: 'dns:_muster._tcp.muster.$(POD_NAMESPACE).svc.cluster.local' }
+            - { name: MUSTER_SECRET_FILE, value: /secrets/muster }
           ports:
             - { name: muster, containerPort: 7101 }
             - { name: health, containerPort: 7180 }

@@ -95,9 +95,13 @@ export async function looking<T>(
 export function operatorOf(args: Arguments, proof: Proof): Operator {
   const { timeout, through, nodes } = args;
   const tls = certificates(args, '--observer or --operator');
+  // An operator may look as well, so that one certificate serves all commands.
+  const roles = tls && proof.role === 'observer' ? subjectOf(tls.cert) : '';
+  const isOperator = /\bOU=operator\b/.test(roles) && !/\bOU=observer\b/.test(roles);
   return operate({
     nodes: nodes === undefined ? [] : nodesFrom(nodes, { secure: tls !== undefined }),
     ...proof,
+    ...(isOperator && { role: 'operator' }),
     id: args.id ?? (tls && nameIn(tls.cert)) ?? ownName(proof.role ?? 'observer'),
     ...defined({ through, tls, timeout }),
   });
@@ -134,9 +138,11 @@ function certificates(args: Reach, roles: string): TlsOptions | undefined {
   );
 }
 
+const subjectOf = (cert: string): string => orUndefined(() => new X509Certificate(readGiven(cert)).subject) ?? '';
+
 /** Whose certificate it is: who shows it cannot be anybody else. Undefined for a file that TLS will complain of. */
 function nameIn(cert: string): string | undefined {
-  return orUndefined(() => /^CN=(.+)$/m.exec(new X509Certificate(readGiven(cert)).subject)?.[1]);
+  return /^CN=(.+)$/m.exec(subjectOf(cert))?.[1];
 }
 
 type Proof = Pick<OperateOptions, 'secret' | 'roleKey' | 'role'>;
