@@ -30,25 +30,28 @@ A rival "from a process behind" or "and processes" hands its work to another pro
 
 `;
 
-/** What most people ask first: the result for jobs with default options, a rival that also runs jobs in processes, and what readers call that. */
+/** What most people ask first: the result for jobs with default options, its rival, and what readers call that. */
 const first = [
+  ...[
+    ['Jobs that compute for 3 ms', 'compute-3ms/start/rate'],
+    ['Jobs that compute for 30 ms', 'compute-30ms/start/rate'],
+    ['Jobs that wait for 20 ms', 'wait-20ms/start/rate'],
+    ['Jobs that take and return 1 MB', 'bytes-1MB/start/rate'],
+    ['From the start to the first result', 'idle/start/first-result'],
+  ].map(([what, name]) => [what, `ordinary/${name}`, 'tinypool processes', 'tinypool']),
+  ['A scatter of 64 jobs over 4 nodes', 'scatter/64/exclusive', 'grpc-js and processes', 'grpc-js'],
+  ['Background jobs from a backlog', 'queue/exclusive', 'BullMQ, Redis flushes every write', 'BullMQ'],
+  ['TPC-H as plain SQL over 4 shards', 'queries/statement/tpch', 'one DuckDB', 'one DuckDB'],
+];
+
+const further = [
   ['One call', 'call/exclusive/p50', 'moleculer and processes', 'Moleculer with job processes'],
-  ['A scatter of 64 jobs over 4 nodes', 'scatter/64/exclusive', 'grpc-js and processes', 'grpc-js with job processes'],
   [
     'Rows of 100 bytes from one node',
     'rows/100B/1node/by-row',
     'an async generator from a process behind and for await',
     'a bare WebSocket loop with a job process',
   ],
-  [
-    'Background jobs from a backlog',
-    'queue/exclusive',
-    'BullMQ, Redis flushes every write',
-    'BullMQ, sandboxed, Redis flushes every write',
-  ],
-];
-
-const further = [
   ['Killing a busy job', 'executors/kill', 'tinypool processes', 'tinypool with processes'],
   [
     'The first 100 scatters after the start, each',
@@ -93,15 +96,25 @@ const further = [
   ['300 MB into a pipeline', 'batch/put/300MB', 'BullMQ', 'BullMQ'],
 ];
 
-/** A table of some results of the page of all, each beside its one rival. */
-function tableOf(chosen) {
+/** A result of the page of all beside one rival, if it has been measured. */
+function resultOf(name, rival) {
   const all = [...sections().values()].join('\n').split('\n');
+  const [, , ours, unit, others = ''] = all.find((row) => row.startsWith(`| \`${name}\` `))?.split(/ ?\| ?/) ?? [];
+  const cell = others.split(/(?<=x\)), /).find((one) => one.startsWith(`${rival}: `));
+  const [, theirs, ratio] = /: (\S+) \((\S+)x\)$/.exec(cell ?? '') ?? [];
+  return ratio && { ours: `${ours} ${unit}`, theirs: `${theirs} ${unit}`, ratio: Number(ratio) };
+}
+
+/** Only these measure the memory of all processes of both sides. */
+const hasMemory = /^(ordinary|scatter)\//;
+
+function tableOf(chosen) {
   const lines = chosen.flatMap(([what, name, rival, called]) => {
-    const [, , ours, unit, others = ''] = all.find((row) => row.startsWith(`| \`${name}\` `))?.split(/ ?\| ?/) ?? [];
-    const cell = others.split(/(?<=x\)), /).find((one) => one.startsWith(`${rival}: `));
-    const [, theirs, ratio] = /: (\S+) \((\S+)x\)$/.exec(cell ?? '') ?? [];
-    if (ratio === undefined) return [];
-    return [`| ${what} | ${ours} ${unit} | ${theirs} ${unit} (${called}) | ${verdict(Number(ratio))} |`];
+    const speed = resultOf(name, rival);
+    if (speed === undefined) return [];
+    const memory = hasMemory.test(name) && resultOf(name.replace(/(\/rate|\/first-result)?$/, '/memory'), rival);
+    const cell = (side) => (memory ? `${speed[side]}, ${memory[side]}` : speed[side]);
+    return [`| ${what} | ${cell('ours')} | ${cell('theirs')} (${called}) | ${verdict(speed.ratio)} |`];
   });
   return ['| | Muster | rival | Muster is |', '| --- | --- | --- | --- |', ...lines].join('\n');
 }
@@ -114,7 +127,7 @@ function verdict(ratio) {
 function summary() {
   return `# Figures
 
-The README has [the headline figures](../../README.md#how-fast-it-is): calls, scatters, rows and background jobs. These further figures are also for jobs with
+The README has [the headline figures](../../README.md#how-fast-it-is): ordinary jobs, scatters, background jobs and SQL. These further figures are also for jobs with
 default options, but some of their rivals have no job processes:
 
 ${tableOf(further)}
