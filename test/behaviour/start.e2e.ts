@@ -1,10 +1,12 @@
+import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
 import { freePort } from '@muster/rigs/servers';
 import { Cluster, type ClusterError } from 'muster';
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { lazyServer } from '../harness/postgres-subjects.ts';
 import { errorsOf, Project } from '../harness/project.ts';
 import { root } from '../harness/root.ts';
 import { failureOf, until } from '../harness/wait.ts';
@@ -58,6 +60,21 @@ describe('Cluster.start', slow, () => {
     expect(result).toEqual({ code: 0, output: 'out\ntrue true 5000050000 300000\ntrue false\n', errors: 'err\n' });
     await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
     expect(existsSync(project.path('.muster'))).toBe(false);
+  });
+
+  it('gives queued jobs the shard map of the service, also a later one or none', async () => {
+    const project = new Project(`
+      import { queue } from 'muster/queue';
+      export const work = queue({ attempts: 1 });
+      export async function* where(_, ctx) { yield ctx.shard?.id ?? ctx.node; }
+      export const ask = (_, ctx) => ctx.cluster.scatter('where').toArray();`);
+    const program = `const ask = async () => (await cluster.queue('work').add('ask')).result();
+      const before = await ask();
+      cluster.reshard({ version: 2, shards: [{ id: 'new', nodes: ['n1'] }] });
+      console.log(...before, ...(await ask()));`;
+    const shards = [{ id: 'old', nodes: ['n1'] }];
+    expect(await project.run(program, { options: { shards } })).toEqual(printed('old new\n'));
+    expect(await project.run(program)).toEqual(printed('n1 new\n'));
   });
 
   it('shares no bytes between the service and a call', async () => {
@@ -242,6 +259,20 @@ describe('The state of Cluster.start', slow, () => {
       execFileSync('git', words, { cwd: project.dir, encoding: 'utf8', stdio: 'pipe' });
     git('init');
     expect(git('status', '--porcelain')).not.toContain('.muster');
+  });
+
+  it.skipIf(lacksPostgres())('moves to a database with one command, which overwrites nothing there', async () => {
+    const [project, url] = [new Project(stateful), await newDatabase(await lazyServer())];
+    const [folder, file] = [project.path('.muster/state'), project.path('postgres.json')];
+    writeFileSync(file, JSON.stringify({ kind: 'postgres', url }), { mode: 0o600 });
+    const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', 'move', folder];
+    const move = (to: string): string => String(execFileSync(process.execPath, [...command, to], { stdio: 'pipe' }));
+    await project.run(count);
+    expect(() => move(project.path('other'))).toThrow('only to a server');
+    expect(move(file)).toMatch(/1 snapshot\.\n.*2 actors/);
+    expect(move(file)).toContain('0 snapshots');
+    const { output, errors } = await project.run(count, { options: { database: url } });
+    expect([output, errors]).toEqual(['42 2 2 2\n', expect.stringContaining('muster actors move')]);
   });
 
   it('is outside a build folder that has a package.json, and apart for each package of a workspace', async () => {

@@ -20,6 +20,7 @@ export { loadJobs } from './start/load-jobs.ts';
 // For `muster actors`.
 export { entriesOf, explain, StoredActors } from './actor/agent/archive/log-archive.ts';
 export { moveLogs } from './actor/agent/archive/move-logs.ts';
+export { moveSnapshots } from './actor/agent/archive/stored-snapshots.ts';
 
 // For processes that start nodes as their children.
 export { ownerOf } from './pool/life.ts';

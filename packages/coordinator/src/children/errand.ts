@@ -2,6 +2,7 @@ import { ClusterError, type Carrier } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { castTrace, castTraced, droppedResult, isCarrier, rowsName, spanIn } from '@muster/rexi';
 import { rostersOf } from '../actor/placement/log-keepers.ts';
+import { shardMap } from '../hub/connect-options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
@@ -61,9 +62,15 @@ export class Errands {
     return Math.max(0, ...(this.#coordinator.incarnation?.nodes ?? []).map(({ session }) => session.bound));
   }
 
-  /** From now on, requests of jobs use the shard map that nodes have stored. Without one, those that depend on a map are refused. */
+  /** Takes the shard map of the service in this process. */
+  useShards(shards: Parameters<typeof shardMap>[0]): void {
+    this.#coordinator.placement = this.#coordinator.placementOf(shardMap(shards));
+  }
+
+  /** From now on, requests of jobs use the shard map that nodes have stored. Without one, those that depend on a map are refused, unless there is only one node. */
   followShards(): void {
     this.#coordinator.follower.withoutMap = (job) => {
+      if (this.#coordinator.seams.hasOneNode === true) return;
       const why = 'A queued job knows only the shard map that nodes have stored, and no node that is up has one.';
       const remedy = "Store yours with moveShards; without shards, pass over: 'nodes', parts or node.";
       throw new ClusterError('bad_options', `${why} ${remedy}`, { job });

@@ -104,7 +104,7 @@ export async function sharedSnapshots(path: string): Promise<string> {
   return shared;
 }
 
-function nodesIn(path: string): Promise<string[]> {
+export function nodesIn(path: string): Promise<string[]> {
   return namesIn(path, /^n[1-9]\d*$/);
 }
 

@@ -25,6 +25,8 @@ export interface Inside {
   readonly seams: NonNullable<ConnectOptions['seams']>;
   /** While that process is blocked, its jobs may go on for so many ms beyond a lease. */
   readonly extraMs: number;
+  /** The service's shard map, which queued jobs use too. The runner sets `changed`. */
+  readonly map: { shards: ConnectOptions['shards']; changed?: Cluster['reshard'] };
 }
 
 /** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
@@ -151,7 +153,10 @@ export class NodeRunner {
     });
     const cluster = await this.#connecting;
     if (this.#isClosed) return;
-    this.#link = { cluster, errands: new Errands(cluster) };
+    const errands = new Errands(cluster);
+    this.#link = { cluster, errands };
+    if (this.#inside?.map.shards) errands.useShards(this.#inside.map.shards);
+    if (this.#inside) this.#inside.map.changed = (map) => errands.useShards(map);
     // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
     const look = (): void => clock.soon(() => this.#look());
     cluster.on('node', look).on('trouble', look).on('fenced', look);

@@ -22,6 +22,7 @@ import { LocalQueues } from '../local/local-queues.ts';
 import { mark } from '../local/marks.ts';
 import { CallersLogger, report } from '../local/report.ts';
 import { reloadOnSave } from '../local/watcher.ts';
+import type { Inside } from '../runner/node-runner.ts';
 import { InsideRunner } from './inside-runner.ts';
 import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
 import { beforeFatalSignal } from './signals.ts';
@@ -125,9 +126,12 @@ class EmbeddedNode {
       : absolute(String(options.dataDir ?? orUndefined(() => defaultFolder(module)) ?? dir));
     const own = join(dir, nodeId);
     if (database !== undefined) this.#state = await databaseState(own, database);
-    if (database !== undefined && existsSync(join(folder, nodeId, 'log-store')))
+    if (
+      database !== undefined &&
+      [join(nodeId, 'log-store'), 'snapshots'].some((name) => existsSync(join(folder, name)))
+    )
       this.#warn(
-        `the state in ${folder} is not in the database; bring it there with "muster actors move", or remove it`,
+        `the state in ${folder} is not used beside a database; bring it there with "muster actors move ${folder} postgres.json" if you need it, and then remove "snapshots" and "n1/log-store" in it`,
       );
     const pool = await this.#startPool(join(folder, nodeId), database !== undefined);
     const { jobs } = (this.#executors = pool.executors);
@@ -142,6 +146,7 @@ class EmbeddedNode {
     const transport = directTransport({ clock, entropy });
     const warn = (text: string, code: string): void => this.#warn(text, { code });
     const inside = { transport, spawn: noGuardian, hasOneNode: true, ...(options.logger && { warn }) };
+    const map: Inside['map'] = { shards };
     const extraMs = database === undefined ? constants.vouch : 0;
     const node = (this.#node = await startNode({
       ...{ id: nodeId, jobs: module, listen: 'ws://127.0.0.1:0', secret: this.#secret, constants, log: this.#log },
@@ -153,7 +158,7 @@ class EmbeddedNode {
       embedding: {
         executors: pool.executors,
         metrics: pool.metrics,
-        startRunner: () => new InsideRunner({ seams: { ...inside, isBackground: true }, extraMs }),
+        startRunner: () => new InsideRunner({ seams: { ...inside, isBackground: true }, extraMs, map }),
         reloaded: () => {
           if (state.options.isTemporary && !temporary && statefulKinds(pool.executors.jobs).length > 0)
             this.#warn('the jobs module now declares state, which lasts only after a restart of this service');
@@ -170,7 +175,10 @@ class EmbeddedNode {
       willClose: () => (this.#ending.abort(), state.announceEnd?.()),
       closing: () => this.#queues.leave(),
       closed: () => this.stop(),
-      resharded: (map) => announceShards(dir, map),
+      resharded: (next) => {
+        announceShards(dir, (map.shards = next));
+        map.changed?.(next);
+      },
     };
     const nodes = [node.address];
     const cluster: Cluster<Jobs> = await connect<Jobs>({

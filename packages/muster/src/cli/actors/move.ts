@@ -6,19 +6,29 @@ import { LogError, openLogs } from '@muster/log';
 import { isStoreFile, readStoreFile } from '@muster/store';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { nodesIn, sharedSnapshots } from '../../local/kept-directory.ts';
 import type { Action } from './action.ts';
 
 export const move: Action = {
   words: 'FROM... TO',
-  says: 'moves the logs of stopped nodes to another store',
+  says: 'moves the logs of stopped nodes, or the dataDir of a stopped service, to another store',
   async run({ words }, terminal) {
-    const { moveLogs } = await import('@muster/worker');
+    const { moveLogs, moveSnapshots } = await import('@muster/worker');
+    const [from, to = ''] = [words.slice(0, -1), words.at(-1)];
+    const services = from.filter((word) => existsSync(join(word, 'n1')) && !existsSync(join(word, 'logs.mdb')));
+    const sources = await Promise.all(from.map(async (word) => (services.includes(word) ? logsOfService(word) : word)));
     const places: { store: LogStore; label: string }[] = [];
     try {
-      for (const [at, word] of words.entries())
-        places.push({ store: await openStore(word, at < words.length - 1), label: resolve(word) });
-      const count = await moveLogs(places.slice(0, -1), places.at(-1) as (typeof places)[number]);
-      terminal.out(`Moved the logs of ${many(count, 'actor')}. Start the nodes with --logs ${words.at(-1)}.\n`);
+      for (const word of sources.flat()) places.push({ store: await openStore(word, true), label: resolve(word) });
+      const target = { store: await openStore(to, false), label: resolve(to) };
+      places.push(target);
+      if (services.length > 0 && target.store.reach !== 'network')
+        throw badUsage(`The dataDir of a service can move only to a server, such as PostgreSQL; ${to} is none.`);
+      const count = await moveLogs(places.slice(0, -1), target);
+      for (const folder of services)
+        terminal.out(`Moved ${many(await moveSnapshots(await sharedSnapshots(folder), target.store), 'snapshot')}.\n`);
+      const next = services.length > 0 ? 'Start the service with that database' : `Start the nodes with --logs ${to}`;
+      terminal.out(`Moved the logs of ${many(count, 'actor')}. ${next}.\n`);
       return 0;
     } catch (cause) {
       throw cause instanceof LogError ? new ClusterError('unavailable', cause.message, { cause }) : cause;
@@ -36,9 +46,18 @@ export async function openStore(word: string, isSource: boolean): Promise<LogSto
   if (kind !== 'lmdb' || typeof directory !== 'string') return openLogs(config);
   if (isSource && !existsSync(join(directory, 'logs.mdb')))
     throw badUsage(`There are no logs in ${directory}. By default, a node keeps them in "logs" in its data directory.`);
-  const { ownerOf } = await import('@muster/worker');
-  // A node opens its logs only when it needs them.
-  const pid = await ownerOf(dirname(resolve(directory)));
-  if (pid !== undefined) throw badUsage(`The node of ${directory} runs as process ${pid}. Stop it first.`);
+  await expectStopped(dirname(resolve(directory)), directory);
   return openLogs({ ...config, alone: true });
+}
+
+async function logsOfService(dataDir: string): Promise<string[]> {
+  const nodes = (await nodesIn(dataDir)).map((name) => resolve(dataDir, name));
+  for (const node of nodes) await expectStopped(node, dataDir);
+  return nodes.map((node) => join(node, 'logs')).filter((logs) => existsSync(join(logs, 'logs.mdb')));
+}
+
+/** A node opens its logs only when it needs them. */
+async function expectStopped(dataDir: string, named: string): Promise<void> {
+  const pid = await (await import('@muster/worker')).ownerOf(dataDir);
+  if (pid !== undefined) throw badUsage(`The node of ${named} runs as process ${pid}. Stop it first.`);
 }

@@ -1,7 +1,8 @@
 /** The snapshots of plain actors in a shared log store. A backup has them as actors of a kind that no module can have. */
 import type { LogStore } from '@muster/log';
 import { withLog } from '../journal/whole-log.ts';
-import { beginsSnapshot, endsSnapshot, snapshotLog } from '../snapshots/log-snapshots.ts';
+import { FileCopies } from '../snapshots/copies.ts';
+import { beginsSnapshot, endsSnapshot, LogSnapshots, snapshotLog } from '../snapshots/log-snapshots.ts';
 
 const prefix = '.snapshot/';
 const logOf = (name: string): string => snapshotLog(name.slice(prefix.length));
@@ -32,4 +33,15 @@ export async function writeSnapshot(store: LogStore, name: string, entries: read
   await withLog(store, logOf(name), async (log) => {
     for (const entry of entries) await log.append([entry]);
   });
+}
+
+/** Brings the snapshots in a directory into the store, except for actors that have one there. Resolves with their number. */
+export async function moveSnapshots(directory: string, store: LogStore): Promise<number> {
+  const files = new FileCopies(directory);
+  const snapshots = new LogSnapshots(async () => store, files);
+  let count = 0;
+  for (const id of await files.ids())
+    if ((await readSnapshot(store, prefix + id)).length === 0 && (await snapshots.get(id))?.state === 'shared')
+      count += 1;
+  return count;
 }
