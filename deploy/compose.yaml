@@ -1,5 +1,5 @@
 # Three nodes and their database on one machine. The project needs the package pg.
-# Set CLUSTER_SECRET and DATABASE_PASSWORD (letters and digits) in deploy/.env, then: docker compose -f deploy/compose.yaml up --build --wait
+# Set CLUSTER_SECRET and DATABASE_PASSWORD (letters and digits) in deploy/.env, then: docker compose -f deploy/compose.yaml up --build -d
 # Services on this machine connect to ws://127.0.0.1:7101, :7102 and :7103, and those in containers to ws://a:7101 and so on.
 
 x-node: &node
