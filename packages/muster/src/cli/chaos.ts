@@ -1,17 +1,25 @@
 import { ClusterError, messageOf } from '@muster/base';
-import { badUsage, commaList, defined, group, needed, nonEmptyText, option, repeated, whole } from '@muster/base/cli';
+import { badUsage, commaList, defined, group, nonEmptyText, option, repeated, toggle, whole } from '@muster/base/cli';
 import { many } from '@muster/base/text';
-import { command, milliseconds } from './command.ts';
+import { command, milliseconds, timeSpan } from './command.ts';
 
 export const chaos = command({
   says: 'kills your service at each step of a job, and looks for what is left',
   about:
     'starts nodes and your service, and runs your load again and again, with a fault at each step of a job. After each fault, no process, object or temporary file may be left, and your check must pass. The service calls connect() without nodes, Cluster.start or Cluster.local. It needs Linux.',
-  forms: { 'muster chaos --load COMMAND [options] -- SERVICE...': '' },
+  forms: {
+    'muster chaos --load COMMAND [options] -- SERVICE...': '',
+    'muster chaos [options] -- SCRIPT...': 'a script that ends by itself is its own load',
+  },
   terms: { Arguments: { SERVICE: 'the command of your service, such as node server.js' } },
   flags: {
     load: option('COMMAND', 'makes a few requests to the service, and ends'),
     check: option('COMMAND', 'fails if your data is wrong; runs after each trial, when the service is up again'),
+    reset: option('COMMAND', 'restores your data while the service is down: at first, and after each failed trial'),
+    fault: repeated('NAME=COMMAND', 'a fault of your own, such as a restart of your database', nonEmptyText),
+    strict: toggle('fails if SIGTERM or an orderly change of the nodes makes a request fail'),
+    seed: option('N', 'chooses the moments at which running jobs are hit (default 1)', whole(0)),
+    for: option('TIME', 'tries further moments until so much time has passed, such as 10m', timeSpan),
     only: option('A,B', 'runs only these trials: STEP/FAULT@JOB, or some of these parts', commaList),
     skip: option('A,B', 'leaves these trials out', commaList),
     timeout: option(
@@ -29,16 +37,30 @@ export const chaos = command({
   },
   takesWords: true,
   async run(args, { out, err, end }) {
-    const { words: service, jobs, check, only, skip, timeout, report, junit, count: nodes } = args;
-    const load = needed(args, 'load');
+    const {
+      words: service,
+      jobs,
+      load,
+      check,
+      reset,
+      strict,
+      seed,
+      only,
+      skip,
+      timeout,
+      report,
+      junit,
+      count: nodes,
+    } = args;
     if (service.length === 0)
       throw badUsage('The service is missing. End the line with its command: -- node server.js');
     const { chaosSweep } = await import('@muster/testkit/chaos');
     try {
       const { passed, skipped } = await chaosSweep({
         service,
-        load,
-        ...defined({ jobs, check, only, skip, timeout, report, junit, nodes, args: args['node-arg'] }),
+        faults: faultsOf(args.fault),
+        ...defined({ jobs, load, check, reset, strict, seed, for: args.for }),
+        ...defined({ only, skip, timeout, report, junit, nodes, args: args['node-arg'] }),
         onProgress: (line) => out(`${line}\n`),
         signal: end,
       });
@@ -46,8 +68,19 @@ export const chaos = command({
       return 0;
     } catch (error) {
       if (error instanceof ClusterError) throw error;
-      err(`muster chaos: ${end.aborted ? 'The sweep was interrupted.' : messageOf(error)}\n`);
+      err(`muster chaos: ${end.aborted ? `The sweep was interrupted. The report is ${report}.` : messageOf(error)}\n`);
       return 1;
     }
   },
 });
+
+/** Names are in lower case, since a command may begin with a variable. A fault without a name gets a number. */
+function faultsOf(given: readonly string[]): Record<string, string> {
+  const faults = new Map<string, string>();
+  for (const text of given) {
+    const [, name = `own-${faults.size + 1}`, line = text] = /^([a-z][\w-]*)=(.*)$/s.exec(text) ?? [];
+    if (faults.has(name)) throw badUsage(`Two faults are called "${name}"; rename one.`);
+    faults.set(name, line);
+  }
+  return Object.fromEntries(faults);
+}

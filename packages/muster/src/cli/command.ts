@@ -1,5 +1,6 @@
 import {
   badUsage,
+  badValue,
   helpText,
   readFlags,
   toggle,
@@ -69,6 +70,16 @@ export const jsonFlag = { json: toggle('prints one JSON document, for scripts') 
 
 /** Milliseconds that a timer can wait. */
 export const milliseconds = (min: number): Parse<number> => whole(min, 2 ** 31 - 1);
+
+const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Reads a time such as `10m` as milliseconds. */
+export function timeSpan(text: string, name: string): number {
+  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? [];
+  const ms = units[unit];
+  if (ms === undefined) throw badValue(name, text, 'it must be a whole number with d, h, m or s, such as 30d');
+  return Number(count) * ms;
+}
 
 /** What to print: as JSON, and for people. */
 export type Said = readonly [json: unknown, lines: readonly string[]];

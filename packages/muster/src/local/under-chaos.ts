@@ -34,6 +34,6 @@ export async function connectUnderChaos<Jobs>(
   }
   // Jobs see what the service has added to its environment, as with dotenv.
   const env = { ...process.env, MUSTER_CHAOS: undefined, MUSTER_NODES: undefined, MUSTER_SECRET_FILE: undefined };
-  await replaceFile(file, JSON.stringify({ ...wanted, args, env }));
+  await replaceFile(file, JSON.stringify({ ...wanted, args, env, isEmbedded: seams?.hasOneNode }));
   return new Promise(() => void holdProcess());
 }

@@ -1,3 +1,4 @@
+import { channel } from 'node:diagnostics_channel';
 import { readerOf, standardError, standardOutput } from './descriptors.ts';
 import { LineStream } from './line-stream.ts';
 import type { WorkerOptions } from './options.ts';
@@ -5,6 +6,9 @@ import { now } from './wall-clock.ts';
 
 /** Time in ms to write the remaining lines when the node has ended. */
 const lastWords = 200;
+
+/** A chaos lab acts on an event before the node goes on. */
+const history = channel('muster:history');
 
 /** Where a node writes its log and its history. No reader of either can stop it. */
 export class Output {
@@ -28,6 +32,7 @@ export class Output {
 
   /** Tells of an event: as JSON if that is wanted, or else as a sentence. */
   say(event: string, facts: Record<string, unknown>, sentence: string): void {
+    if (history.hasSubscribers) history.publish({ event, ...facts });
     const line = this.#options.json ? JSON.stringify({ event, at: now(), ...facts }) : sentence;
     (this.#history ?? process.stdout).write(`${line}\n`);
   }

@@ -1,25 +1,23 @@
 /** `muster runs remove`: one run by its name, or all old ones. */
 import { MusterError, wallClock } from '@muster/base';
-import { badUsage, badValue } from '@muster/base/cli';
+import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { ListedRun } from '@muster/engine';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Terminal } from '../command.ts';
+import { timeSpan, type Terminal } from '../command.ts';
 import type { Checkpoints, Place } from './nodes.ts';
 import { withNodes } from './nodes.ts';
 import { commandOf, entryOf, secretsOf, waitingOn } from './run.ts';
 
 type Entry = Pick<ListedRun, 'name' | 'command'>;
 
-const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** Resolves with the exit code. */
 export async function remove(args: Place, age: string | undefined, terminal: Terminal): Promise<number> {
   const [, name] = args.words;
   if ((name === undefined) === (age === undefined))
     throw badUsage('Name one run or an age, as in muster runs remove release, or muster runs remove --older-than 30d.');
-  const before = age === undefined ? Infinity : wallClock() - millisecondsOf(age);
+  const before = age === undefined ? Infinity : wallClock() - timeSpan(age, 'older-than');
   const { EngineError, listRuns, Run } = await import('@muster/engine');
   const listed = await withNodes(args, undefined, terminal, listRuns);
   const chosen =
@@ -56,13 +54,6 @@ export async function remove(args: Place, age: string | undefined, terminal: Ter
     }).catch((error: unknown) => complain(entries.map((entry) => entry.name).join(', '), error));
   }
   return code;
-}
-
-function millisecondsOf(age: string): number {
-  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(age) ?? [];
-  const ms = units[unit];
-  if (ms === undefined) throw badValue('older-than', age, 'it must be a whole number with d, h, m or s, such as 30d');
-  return Number(count) * ms;
 }
 
 /** A node on this machine needs the module of a run, whose checkpoints discard its snapshots. */

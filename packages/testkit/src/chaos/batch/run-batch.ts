@@ -6,7 +6,7 @@ import { Others } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { endRun, sentence, type RunOrder, type RunReport } from '../runs/run.ts';
-import type { Story } from '../runs/story.ts';
+import { lifeOf, storyOfNodes, type Story } from '../runs/story.ts';
 import { lease, Pipeline } from './pipeline.ts';
 import { brokenPromises } from './promises.ts';
 
@@ -49,22 +49,10 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
 }
 
 export function storyOf(lab: ChaosLab, { services }: Pick<Pipeline, 'services'>, blow: number): Story {
-  const to = now();
-  const life = (party: string, pid: number, from: number, end = to): Story['lives'][number] => {
-    return { party, what: `process ${pid}`, from, to: end };
-  };
-  return {
-    parties: ['services', ...lab.nodes.keys()],
-    from: Math.min(...lab.agents.map(({ begun }) => begun)),
-    to,
-    blow,
-    due: undefined,
-    events: [...lab.timeline.events].sort((a, b) => a.at - b.at),
-    spans: services.map(({ order, pid, begun, ending }) => ({
-      ...life('services', pid, begun, ending?.at),
-      what: `${order.role} (process ${pid})`,
-    })),
-    lives: lab.agents.map(({ id, pid, begun, ending }) => life(id, pid, begun, ending?.at)),
-    links: [],
-  };
+  const story = storyOfNodes(lab, blow);
+  const spans = services.map((one) => ({
+    ...lifeOf('services', one, story.to),
+    what: `${one.order.role} (process ${one.pid})`,
+  }));
+  return { ...story, spans, links: [] };
 }

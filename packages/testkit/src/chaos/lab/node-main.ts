@@ -4,6 +4,8 @@ import type { Objects } from '@muster/worker';
 import { subscribe } from 'node:diagnostics_channel';
 import { rmSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
+import { signalAll } from '../process/machine.ts';
+import type { Line, Trap } from './node-process.ts';
 
 const [dir = '', command = ''] = process.argv.splice(2, 2);
 
@@ -18,6 +20,15 @@ function end(): void {
 let objects: Objects | undefined;
 subscribe('muster:objects', (started) => (objects = started as Objects));
 process.on('message', (word) => word === 'objects' && process.send?.({ objects: objects?.list() }, () => undefined));
+
+let trap: Trap | undefined;
+process.on('message', (word) => typeof word === 'object' && ({ trap } = word as { trap?: Trap }));
+subscribe('muster:history', (line) => {
+  const { event, job, ref } = line as Line;
+  if (event !== 'start' || job !== trap?.job || !trap?.callers.some((one) => String(ref).startsWith(one))) return;
+  signalAll(trap.pids, 'SIGSTOP');
+  trap = undefined;
+});
 
 if (process.connected) {
   process.on('disconnect', end);

@@ -32,6 +32,13 @@ export interface Line {
   readonly [fact: string]: unknown;
 }
 
+/** When one of the `callers` starts the `job`, the node sends SIGSTOP to the `pids`, once. From outside, that would be too late for a short job. */
+export interface Trap {
+  readonly job: string;
+  readonly callers: readonly string[];
+  readonly pids: readonly number[];
+}
+
 export interface NodeProcessOptions {
   readonly id: string;
   readonly jobs: string;
@@ -128,6 +135,11 @@ export class NodeProcess extends Child {
       objects?: ReturnType<Objects['list']>;
     }[];
     return answer?.objects;
+  }
+
+  /** @internal For a node of a lab. */
+  setTrap(trap: Trap | undefined): void {
+    this.#process.send({ trap }, () => undefined);
   }
 
   /** The pids of executors and their descendants, even after the agent has died. */

@@ -26,11 +26,24 @@ export class ServiceProcess extends Child {
   }
 
   /** Sends SIGKILL to `own`, and to the guardians if asked. Resolves with its time when they are dead. */
-  async kill({ guardian = false }: { readonly guardian?: boolean } = {}): Promise<number> {
-    const victims = (): number[] => [...this.own, ...(guardian ? this.guardians : [])];
+  kill({ guardian = false }: { readonly guardian?: boolean } = {}): Promise<number> {
+    return this.#kill(() => [...this.own, ...(guardian ? this.guardians : [])]);
+  }
+
+  /** @internal Like `kill`, but as when memory runs out: only the processes that use Muster die, with their wrappers, and not their children. */
+  crash({ guardian }: { readonly guardian: boolean }): Promise<number> {
+    return this.#kill(() => {
+      const [{ own }, below] = [this, descendants()];
+      const users = own.filter((pid) => below(pid).some(({ command }) => isOfMuster(command)));
+      return [...(users.length > 0 ? users : own), ...(guardian ? this.guardians : [])];
+    });
+  }
+
+  async #kill(victims: () => number[]): Promise<number> {
     // A stopped process neither sees a death nor starts another process.
-    signalAll(victims(), 'SIGSTOP');
-    const pids = victims();
+    const stopped = victims();
+    signalAll(stopped, 'SIGSTOP');
+    const pids = [...new Set([...stopped, ...victims()])];
     const at = this.#timeline.note('coordinator', 'kill', `SIGKILL to the processes ${pids.join(', ')}`);
     this.killedAt ??= at;
     signalAll(pids.toReversed(), 'SIGKILL');

@@ -1,29 +1,25 @@
 import { stripVTControlCharacters } from 'node:util';
-import type { Reported } from './page.ts';
+import type { TrialReport } from './page.ts';
 import { text } from './text.ts';
 
-/** The runs as JUnit XML, which most CI systems can show. */
-export function junitReport(
-  reports: readonly Reported[],
-  skipped: readonly { readonly name: string; readonly why: string }[],
-): string {
-  const failures = reports.filter(({ verdict }) => verdict !== 'passed').length;
-  const cases = [
-    ...reports.map(({ scenario, says, verdict, violations, took }) => {
-      const failure = `<failure message="${xml(says)}">${xml(violations.join('\n'))}</failure>`;
-      return caseOf(scenario, took, verdict === 'passed' ? '' : failure);
-    }),
-    ...skipped.map(({ name, why }) => caseOf(name, 0, `<skipped message="${xml(why)}"/>`)),
-  ];
+/** The trials as JUnit XML, which most CI systems can show. */
+export function junitReport(reports: readonly TrialReport[]): string {
+  const count = (wanted: string): number => reports.filter(({ verdict }) => verdict === wanted).length;
   return `<?xml version="1.0" encoding="UTF-8"?>
-<testsuites><testsuite name="muster chaos" tests="${cases.length}" failures="${failures}" skipped="${skipped.length}">
-${cases.join('\n')}
+<testsuites><testsuite name="muster chaos" tests="${reports.length}" failures="${count('failed')}" skipped="${count('skipped')}">
+${reports.map(caseOf).join('\n')}
 </testsuite></testsuites>
 `;
 }
 
-function caseOf(name: string, ms: number, content: string): string {
-  return `<testcase classname="muster chaos" name="${xml(name)}" time="${(ms / 1_000).toFixed(3)}">${content}</testcase>`;
+function caseOf({ scenario, says, verdict, violations, took, note }: TrialReport): string {
+  const details = xml(violations.join('\n'));
+  const content = {
+    passed: details && `<system-out>${details}</system-out>`,
+    failed: `<failure message="${xml(says)}">${details}</failure>`,
+    skipped: `<skipped message="${xml(note)}"/>`,
+  }[verdict];
+  return `<testcase classname="muster chaos" name="${xml(scenario)}" time="${(took / 1_000).toFixed(3)}">${content}</testcase>`;
 }
 
 /** Programs print colours and other control characters, which XML forbids. */

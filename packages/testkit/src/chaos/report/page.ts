@@ -1,3 +1,4 @@
+import { duration } from '@muster/base/text';
 import type { RunReport } from '../runs/run.ts';
 import { drawStory, tellStory } from './drawing.ts';
 import { text } from './text.ts';
@@ -7,7 +8,7 @@ const style = `
 @media (prefers-color-scheme: dark) { :root { --ink: #e3e7ec; --paper: #14181d; --rule: #39424d; --job: #6ea3d8; --bad: #ff8a80; --fault: #ffb74d; --good: #7bc99b } }
 body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); max-width: 70rem; margin: 2rem auto; padding: 0 1rem }
 h2 { font-size: 1rem; margin: 2rem 0 .3rem } .failed { color: var(--bad) } li.failed { white-space: pre-wrap; overflow-wrap: anywhere } .passed { color: var(--good) }
-svg { width: 100%; height: auto } svg text { font: 11px system-ui, sans-serif; fill: var(--ink) }
+th, td { text-align: left; padding: 0 1.5rem 0 0 } a { color: inherit } svg { width: 100%; height: auto } svg text { font: 11px system-ui, sans-serif; fill: var(--ink) }
 .bound { fill: var(--fault); opacity: .16 } .bound-told { background: color-mix(in srgb, var(--fault) 16%, transparent) } svg .said { font-size: 9px } section p { margin: .2rem 0 .5rem }
 .rule { stroke: var(--rule) } .job { fill: var(--job); opacity: .8 } .life { fill: var(--rule); opacity: .45 } svg .name { font-size: 8.5px; fill: #fff }
 svg text, svg line { pointer-events: auto } details { font-size: .85rem } .kill-told, .stop-told { color: var(--bad) } .fault-told { color: var(--fault) } .heal-told { color: var(--good) }
@@ -15,10 +16,23 @@ svg text, svg line { pointer-events: auto } details { font-size: .85rem } .kill-
 .fault { stroke: var(--fault); stroke-width: 2 } .start, .heal, .end, .note { stroke: var(--good); stroke-width: 1.5 }
 `;
 
-/** What the reports show of a run. The trials of a sweep have no seed. */
-export type Reported = Pick<RunReport, 'scenario' | 'says' | 'verdict' | 'violations' | 'took'> &
-  Partial<Pick<RunReport, 'story'>> &
-  Partial<RunReport>;
+type Reported = Pick<RunReport, 'scenario' | 'says' | 'violations' | 'took'> &
+  Partial<Omit<RunReport, 'verdict'>> & { readonly verdict: string };
+
+/** A trial of a sweep. `note`: why it was skipped, or how many requests have failed. */
+export type TrialReport = Reported & { readonly verdict: 'passed' | 'failed' | 'skipped'; readonly note: string };
+
+/** A self-contained page with a table of all trials, and the events of each. */
+export function sweepPage(trials: readonly TrialReport[]): string {
+  const rows = trials.map(
+    ({ scenario, verdict, took, note }, at) =>
+      `<tr><td><a href="#${at}">${text(scenario)}</a><td class="${verdict}">${verdict}<td>${duration(took)}<td>${text(note)}`,
+  );
+  return `${headOf('muster chaos')}<h1>The trials of the sweep</h1>
+<table><tr><th>Trial<th>Result<th>Time<th>Note${rows.join('\n')}</table>
+<p>Times are relative to the fault. Grey bands are the service and its nodes, bars are jobs, and lines are faults. Point at one to read it.</p>
+${trials.map(sectionOf).join('\n')}</html>`;
+}
 
 /** A self-contained page with the events of each run. */
 export function reportPage(
@@ -27,18 +41,20 @@ export function reportPage(
 ): string {
   const failed = reports.filter(({ verdict }) => verdict === 'failed').length;
   const not = skipped.map(({ name, why }) => `<li>${text(name)}: ${text(why)}</li>`).join('');
-  return `<!doctype html><html lang="en"><meta charset="utf-8"><title>muster-chaos</title>
-<meta name="viewport" content="width=device-width"><style>${style}</style>
-<h1>Chaos on real processes</h1>
+  return `${headOf('muster-chaos')}<h1>Chaos on real processes</h1>
 <p>${reports.length} runs, ${failed} failed. Times are relative to the fault. Grey bands are processes, and bars are jobs, as reported by their nodes. Clean-up must be complete at the end of the <b class="bound-told">tinted</b> time. Lines are actions: <b class="kill-told">kills and stops</b>, <b class="fault-told">faults of links</b> (the short lines below show when they affected bytes), <b class="heal-told">starts and ends of faults</b>. Point at a line to read it.</p>
 ${reports.map(sectionOf).join('\n')}
 <h2>Skipped here</h2><ul>${not}</ul></html>
 `;
 }
 
-function sectionOf({ scenario, says, seed, verdict, cleanUp, bound, violations, story }: Reported): string {
+function headOf(title: string): string {
+  return `<!doctype html><html lang="en"><meta charset="utf-8"><title>${title}</title><meta name="viewport" content="width=device-width"><style>${style}</style>`;
+}
+
+function sectionOf({ scenario, says, seed, verdict, cleanUp, bound, violations, story }: Reported, at: number): string {
   const clean = cleanUp === undefined ? '' : `, clean after ${Math.round(cleanUp)} ms of ${bound} ms`;
   const broken = violations.map((violation) => `<li class="failed">${text(violation)}</li>`).join('');
-  return `<section><h2>${text(scenario)}${seed === undefined ? '' : `, seed ${seed}`}: <span class="${verdict === 'passed' ? 'passed' : 'failed'}">${verdict}</span>${clean}</h2>
+  return `<section id="${at}"><h2>${text(scenario)}${seed === undefined ? '' : `, seed ${seed}`}: <span class="${['passed', 'skipped'].includes(verdict) ? verdict : 'failed'}">${verdict}</span>${clean}</h2>
 <p>${text(says)}</p>${broken && `<ul>${broken}</ul>`}${story ? drawStory(story) + tellStory(story) : ''}</section>`;
 }

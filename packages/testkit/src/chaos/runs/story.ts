@@ -24,45 +24,53 @@ export interface Story {
   readonly links: readonly (ProxyEvent & { readonly node: string })[];
 }
 
-export function storyOf({ lab, scenario }: ChaosRun, { deaths, guardians }: Watch, blow: number, to: number): Story {
-  const { dead, within } = scenario.expect;
-  const events = [...lab.timeline.events].sort((a, b) => a.at - b.at);
+/** What all stories have: the events of the lab, and the lives of its nodes. */
+export function storyOfNodes(lab: ChaosLab, blow: number, to: number = now()): Story {
   return {
-    parties: ['coordinator', 'guardian', ...lab.nodes.keys()],
-    from: Math.min(...lab.agents.map(({ begun }) => begun), events[0]?.at ?? to),
+    parties: ['services', ...lab.nodes.keys()],
+    from: Math.min(...lab.agents.map(({ begun }) => begun), to),
     to,
     blow,
+    due: undefined,
+    events: lab.timeline.events.toSorted((a, b) => a.at - b.at),
+    spans: [],
+    lives: lab.agents.map((node) => lifeOf(node.id, node, to)),
+    links: [...lab.proxies].flatMap(([node, { log }]) => log.map((event) => ({ ...event, node }))),
+  };
+}
+
+export function storyOf({ lab, scenario }: ChaosRun, { deaths, guardians }: Watch, blow: number, to: number): Story {
+  const { dead, within } = scenario.expect;
+  const story = storyOfNodes(lab, blow, to);
+  return {
+    ...story,
+    parties: ['coordinator', 'guardian', ...lab.nodes.keys()],
     due: dead === 'all' || dead === 'node' ? blow + within : undefined,
-    events,
     spans: lab.agents.flatMap((node) => jobSpans(node, deaths, to)),
     lives: [
-      ...lab.coordinators.map(({ pid, begun, ending }) => lifeOf('coordinator', pid, begun, ending?.at ?? to)),
-      ...Array.from(guardians.values(), ({ pid, up, gone }) => lifeOf('guardian', pid, up, gone ?? to)),
-      ...lab.agents.map(({ id, pid, begun, ending }) => lifeOf(id, pid, begun, ending?.at ?? to)),
+      ...lab.coordinators.map((one) => lifeOf('coordinator', one, to)),
+      ...Array.from(guardians.values(), ({ pid, up, gone }) => lifeOf('guardian', { pid, begun: up }, gone ?? to)),
+      ...story.lives,
     ],
-    links: [...lab.proxies].flatMap(([node, { log }]) => log.map((event) => ({ ...event, node }))),
   };
 }
 
 /** The latest part of the story of a lab with a user's service. */
-export function storySince(lab: ChaosLab, service: Child, from: number, blow: number): Story {
-  const to = now();
+export function storySince(lab: ChaosLab, from: number, blow: number): Story {
+  const { events, lives, ...story } = storyOfNodes(lab, blow);
+  const spans = lab.agents.flatMap((node) => jobSpans(node, new Map(), node.ending?.at ?? story.to));
   return {
-    parties: ['coordinator', ...lab.nodes.keys()],
+    ...story,
+    parties: ['service', ...lab.nodes.keys()],
     from,
-    to,
-    blow,
-    due: undefined,
-    events: lab.timeline.events.filter(({ at }) => at >= from),
-    spans: lab.agents.flatMap((node) => jobSpans(node, new Map(), node.ending?.at ?? to)),
-    lives: [
-      lifeOf('coordinator', service.pid, service.begun, service.ending?.at ?? to),
-      ...lab.agents.map(({ id, pid, begun, ending }) => lifeOf(id, pid, begun, ending?.at ?? to)),
-    ],
-    links: [...lab.proxies].flatMap(([node, { log }]) => log.map((event) => ({ ...event, node }))),
+    events: events.flatMap((one) =>
+      one.at < from ? [] : { ...one, party: one.party.replace('coordinator', 'service') },
+    ),
+    spans: spans.filter(({ to }) => to >= from),
+    lives: [...lab.services.map((one) => lifeOf('service', one, story.to)), ...lives],
   };
 }
 
-function lifeOf(party: string, pid: number, from: number, to: number): Span {
-  return { party, what: `process ${pid}`, from, to };
+export function lifeOf(party: string, one: Pick<Child, 'pid' | 'begun'> & Partial<Child>, end: number): Span {
+  return { party, what: `process ${one.pid}`, from: one.begun, to: one.ending?.at ?? end };
 }

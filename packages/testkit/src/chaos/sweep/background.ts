@@ -1,42 +1,79 @@
-/** The jobs of queues. A runner reaches its own node without a proxy, so the sweep halts the runner instead of its traffic. */
-import { workHandler } from '@muster/rexi';
-import type { Line, NodeProcess } from '../lab/node-process.ts';
+/** Work that no request waits for. A runner reaches its own node without a proxy, so the sweep halts the runner instead of its traffic. */
+import { connect, noGuardian } from '@muster/coordinator';
+import type { NodeProcess } from '../lab/node-process.ts';
 import { now } from '../process/child.ts';
 import { childrenOf, signalAll } from '../process/machine.ts';
 import type { Deployment } from './deployment.ts';
-import { isMessage, type CastJob } from './traffic.ts';
+import { callerOf, runnersIn, runsSince, type JobRun } from './job-runs.ts';
 
-/** The jobs that queues have started since this time. */
-export function queuedSince({ lab }: Deployment, since: number): CastJob[] {
-  const starts = lab.agents.flatMap((node) =>
-    node.lines('start').map(({ at, ref, job }) => ({ at, ref: String(ref), job: String(job), node: node.id })),
-  );
-  const callerOf = ({ ref }: CastJob): string => ref.slice(0, 16);
-  const runners = new Set(starts.filter(({ job }) => job.endsWith(`.${workHandler}`)).map(callerOf));
-  return starts.filter((one) => one.at >= since && !isMessage(one) && runners.has(callerOf(one)));
+/** A job with a longer delay is no part of a trial, in ms. */
+const soon = 5_000;
+
+/** A runner that is halted for much longer loses its lease, in ms. */
+const longestHalt = 1_500;
+
+/** Waits until no job runs, is due or is still to be repeated, except `endless` ones. Resolves with the names of all that remain. */
+export async function settle(
+  deployment: Deployment,
+  ms: number,
+  endless: readonly string[],
+  signal?: AbortSignal,
+): Promise<string[]> {
+  const { traffic, lab, addresses: nodes } = deployment;
+  const observer = { nodes, secret: lab.secret, minNodes: nodes.length, reminders: false, id: 'queues-sweep' };
+  await using cluster = traffic.queues.size > 0 ? await connect({ ...observer, seams: { spawn: noGuardian } }) : null;
+  const queues = [...traffic.queues].flatMap((name) => cluster?.queue(name) ?? []);
+  const hurried = new Set<string>();
+  for (const deadline = now() + ms; ; await deployment.pause(100)) {
+    signal?.throwIfAborted();
+    const looked = now();
+    const open: string[] = [];
+    for (const queue of queues)
+      // In the order of a job's life, so that none slips between two lists.
+      for (const state of ['delayed', 'waiting', 'running', 'delayed', 'waiting'] as const)
+        for await (const { id, job, runAt, error } of queue.list({ state })) {
+          const isBackingOff = state === 'delayed' && error !== undefined && !hurried.has(id);
+          if (isBackingOff || runAt < now() + soon) open.push(job);
+          if (isBackingOff) await queue.runNow(id).finally(() => hurried.add(id));
+        }
+    open.push(...runsSince(deployment, 0).flatMap(({ job, to }) => (to > looked ? job : [])));
+    if (open.every((job) => endless.includes(job)) || now() > deadline) return open;
+  }
 }
 
-/** Kills the node of the next such job when that has finished, but its queue does not know it. Undefined: no job was met in time. */
-export async function killWithResult(deployment: Deployment, name: string): Promise<CastJob | undefined> {
+/**
+ * Kills the node of a queued job when that has finished, but its queue does not know it. `length`: the ms that the job takes. `start` makes
+ * it start. Undefined: no job was met at that moment.
+ */
+export async function killWithResult(
+  deployment: Deployment,
+  { job, length }: { readonly job: string; readonly length: number },
+  start: () => Promise<JobRun | undefined>,
+): Promise<JobRun | undefined> {
   const { lab, timeout } = deployment;
-  const since = now();
-  const next = (): CastJob | undefined => queuedSince(deployment, since).find(({ job }) => job === name);
-  await deployment.happens(() => next() !== undefined, timeout);
-  const met = next();
-  if (met === undefined) return undefined;
-  const node = lab.node(met.node);
-  const end = (): Line | undefined => node.lines('gone').find(({ ref }) => ref === met.ref);
-  const runners = runnersOf(node);
-  signalAll(runners, 'SIGSTOP');
-  const stopped = now();
+  const runners = new Map(Array.from(lab.nodes.values(), (node) => [node, runnersOf(node)]));
+  const callers = [...runnersIn(deployment)];
+  const isShort = length < longestHalt;
+  if (isShort) for (const [node, pids] of runners) node.setTrap({ job, callers, pids });
   try {
-    await deployment.happens(() => end() !== undefined, timeout);
-    if ((end()?.at ?? Infinity) <= stopped) return undefined;
-    signalAll(runners, 'SIGKILL');
+    const met = await start();
+    if (met === undefined) return undefined;
+    const node = lab.node(met.node);
+    const end = (): number => node.lines('gone').find(({ ref }) => ref === met.ref)?.at ?? Infinity;
+    await deployment.pause(length - longestHalt);
+    signalAll(runners.get(node) ?? [], 'SIGSTOP');
+    const halted = isShort ? met.from : now();
+    const hasEnded = await deployment.happens(() => end() < Infinity, timeout);
+    const wasCut = node.lines('session-ended').some(({ incarnation }) => incarnation === callerOf(met.ref));
+    if (!hasEnded || wasCut || end() < halted) return undefined;
+    signalAll(runners.get(node) ?? [], 'SIGKILL');
     await lab.killAgent(node.id);
     return met;
   } finally {
-    signalAll(runners, 'SIGCONT');
+    for (const [node, pids] of runners) {
+      node.setTrap(undefined);
+      signalAll(pids, 'SIGCONT');
+    }
   }
 }
 

@@ -1,13 +1,4 @@
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';
@@ -18,24 +9,19 @@ import type { ServiceProcess } from '../lab/service-process.ts';
 import { now } from '../process/child.ts';
 import { isListening } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
-import type { SweepOptions } from './options.ts';
+import type { ScriptOptions } from './options.ts';
+import { Probe } from './probe.ts';
 import { endOf, Task, type Action } from './task.ts';
 import { Traffic } from './traffic.ts';
 
 /** Short, since many trials wait for them, but long enough for a busy machine. */
 const settings = ['lease=2500', 'heartbeat=500', 'closedGrace=300'].flatMap((each) => ['--set', each]);
 
-/** A service preloads this, and then collects its garbage whenever the file is touched. */
-const collector = `require('node:fs').watchFile(__filename, { persistent: false, interval: 200 }, () => {
-  require('node:v8').setFlagsFromString('--expose-gc');
-  require('node:vm').runInNewContext('gc')();
-});`;
-
 /** For a service that has connected to open its port, or for one with a port to connect, in ms. */
 const secondSign = 5_000;
 
 /** The nodes that `Cluster.local` would have started, as `under-chaos.ts` of the package `muster` describes them. */
-type LocalNodes = Required<Pick<SweepOptions, 'jobs' | 'nodes' | 'args' | 'env'>>;
+type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'>> & { readonly isEmbedded?: boolean };
 
 /** What a service does before its first request. Some have no port, and some connect only when they need to. */
 interface Habits {
@@ -52,11 +38,13 @@ export class Deployment {
   listed: readonly string[] = [];
   /** Whether the service has had no load since its start. */
   isFresh = false;
+  /** Whether the service ends by itself, and so is its own load. */
+  isScript = false;
+  readonly probe: Probe;
   readonly timeout: number;
-  readonly #options: SweepOptions;
+  readonly #options: ScriptOptions;
   readonly #dir = mkdtempSync(join(tmpdir(), 'muster-sweep-'));
   readonly #list = join(this.#dir, 'nodes');
-  readonly #collector = join(this.#dir, 'collector.cjs');
   /** The service has a temporary folder of its own, since nothing can clean up there after SIGKILL. */
   readonly #temporary = join(this.#dir, 'temporary');
   readonly #compileCache = { NODE_COMPILE_CACHE: join(this.#dir, 'compiled') };
@@ -66,15 +54,25 @@ export class Deployment {
   #mustLive = false;
   #habits: Habits | undefined;
 
-  constructor(options: SweepOptions) {
+  constructor(options: ScriptOptions) {
     this.#options = options;
     this.timeout = options.timeout ?? 30_000;
     mkdirSync(this.#temporary);
-    writeFileSync(this.#collector, collector);
+    this.probe = new Probe(join(this.#dir, 'probe.cjs'));
   }
 
   get isLocal(): boolean {
     return this.#local !== undefined;
+  }
+
+  /** Whether the service uses `Cluster.start`. */
+  get isEmbedded(): boolean {
+    return this.#local?.isEmbedded === true;
+  }
+
+  /** These lead past the proxies, where no fault meets a connection. */
+  get addresses(): string[] {
+    return this.#isOpen ? this.listed.map((id) => this.lab.node(id).address) : [];
   }
 
   /** Starts the nodes and the service, unless they run. `hasOwnNodes`: `Cluster.local` starts real local nodes instead. */
@@ -117,16 +115,8 @@ export class Deployment {
   /** Starts the service unless it runs, and waits until it is ready. */
   async startService(): Promise<void> {
     if (this.#mustLive) return this.untilConnected();
-    const nodes = this.listed.length > 0 ? `file:${this.#list}` : '';
-    const env = {
-      MUSTER_NODES: nodes,
-      MUSTER_SECRET_FILE: this.lab.secretFile,
-      ...(this.isLocal && nodes === '' ? { MUSTER_CHAOS_DATA: join(this.#dir, 'data') } : { MUSTER_CHAOS: this.#dir }),
-      TMPDIR: this.#temporary,
-      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(this.#collector)}`,
-      ...this.#compileCache,
-    };
-    this.service = this.lab.startService([...this.#options.service], { env });
+    if (this.isScript) return;
+    this.#launch();
     this.#mustLive = this.isFresh = true;
     this.#habits ??= await this.#learnHabits();
     await this.untilConnected();
@@ -170,30 +160,42 @@ export class Deployment {
     ];
   }
 
-  /** An object that only waits for its reference to be collected is no leak. */
-  collectGarbage(): void {
-    utimesSync(this.#collector, new Date(), new Date());
+  beginLoad(): Task {
+    const { load } = this.#options;
+    this.isFresh = false;
+    if (load !== undefined && !this.isScript) return this.begin(load);
+    this.#launch();
+    const { service } = this;
+    return this.begin(async () => {
+      if ((await service.ended).code !== 0) throw new Error(`The script ${endOf(service)}`);
+    });
   }
 
-  /** Starts the load or the check. If they connect themselves, they do so past the proxies, where no fault meets them. */
-  begin(action: Action): Task {
-    const nodes = this.listed.map((id) => this.lab.node(id).address).join();
-    const env = {
-      ...this.#compileCache,
-      ...process.env,
-      ...this.#options.env,
-      MUSTER_NODES: nodes,
-      MUSTER_SECRET_FILE: this.lab.secretFile,
+  begin(action: Action, mayLeave = false): Task {
+    const cluster = {
+      MUSTER_NODES: this.addresses.join(),
+      MUSTER_SECRET_FILE: this.#isOpen ? this.lab.secretFile : '',
     };
-    const task = new Task(action, env);
+    const task = new Task(
+      action,
+      { ...this.#compileCache, ...process.env, ...this.#options.env, ...cluster },
+      mayLeave,
+    );
     this.#tasks.push(task);
     return task;
   }
 
   /** Resolves with the failure of a task, if it has one. */
-  async finish(what: 'load' | 'check', task: Task): Promise<string | undefined> {
+  async finish(what: 'load' | 'check' | 'reset', task: Task): Promise<string | undefined> {
     await this.until(`the ${what} ends`, () => task.isOver);
-    return task.failure && `The ${what} has failed: ${task.failure}`;
+    return task.failure === undefined ? undefined : `The ${what} has failed: ${task.failure}`;
+  }
+
+  /** Restores the user's data. */
+  async reset(): Promise<void> {
+    const { reset } = this.#options;
+    const failure = reset && (await this.finish('reset', this.begin(reset, true)));
+    if (failure) throw new ChaosError(failure);
   }
 
   /** @throws after the timeout, if the sweep is aborted, and if the service ends by itself. */
@@ -202,6 +204,8 @@ export class Deployment {
       this.#options.signal?.throwIfAborted();
       if (this.#wantedNodes() !== undefined) throw new ChaosError('The service has called Cluster.local too late.');
       if (!this.#mustLive || this.service.ending === undefined) return holds();
+      // It may turn out to be a script.
+      if (this.#habits === undefined && this.service.ending.code === 0) return true;
       const advice =
         this.listed.length > 0 || this.isLocal
           ? ''
@@ -217,6 +221,10 @@ export class Deployment {
     const deadline = now() + ms;
     await this.until('', () => holds() || now() > deadline, Infinity);
     return holds();
+  }
+
+  async pause(ms: number): Promise<void> {
+    await this.happens(() => false, ms);
   }
 
   /** Ends all processes. The next `open` begins with new nodes. */
@@ -236,13 +244,38 @@ export class Deployment {
     rmSync(this.#dir, { recursive: true, force: true });
   }
 
+  #launch(): void {
+    const nodes = this.listed.length > 0 ? `file:${this.#list}` : '';
+    const env = {
+      MUSTER_NODES: nodes,
+      MUSTER_SECRET_FILE: this.lab.secretFile,
+      ...(this.isLocal && nodes === '' ? { MUSTER_CHAOS_DATA: join(this.#dir, 'data') } : { MUSTER_CHAOS: this.#dir }),
+      TMPDIR: this.#temporary,
+      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(this.probe.file)}`,
+      ...this.#compileCache,
+    };
+    this.service = this.lab.startService([...this.#options.service], { env });
+  }
+
   async #learnHabits(): Promise<Habits> {
-    await this.until('the service connects or listens', () => this.#isConnected() || this.#listens());
-    const doesBoth = await this.happens(() => this.#isConnected() && this.#listens(), secondSign);
+    const { load } = this.#options;
+    let listens = false;
+    const hasListened = (): boolean => (listens ||= this.#listens());
+    await this.until('the service connects or listens', () => this.#isConnected() || hasListened());
+    const doesBoth = await this.happens(() => hasListened() && this.#isConnected(), secondSign);
+    // What runs jobs unasked may be a script, and only its end shows that.
+    if (load === undefined || this.traffic.jobs.size > 0) await this.happens(hasListened, this.timeout);
+    this.isScript = !listens && this.service.ending !== undefined;
+    this.#mustLive = !this.isScript;
+    if (this.isScript) return { connects: false, listens };
+    if (load === undefined)
+      throw new ChaosError(
+        `The service ${listens ? 'listens' : 'does not end within --timeout'}, so it needs a load (--load).`,
+      );
     const connects = this.#isConnected();
     // The load shows whether a port is still to come, and whether a service that connects late uses `Cluster.local`.
-    const failure = doesBoth ? undefined : await this.finish('load', this.begin(this.#options.load));
-    return { connects, listens: await this.happens(() => this.#listens(), failure ? this.timeout : 0) };
+    const failure = doesBoth ? undefined : await this.finish('load', this.begin(load));
+    return { connects, listens: await this.happens(hasListened, failure ? this.timeout : 0) };
   }
 
   #listens(): boolean {

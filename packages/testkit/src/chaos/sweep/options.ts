@@ -1,16 +1,27 @@
-import { aFunction, anInteger, anObject, aText, checkOptions, type Rule, type Rules } from '@muster/base';
+import { aFunction, anInteger, anObject, aSwitch, aText, checkOptions, type Rule, type Rules } from '@muster/base';
+import { isTaken } from './plan.ts';
 import type { Action } from './task.ts';
 
 /** Options of `chaosSweep`. */
 export interface SweepOptions {
   /** The command of your service with its arguments, such as `['node', 'server.js']`. */
   readonly service: readonly string[];
-  /** The module that exports the jobs. A service with `Cluster.local` needs none. */
+  /** The module that exports the jobs. A service with `Cluster.start` or `Cluster.local` needs none. */
   readonly jobs?: string | URL;
   /** Makes a few requests to the service, and ends. It runs at least once for each trial, and may fail during a fault. */
   readonly load: Action;
   /** Fails if your data is wrong. It runs after each trial, when the service is up again. Default: none. */
   readonly check?: Action;
+  /** Restores your data while the service is down: at first, after each failed trial, and before each trial of a script. Default: none. */
+  readonly reset?: Action;
+  /** Faults of your own by name, such as a restart of your database. Each is tried wherever the service is killed, and ends when it is over. */
+  readonly faults?: Readonly<Record<string, Action>>;
+  /** A request that fails during SIGTERM or an orderly change of the nodes fails its trial. Default: it is a warning. */
+  readonly strict?: boolean;
+  /** Chooses the moments of the step `mid-job`. Default 1. */
+  readonly seed?: number;
+  /** Tries further such moments until the sweep has taken so many milliseconds. Default 0. */
+  readonly for?: number;
   /** The number of nodes, which are called `n1`, `n2`, … Default 2. `Cluster.local` has its own number. */
   readonly nodes?: number;
   /** More options of `muster-worker` for all nodes. */
@@ -27,11 +38,14 @@ export interface SweepOptions {
   readonly report?: string;
   /** The path of a report in JUnit XML. Default: none. */
   readonly junit?: string;
-  /** Gets a line after each trial. */
+  /** Gets a line after each trial, and the lines that explain a failure. */
   readonly onProgress?: (line: string) => void;
   /** Ends the sweep and all its processes. */
   readonly signal?: AbortSignal;
 }
+
+/** A script that ends by itself is its own load. */
+export type ScriptOptions = Omit<SweepOptions, 'load'> & Partial<Pick<SweepOptions, 'load'>>;
 
 const someTexts: Rule = {
   holds: (list) => Array.isArray(list) && list.every((each) => typeof each === 'string'),
@@ -46,6 +60,18 @@ const rules: Rules<SweepOptions> = {
   jobs: { holds: (jobs) => jobs instanceof URL || aText.holds(jobs), is: 'the path or URL of a module' },
   load: anAction,
   check: anAction,
+  reset: anAction,
+  faults: {
+    holds: (all) =>
+      anObject.holds(all) &&
+      Object.entries(all as object).every(
+        ([name, action]) => /^\w[\w-]*$/.test(name) && !isTaken(name) && anAction.holds(action),
+      ),
+    is: "commands or functions under names that no step or fault has, like { 'restart-db': 'pg_ctl restart' }",
+  },
+  strict: aSwitch,
+  seed: anInteger(0, Number.MAX_SAFE_INTEGER),
+  for: anInteger(0, Number.MAX_SAFE_INTEGER),
   nodes: anInteger(1, 64),
   args: someTexts,
   env: anObject,
@@ -59,19 +85,20 @@ const rules: Rules<SweepOptions> = {
 };
 
 /** @throws ClusterError `bad_options` */
-export function checkSweep(options: SweepOptions): void {
-  const required = { service: options?.service ?? null, load: options?.load ?? null };
-  checkOptions({ ...options, ...required }, rules, { of: 'chaosSweep' });
+export function checkSweep(options: ScriptOptions): void {
+  checkOptions({ ...options, service: options?.service ?? null }, rules, { of: 'chaosSweep' });
 }
 
 /** How to repeat one trial. No command can hold a function, and none should show an environment. */
-export function repetitionOf(trial: string, options: SweepOptions): string {
-  const { service, jobs, load, check, nodes, timeout, args = [], env } = options;
-  if (typeof load !== 'string' || typeof check === 'function' || jobs instanceof URL || env !== undefined)
+export function repetitionOf(trial: string, options: ScriptOptions): string {
+  const { service, jobs, load, check, reset, faults = {}, strict, nodes, timeout, args = [], env } = options;
+  if ([jobs, load, check, reset, env, ...Object.values(faults)].some((value) => typeof (value ?? '') !== 'string'))
     return `Repeat it with the option only: ['${trial}']`;
-  const flags = Object.entries({ jobs, load, check, count: nodes, timeout, only: trial });
+  const flags = Object.entries({ jobs, load, check, reset, count: nodes, timeout, only: trial });
   const words = [
     ...flags.flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
+    ...Object.entries(faults).flatMap(([name, command]) => ['--fault', `${name}=${String(command)}`]),
+    ...(strict ? ['--strict'] : []),
     ...args.map((arg) => `--node-arg=${arg}`),
     '--',
     ...service,

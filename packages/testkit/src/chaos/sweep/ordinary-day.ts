@@ -1,8 +1,7 @@
 /** What happens to a deployment on an ordinary day. None of it depends on a step or a load. */
-import { orUndefined } from '@muster/base';
 import { defaults } from '@muster/rexi';
 import { ChaosError } from '../chaos-error.ts';
-import { isAlive, processOf } from '../process/machine.ts';
+import { isAlive, processOf, signalAll } from '../process/machine.ts';
 import type { Deployment } from './deployment.ts';
 
 /** Sends SIGTERM, and waits for the end of the service. */
@@ -14,14 +13,14 @@ export async function terminate(deployment: Deployment): Promise<void> {
   const pids = service.own.filter((pid) => pid === service.pid || parents.includes(pid));
   const who = pids.map((pid) => `process ${pid}, ${processOf(pid)?.command}`).join('; ');
   lab.timeline.note('coordinator', 'stop', `SIGTERM to ${who}`);
-  for (const pid of pids) orUndefined(() => process.kill(pid, 'SIGTERM'));
+  signalAll(pids, 'SIGTERM');
   const hasEnded = (): boolean => service.ending !== undefined && !pids.some(isAlive);
   if (!(await deployment.happens(hasEnded, deployment.timeout)))
     throw new ChaosError(
       `The service (${who}) still runs ${deployment.timeout} ms after SIGTERM. A client's keep-alive connection may hold its server open; cluster.shutdown({ server }) closes those.`,
     );
   const { code, signal } = await service.ended;
-  if (code !== 0 && code !== 143 && signal !== 'SIGTERM')
+  if (!deployment.isScript && code !== 0 && code !== 143 && signal !== 'SIGTERM')
     throw new ChaosError(`After SIGTERM, the service (${who}) has ended with ${signal ?? `exit code ${code}`}.`);
 }
 

@@ -1,21 +1,24 @@
 import { badOptions, shown } from '@muster/base';
+import { Random } from '../../simulation/random.ts';
 
 /** The moments of a job at which a fault can come. */
-export const steps = {
+const steps = {
   'before-cast': 'Before the first job arrives at its node',
   'between-casts': 'When a job has arrived at one node, but not yet at the next',
   'after-init': 'When a stream is ready, but not started',
   'after-start': 'When a job has started',
+  'mid-job': 'While a job runs',
   'mid-stream': 'After the first rows of a stream',
   'before-last-ack': 'When a job has finished, but the service does not know it yet',
   'during-kill': 'When the client has left, and the kill of its job is under way',
 } as const;
 
-export const faults = {
+const faults = {
   kill: 'the service is killed',
   'cut-off': 'the service and its guardian are cut off until their lease has expired',
   'kill-both': 'the service and its guardian are killed',
   'kill-node': 'its node is killed',
+  'kill-job': 'its process is killed',
   'client-leaves': 'the client leaves',
   sigterm: 'the service gets SIGTERM',
   reload: 'the nodes reload their jobs',
@@ -33,69 +36,120 @@ export const plainTrials = {
 
 export type PlainTrial = keyof typeof plainTrials;
 export type Step = keyof typeof steps;
-export type Fault = keyof typeof faults;
+
+/** These faults are part of an ordinary day, and should cost no request. */
+export const orderly: readonly string[] = ['sigterm', 'reload', 'rolling-restart', 'remove-node', 'add-node'];
 
 /** One fault at one step. Without `job`, it meets the first job that gets there, or the longest if it has to be running. */
 export interface Trial {
   readonly step: Step;
-  readonly fault: Fault;
+  /** A key of `faults`, or of the user's own. */
+  readonly fault: string;
   readonly job?: string | undefined;
+  /** For `mid-job`: the time since the start of the job, or else of the load's first job. */
+  readonly ms?: number | undefined;
 }
 
-export function nameOf({ step, fault, job }: Trial): string {
-  return `${step}/${fault}${job === undefined ? '' : `@${job}`}`;
+/** What the load does without a fault. Times are in ms. */
+export interface Workload {
+  /** The jobs that the service casts, the longest first, and those that queues start. */
+  readonly jobs: readonly string[];
+  readonly queued: readonly string[];
+  /** The longest run of each. */
+  readonly lengths: ReadonlyMap<string, number>;
+  /** From the start of the first of `jobs` to the end of the last. */
+  readonly span: number;
+}
+
+/** What a plan is made of. `own`: the user's faults. `crash`: the fault after which the service repeats a job. */
+export interface Scope extends Workload {
+  readonly own: readonly string[];
+  readonly crash: 'kill-node' | 'kill-job';
+  readonly seed: string;
+}
+
+export function nameOf({ step, fault, job, ms }: Trial): string {
+  return `${step}${ms === undefined ? '' : `:${ms}ms`}/${fault}${job === undefined ? '' : `@${job}`}`;
+}
+
+export function sentenceOf({ step, fault }: Trial): string {
+  return `${steps[step]}, ${isTaken(fault) ? faults[fault as keyof typeof faults] : `your fault ${fault} comes`}.`;
+}
+
+export function isTaken(name: string): boolean {
+  return [steps, faults, plainTrials].some((table) => Object.hasOwn(table, name));
 }
 
 /** Reads `STEP/FAULT@JOB`, or some of its parts. @throws ClusterError `bad_options` */
-export function patternOf(name: string): Partial<Trial> {
+export function patternOf(name: string, own: readonly string[]): Partial<Trial> {
   const [words = '', job] = name.split(/@(.+)/s);
+  const all = [...Object.keys(faults), ...own];
   const parts = (words === '' && job ? [] : words.split('/')).map((word) => {
-    if (Object.hasOwn(steps, word)) return ['step', word];
-    if (Object.hasOwn(faults, word)) return ['fault', word];
-    const known = `Steps: ${Object.keys(steps).join(', ')}. Faults: ${Object.keys(faults).join(', ')}. Other trials: ${Object.keys(plainTrials).join(', ')}.`;
+    const [, ms] = /^mid-job:(\d+)ms$/.exec(word) ?? [];
+    if (ms !== undefined) return { step: 'mid-job', ms: Number(ms) };
+    if (Object.hasOwn(steps, word)) return { step: word };
+    if (all.includes(word)) return { fault: word };
+    const known = `Steps: ${Object.keys(steps).join(', ')}. Faults: ${all.join(', ')}. Other trials: ${Object.keys(plainTrials).join(', ')}.`;
     throw badOptions(`${shown(word)} is neither a step nor a fault. ${known}`);
   });
-  return { ...Object.fromEntries(parts), job } as Partial<Trial>;
+  return Object.assign({ job }, ...parts) as Partial<Trial>;
 }
 
-export function matches(
-  trial: Trial,
-  { step = trial.step, fault = trial.fault, job = trial.job }: Partial<Trial>,
-): boolean {
-  return step === trial.step && fault === trial.fault && job === trial.job;
+export function matches(trial: Trial, pattern: Partial<Trial>): boolean {
+  return (['step', 'fault', 'job', 'ms'] as const).every((part) => (pattern[part] ?? trial[part]) === trial[part]);
 }
 
-/** The trials of a whole sweep. `jobs`: those of the load, the longest first. `queued`: those that it adds to queues. */
-export function wholePlan(jobs: readonly string[], queued: readonly string[]): Trial[] {
-  const started = (fault: Fault, job?: string): Trial => ({ step: 'after-start', fault, job });
+/** Evenly spread moments. They meet each third of a job that takes over 0.2 s, and each second of one that takes up to 20 s. */
+function momentsOf(length: number, random: Random): number[] {
+  const count = Math.min(25, Math.max(Math.ceil(length / 800), Math.min(3, Math.ceil((length - 20) / 90))));
+  const offset = random.next();
+  return length < 20 ? [] : Array.from({ length: count }, (_, at) => Math.floor(((at + offset) * length) / count));
+}
+
+/** The trials at `mid-job`. `chosen` replaces the default faults. */
+function timedPlan({ jobs, queued, lengths, span, own, crash, seed }: Scope, chosen?: readonly string[]): Trial[] {
+  const spread = (job: string | undefined, length: number, usual: readonly string[]): Trial[] =>
+    (chosen ?? [...usual, ...own]).flatMap((fault) =>
+      momentsOf(length, new Random(`${seed}/${fault}@${job}`)).map((ms) => ({ step: 'mid-job', fault, job, ms })),
+    );
+  const lengthOf = (job: string): number => lengths.get(job) ?? 0;
+  // A load that repeats its jobs, or works between them, has moments that belong to no first run of a job.
+  const rest = jobs.reduce((ms, job) => ms - lengthOf(job), span);
   return [
-    ...jobs.flatMap((job): Trial[] => [
-      started('client-leaves', job),
-      { step: 'before-last-ack', fault: 'kill-node', job },
-    ]),
-    ...queued.map((job): Trial => ({ step: 'before-last-ack', fault: 'kill-node', job })),
+    ...jobs.flatMap((job) => spread(job, lengthOf(job), ['kill', crash])),
+    ...queued.flatMap((job) => spread(job, lengthOf(job), ['kill-node'])),
+    ...(rest > 500 ? spread(undefined, span, ['kill']) : []),
+  ];
+}
+
+function wholePlan(scope: Scope): Trial[] {
+  const { jobs, queued, own } = scope;
+  const started = (fault: string, job?: string): Trial => ({ step: 'after-start', fault, job });
+  const finished = (fault: string, job: string): Trial => ({ step: 'before-last-ack', fault, job });
+  const untimed = (Object.keys(steps) as Step[]).filter((step) => step !== 'mid-job');
+  return [
+    ...jobs.flatMap((job) => [started('client-leaves', job), finished('kill-node', job)]),
+    ...queued.map((job) => finished('kill-node', job)),
     ...jobs.slice(1).map((job) => started('kill', job)),
-    ...(['reload', 'rolling-restart', 'sigterm'] as const).map((fault) => started(fault)),
+    ...(jobs.length > 1 ? jobs.map((job) => finished('kill', job)) : []),
+    ...timedPlan(scope),
+    ...['reload', 'rolling-restart', 'sigterm'].map((fault) => started(fault)),
     // In this order `kill` meets a service that has just started, whose guardian has had the least time.
-    ...(Object.keys(steps) as Step[]).flatMap((step) =>
-      (['kill', 'cut-off', 'kill-both'] as const).map((fault) => ({ step, fault })),
-    ),
+    ...untimed.flatMap((step) => ['kill', 'cut-off', ...own, 'kill-both'].map((fault) => ({ step, fault }))),
     started('remove-node'),
     started('add-node'),
   ];
 }
 
-/** The trials that a pattern names. Any fault may be asked for at any step. */
-export function planOf(
-  { job, ...wanted }: Partial<Trial>,
-  jobs: readonly string[],
-  queued: readonly string[],
-): Trial[] {
-  const { step, fault } = wanted;
-  if (step && fault) return [{ step, fault, job }];
-  if (job !== undefined && queued.includes(job))
-    return wholePlan([], [job]).filter((trial) => matches(trial, { ...wanted, job }));
-  return (job === undefined ? wholePlan(jobs, queued) : wholePlan([job], [])).flatMap((trial) =>
-    matches(trial, wanted) ? [{ ...trial, job: job ?? trial.job }] : [],
-  );
+/** The trials that a pattern names; all for an empty one. Any fault may be asked for at any step. */
+export function planOf(pattern: Partial<Trial>, scope: Scope): Trial[] {
+  const { step, fault, job, ms } = pattern;
+  const fits = (trial: Trial): boolean => matches(trial, pattern);
+  if (step === 'mid-job' && fault && ms === undefined) return timedPlan(scope, [fault]).filter(fits);
+  if (step && fault) return [{ step, fault, job, ms }];
+  if (job === undefined || (scope.queued.includes(job) && !scope.jobs.includes(job)))
+    return wholePlan(scope).filter(fits);
+  return wholePlan({ ...scope, jobs: [job], queued: [], span: 0 })
+    .map((trial) => ({ ...trial, job }))
+    .filter(fits);
 }

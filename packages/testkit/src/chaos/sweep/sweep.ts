@@ -3,7 +3,9 @@
 //   plan.ts          which fault comes at which step
 //   trial-run.ts     one such trial: load, fault, verdict, check
 //   ordinary-day.ts  the faults that operators cause on purpose
-//   background.ts    the fault for the jobs of queues
+//   background.ts    the jobs of queues: their fault, and the wait for their end
+//   job-runs.ts      when each job ran
+//   probe.ts         the requests that the service has failed
 //   deployment.ts    the lab, with the user's service in it
 //   traffic.ts       reads the messages at the proxies, and halts them at a step
 import { messageOf } from '@muster/base';
@@ -13,25 +15,13 @@ import { dirname } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';
 import { now } from '../process/child.ts';
 import { junitReport } from '../report/junit.ts';
-import { reportPage, type Reported } from '../report/page.ts';
+import { sweepPage, type TrialReport } from '../report/page.ts';
 import { storySince } from '../runs/story.ts';
-import { queuedSince } from './background.ts';
 import { Deployment } from './deployment.ts';
-import { checkSweep, repetitionOf, type SweepOptions } from './options.ts';
-import {
-  faults,
-  matches,
-  nameOf,
-  patternOf,
-  plainTrials,
-  planOf,
-  steps,
-  wholePlan,
-  type PlainTrial,
-  type Trial,
-} from './plan.ts';
+import { checkSweep, repetitionOf, type ScriptOptions } from './options.ts';
+import { matches, nameOf, patternOf, plainTrials, planOf, sentenceOf, type PlainTrial, type Trial } from './plan.ts';
 import { lastWordsOf } from './task.ts';
-import { TrialRun } from './trial-run.ts';
+import { TrialRun, type Baseline } from './trial-run.ts';
 
 /** The trials of a sweep that has passed, by name. */
 export interface SweepResult {
@@ -45,158 +35,181 @@ const attempts = 3;
 /**
  * Starts nodes and your service, and runs your load again and again, with a fault at each step of the protocol. After each fault, no process,
  * object or temporary file may be left, and your check must pass. This is `muster chaos` as a function. It needs Linux.
+ * A script that ends by itself needs no `load`.
  * @example
  * await chaosSweep({ jobs: 'jobs.ts', service: ['node', 'server.js'], load: 'node load.mjs', check: 'node check.mjs' });
  * @throws ChaosError with all failed trials, or if nothing was tested; ClusterError `bad_options`
  */
-export async function chaosSweep(options: SweepOptions): Promise<SweepResult> {
+export async function chaosSweep(options: ScriptOptions): Promise<SweepResult> {
   checkSweep(options);
-  const { only = [], skip = [], report, junit } = options;
-  const patternsOf = (names: readonly string[]): Partial<Trial>[] =>
-    names.filter((name) => !Object.hasOwn(plainTrials, name)).map(patternOf);
-  const [chosen, unwanted] = [patternsOf(only), patternsOf(skip)];
+  const { report, junit } = options;
   if (!existsSync('/proc/self/stat')) throw new ChaosError('A sweep reads /proc. Run it on Linux, or in a container.');
   await using deployment = new Deployment(options);
   const sweep = new Sweep(deployment, options);
-  try {
-    await sweep.run('no-fault', '');
-    const { jobs, queued } = sweep;
-    const ifWanted = (name: PlainTrial): PlainTrial[] =>
-      (only.length === 0 || only.includes(name)) && !skip.includes(name) ? [name] : [];
-    const all = only.length > 0 ? chosen.flatMap((pattern) => planOf(pattern, jobs, queued)) : wholePlan(jobs, queued);
-    const plan = [
-      ...ifWanted('leaks'),
-      ...all.filter((trial) => !unwanted.some((pattern) => matches(trial, pattern))),
-      ...(deployment.isLocal ? ifWanted('local-nodes') : []),
-    ];
-    // What fails without a fault would fail with each one.
-    if (sweep.failures.length === 0)
-      for (const [at, trial] of plan.entries()) await sweep.run(trial, `${at + 1}/${plan.length}`);
-    if (sweep.reports.length === 1 && sweep.failures.length === 0 && only.join() !== 'no-fault')
-      throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
-  } catch (error) {
+  await sweep.runAll().catch((error: unknown) => {
+    const says = 'The sweep could not go on.';
     sweep.reports.push({
       scenario: 'sweep',
-      says: 'The sweep could not go on.',
+      says,
       verdict: 'failed',
       violations: [messageOf(error)],
       took: 0,
+      note: '',
     });
-  }
-  if (report !== undefined) write(report, reportPage(sweep.reports, sweep.skipped));
-  if (junit !== undefined) write(junit, junitReport(sweep.reports, sweep.skipped));
+  });
+  if (report !== undefined) write(report, sweepPage(sweep.reports));
+  if (junit !== undefined) write(junit, junitReport(sweep.reports));
   options.signal?.throwIfAborted();
   return sweep.conclude();
 }
 
 class Sweep {
-  readonly reports: Reported[] = [];
-  readonly skipped: { name: string; why: string }[] = [];
-  /** The jobs of the load, the longest first. */
-  jobs: readonly string[] = [];
-  /** The jobs that only queues have started. */
-  queued: readonly string[] = [];
+  readonly reports: TrialReport[] = [];
   readonly #deployment: Deployment;
-  readonly #options: SweepOptions;
-  readonly #unseen: Set<string> = new Set();
+  readonly #options: ScriptOptions;
+  readonly #own: readonly string[];
+  readonly #chosen: readonly Partial<Trial>[];
+  readonly #unwanted: readonly Partial<Trial>[];
+  readonly #warnings: Set<string> = new Set();
+  #baseline: Baseline = { jobs: [], queued: [], lengths: new Map(), span: 0, endless: [], failing: [] };
   #mustReset = false;
 
-  constructor(deployment: Deployment, options: SweepOptions) {
+  constructor(deployment: Deployment, options: ScriptOptions) {
+    const { only = [], skip = [], faults = {} } = options;
+    const patternsOf = (names: readonly string[]): Partial<Trial>[] =>
+      names.flatMap((name) => (Object.hasOwn(plainTrials, name) ? [] : patternOf(name, this.#own)));
     this.#deployment = deployment;
     this.#options = options;
+    this.#own = Object.keys(faults);
+    this.#chosen = only.length > 0 ? patternsOf(only) : [{}];
+    this.#unwanted = patternsOf(skip);
   }
 
-  get failures(): Reported[] {
-    return this.reports.filter(({ verdict }) => verdict === 'failed');
-  }
-
-  /** `place` is for the progress. */
-  async run(trial: Trial | PlainTrial, place: string): Promise<void> {
-    const name = typeof trial === 'string' ? trial : nameOf(trial);
-    await this.#prepare(trial === 'local-nodes');
-    const obstacle = typeof trial === 'string' ? undefined : this.#obstacleOf(trial);
-    const outcome = obstacle === undefined ? await this.#decide(name, trial) : this.#skip(name, obstacle);
-    this.#options.onProgress?.(`${place.padStart(5)}  ${name.padEnd(36)} ${outcome}`);
+  async runAll(): Promise<void> {
+    const { only = [], skip = [], for: ms = 0 } = this.#options;
+    const end = now() + ms;
+    await this.#run('no-fault', '');
+    // What fails without a fault would fail with each one.
+    if (this.#mustReset) return;
+    const ifWanted = (name: PlainTrial): PlainTrial[] =>
+      (only.length === 0 || only.includes(name)) && !skip.includes(name) ? [name] : [];
+    const plan = [...ifWanted('leaks'), ...this.#plan(0)];
+    const last = this.#deployment.isLocal ? ifWanted('local-nodes') : [];
+    const count = plan.length + last.length;
+    for (const [at, trial] of plan.entries()) await this.#run(trial, `${at + 1}/${count}`);
+    for (let round = 1; now() < end; round += 1) {
+      const more = this.#plan(round).filter((trial) => trial.step === 'mid-job' && !this.#obstacleOf(trial));
+      if (more.length === 0) break;
+      for (const trial of more) if (now() < end) await this.#run(trial, '+');
+    }
+    for (const trial of last) await this.#run(trial, `${count}/${count}`);
+    if (this.#with('skipped').length === this.reports.length - 1 && only.join() !== 'no-fault')
+      throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
   }
 
   /** @throws ChaosError unless the sweep has passed */
   conclude(): SweepResult {
-    const { failures, reports, skipped } = this;
-    for (const line of this.#unseen) this.#options.onProgress?.(line);
-    if (failures.length === 0) return { passed: reports.map(({ scenario }) => scenario), skipped };
-    const each = failures.map(({ scenario, says, violations }) =>
-      [`${scenario}: ${says}`, ...violations].join('\n').replaceAll('\n', '\n  '),
-    );
-    throw new ChaosError([`${failures.length} of ${many(reports.length, 'trial')} failed.`, ...each].join('\n\n'));
+    const [failed, passed] = [this.#with('failed'), this.#with('passed').map(({ scenario }) => scenario)];
+    for (const line of this.#warnings) this.#tell(line);
+    if (failed.length === 0)
+      return { passed, skipped: this.#with('skipped').map(({ scenario, note }) => ({ name: scenario, why: note })) };
+    const count = `${failed.length} of ${many(failed.length + passed.length, 'trial')} failed.`;
+    throw new ChaosError([count, ...failed.map(explanationOf)].join('\n\n'));
+  }
+
+  #with(wanted: TrialReport['verdict']): TrialReport[] {
+    return this.reports.filter(({ verdict }) => verdict === wanted);
+  }
+
+  #tell(text: string): void {
+    for (const line of text.split('\n')) this.#options.onProgress?.(line);
+  }
+
+  #plan(round: number): Trial[] {
+    const crash = this.#deployment.isEmbedded ? 'kill-job' : 'kill-node';
+    const scope = { ...this.#baseline, own: this.#own, crash, seed: `${this.#options.seed ?? 1}/${round}` } as const;
+    return this.#chosen
+      .flatMap((pattern) => [...new Map(planOf(pattern, scope).map((trial) => [nameOf(trial), trial])).values()])
+      .filter((trial) => !this.#unwanted.some((pattern) => matches(trial, pattern)));
+  }
+
+  /** `place` is for the progress. */
+  async #run(trial: Trial | PlainTrial, place: string): Promise<void> {
+    const isPlain = typeof trial === 'string';
+    const [scenario, says] = isPlain ? [trial, plainTrials[trial]] : [nameOf(trial), sentenceOf(trial)];
+    const obstacle = isPlain ? undefined : this.#obstacleOf(trial);
+    const report: TrialReport = obstacle
+      ? { scenario, says, verdict: 'skipped', violations: [], took: 0, note: obstacle }
+      : await this.#decide(trial, scenario, says);
+    this.reports.push(report);
+    const { verdict, took, note } = report;
+    const outcome = verdict === 'skipped' ? `: ${note}` : ` (${duration(took)})${note && `; ${note}`}`;
+    this.#tell(`${place.padStart(5)}  ${scenario.padEnd(36)} ${verdict}${outcome}`);
+    if (verdict === 'failed') this.#tell(explanationOf(report).replaceAll(/^/gm, '       '));
+    this.#options.signal?.throwIfAborted();
   }
 
   /** What one trial has left must not fail the next. */
-  async #prepare(hasOwnNodes: boolean): Promise<void> {
-    if (this.#mustReset || hasOwnNodes) await this.#deployment.stop();
-    await this.#deployment.open(hasOwnNodes);
+  async #prepare(trial: Trial | PlainTrial): Promise<void> {
+    const deployment = this.#deployment;
+    const hasOwnNodes = trial === 'local-nodes';
+    if (this.#mustReset || hasOwnNodes) await deployment.stop();
+    if (this.#mustReset || trial === 'no-fault') await deployment.reset();
+    await deployment.open(hasOwnNodes);
     if (!this.#mustReset || hasOwnNodes) return;
-    this.#mustReset = false;
-    await new TrialRun(this.#deployment, this.#options).calm().catch((error: unknown) => {
-      throw new ChaosError(
-        `Since the last trial, it fails without a fault. Reset your data. ${messageOf(error)}`,
-        error,
-      );
+    await new TrialRun(deployment, this.#options, this.#baseline).calm().catch((error: unknown) => {
+      const text = `Since the last trial, it fails without a fault. Reset your data with --reset. ${messageOf(error)}`;
+      throw new ChaosError(text, error);
     });
   }
 
-  #skip(name: string, why: string): string {
-    this.skipped.push({ name, why });
-    return `skipped: ${why}`;
-  }
-
-  /** Records the result of a trial, and returns it in a few words. */
-  async #decide(name: string, trial: Trial | PlainTrial): Promise<string> {
-    const { lab, service } = this.#deployment;
+  async #decide(trial: Trial | PlainTrial, name: string, sentence: string): Promise<TrialReport> {
+    await this.#prepare(trial);
+    const { only, signal, strict } = this.#options;
     const began = now();
-    const isPlain = typeof trial === 'string';
-    const isMissed = ({ met }: TrialRun): boolean =>
-      !isPlain && met === undefined && this.#options.only?.includes(name) === true;
+    const isMissed = ({ skipped }: TrialRun): boolean => skipped !== undefined && only?.includes(name) === true;
+    const isOpen = (run: TrialRun): boolean =>
+      !signal?.aborted && run.findings.length === 0 && (run.suspicions.length > 0 || isMissed(run));
     let run = await this.#attempt(trial, 1);
-    for (
-      let nth = 2;
-      nth <= attempts && run.findings.length === 0 && (run.suspicions.length > 0 || isMissed(run));
-      nth += 1
-    )
-      run = await this.#attempt(trial, nth);
+    for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) run = await this.#attempt(trial, nth);
+    const { met, skipped, failedRequests, hasDropped } = run;
     const findings = [...run.findings, ...run.suspicions];
-    if (findings.length === 0 && isMissed(run))
-      findings.push(`The load does not reach this step. Its jobs are: ${this.jobs.join(', ')}.`);
-    if (findings.length === 0 && run.skipped !== undefined) return this.#skip(name, run.skipped);
-    if (trial === 'no-fault') {
-      this.jobs = run.jobs;
-      const queued = new Set(queuedSince(this.#deployment, 0).map(({ job }) => job));
-      this.queued = [...queued].filter((job) => !run.jobs.includes(job));
-    }
+    if (findings.length === 0 && isMissed(run) && met === undefined)
+      findings.push(`The load does not reach this step. Its jobs are: ${this.#baseline.jobs.join(', ')}.`);
+    this.#baseline = run.baseline;
     this.#mustReset = findings.length > 0;
-    const [verdict, took] = [this.#mustReset ? 'failed' : 'passed', now() - began] as const;
-    const met = run.met ? ` The job was ${run.met.job} on ${run.met.node}.` : '';
-    const printed = lastWordsOf(this.#deployment.service)
+    const verdict = this.#mustReset ? 'failed' : skipped === undefined ? 'passed' : 'skipped';
+    const { lab, service } = this.#deployment;
+    const requests = [...new Set(failedRequests)].slice(0, 3).map((text) => `A request has failed: ${text}`);
+    const printed = lastWordsOf(service)
       .filter((text) => !findings.some((finding) => finding.includes(text)))
       .map((text) => `The service has printed: ${text}`);
-    this.reports.push({
+    const details = [...findings, ...requests, ...this.#errorsSince(began), ...printed];
+    const isWarning = hasDropped && !strict;
+    if (isWarning) this.#warnings.add(`Warning: ${name} would fail with --strict. ${requests[0]}`);
+    const lost = requests.length > 0 ? many(failedRequests.length, 'failed request') : '';
+    return {
       scenario: name,
-      says: isPlain ? plainTrials[trial] : `${steps[trial.step]}, ${faults[trial.fault]}.${met}`,
+      says: `${sentence}${met ? ` The job was ${met.job} on ${met.node}.` : ''}`,
       verdict,
-      violations:
-        verdict === 'passed'
-          ? []
-          : [...findings, ...this.#errorsSince(began), ...printed, repetitionOf(name, this.#options)],
-      took,
-      story: storySince(lab, service, began, run.blow),
-    });
-    return `${verdict} (${duration(took)})${run.wasLate ? '; the job had already ended' : ''}`;
+      violations: verdict === 'failed' ? [...details, repetitionOf(name, this.#options)] : requests,
+      took: now() - began,
+      note: skipped ?? `${isWarning ? 'warning: ' : ''}${lost}`,
+      story: storySince(lab, began, run.blow),
+    };
   }
 
   async #attempt(trial: Trial | PlainTrial, nth: number): Promise<TrialRun> {
-    const run = new TrialRun(this.#deployment, this.#options);
-    await this.#perform(run, trial, nth === attempts).catch((error: unknown) => run.findings.push(messageOf(error)));
-    this.#options.signal?.throwIfAborted();
-    for (const line of run.unseen) this.#unseen.add(line);
+    const { signal } = this.#options;
+    const run = new TrialRun(this.#deployment, this.#options, this.#baseline);
+    // A script that has done its work may find none the next time.
+    if (this.#deployment.isScript) await this.#deployment.reset();
+    await this.#perform(run, trial, nth === attempts).catch((error: unknown) => {
+      if (!signal?.aborted) run.findings.push(messageOf(error));
+      else if (run.doubt !== undefined) run.findings.push(`Interrupted before the check had passed. ${run.doubt}`);
+    });
+    if (run.findings.length === 0) signal?.throwIfAborted();
+    for (const line of run.unseen) this.#warnings.add(line);
     return run;
   }
 
@@ -204,13 +217,11 @@ class Sweep {
     if (trial === 'no-fault') return run.calm();
     if (trial === 'leaks') return run.watchGrowth(undefined, isLast);
     if (trial === 'local-nodes') return run.killWithLocalNodes();
-    const queued = this.queued.find((job) => matches(trial, { step: 'before-last-ack', fault: 'kill-node', job }));
-    if (queued !== undefined) return run.repeatQueued(queued);
     const growsAnyway =
-      this.#options.skip?.includes('leaks') || this.failures.some(({ scenario }) => scenario === 'leaks');
-    const mayLeak = !growsAnyway && ['client-leaves', 'kill-node'].includes(trial.fault);
+      this.#options.skip?.includes('leaks') || this.#with('failed').some(({ scenario }) => scenario === 'leaks');
+    const mayLeak = !growsAnyway && ['client-leaves', 'kill-node', 'kill-job', ...this.#own].includes(trial.fault);
     const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
-    for (const job of needsLongJob ? this.jobs : [trial.job]) {
+    for (const job of needsLongJob ? this.#baseline.jobs : [trial.job]) {
       await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }));
       if (run.met !== undefined) return;
     }
@@ -223,12 +234,19 @@ class Sweep {
     return [...new Set(failed.map(({ job, why }) => `The job ${String(job)} has failed: ${String(why)}`))].slice(-3);
   }
 
-  #obstacleOf({ fault }: Trial): string | undefined {
-    const { isLocal, listed } = this.#deployment;
+  #obstacleOf({ step, fault }: Trial): string | undefined {
+    const { isLocal, isEmbedded, isScript, listed } = this.#deployment;
+    if (isScript && (fault === 'client-leaves' || step === 'during-kill')) return 'a script has no client';
+    if (isEmbedded && ['cut-off', 'rolling-restart', 'add-node', 'remove-node'].includes(fault))
+      return 'Cluster.start has its one node inside the service';
     if (isLocal && (fault === 'add-node' || fault === 'remove-node'))
       return 'Cluster.local has a fixed number of nodes';
     return fault === 'remove-node' && listed.length === 1 ? 'there is only one node' : undefined;
   }
+}
+
+function explanationOf({ scenario, says, violations }: TrialReport): string {
+  return [`${scenario}: ${says}`, ...violations].join('\n').replaceAll('\n', '\n  ');
 }
 
 function write(path: string, text: string): void {

@@ -1,24 +1,31 @@
 import { messageOf, orUndefined, untilAborted } from '@muster/base';
 import { spawn } from 'node:child_process';
-import { Child } from '../process/child.ts';
+import type { Socket } from 'node:net';
+import { Child, now } from '../process/child.ts';
 
 /** A command of the shell, which fails with an exit code, or a function, which throws. The function must stop when its signal is aborted. */
 export type Action = string | ((context: { readonly signal: AbortSignal }) => unknown);
 
-/** One run of the user's load or check. */
+/** One run of the user's load, check, reset or fault. */
 export class Task {
+  readonly begun: number = now();
   isOver = false;
   /** Why it has failed. */
   failure: string | undefined;
   readonly #stop = new AbortController();
 
-  constructor(action: Action, env: NodeJS.ProcessEnv) {
+  /** `mayLeave`: what the command starts may stay, such as a restarted database. */
+  constructor(action: Action, env: NodeJS.ProcessEnv, mayLeave: boolean) {
     const { signal } = this.#stop;
     const run = async (): Promise<unknown> =>
-      typeof action === 'string' ? runCommand(action, env, signal) : await action({ signal });
+      typeof action === 'string' ? runCommand(action, env, signal, mayLeave) : await action({ signal });
     void untilAborted(run(), signal)
       .catch((error: unknown) => void (this.failure = messageOf(error)))
       .then(() => (this.isOver = true));
+  }
+
+  get wasStopped(): boolean {
+    return this.#stop.signal.aborted;
   }
 
   stop(): void {
@@ -26,12 +33,19 @@ export class Task {
   }
 }
 
-async function runCommand(command: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<void> {
-  const child = new Child(spawn(command, { env, shell: true, detached: true, stdio: ['ignore', 'pipe', 'pipe'] }));
+async function runCommand(
+  command: string,
+  env: NodeJS.ProcessEnv,
+  signal: AbortSignal,
+  mayLeave: boolean,
+): Promise<void> {
+  const shell = spawn(command, { env, shell: true, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = new Child(shell);
   const killGroup = (): void => void orUndefined(() => child.pid > 0 && process.kill(-child.pid, 'SIGKILL'));
   signal.addEventListener('abort', killGroup);
   const { code } = await child.ended;
-  killGroup();
+  for (const pipe of [shell.stdout, shell.stderr]) (pipe as Socket).unref();
+  if (!mayLeave) killGroup();
   if (code !== 0) throw new Error(`"${command}" ${endOf(child)}`);
 }
 

@@ -1,3 +1,4 @@
+import { queuesAt } from '@muster/queue/client';
 import { formatRef, type Message } from '@muster/rexi';
 import { MessageReader } from '../proxy/message-reader.ts';
 import type { Proxy } from '../proxy/proxy.ts';
@@ -28,6 +29,8 @@ export class Traffic {
   readonly jobs: Map<string, CastJob> = new Map();
   /** The references of all jobs that have run to their end. */
   readonly answered: Set<string> = new Set();
+  /** The names of the queues that the nodes have. */
+  queues: ReadonlySet<string> = new Set();
   /** The job at whose step the traffic was halted. */
   halted: CastJob | undefined;
   readonly #proxies: Proxy[] = [];
@@ -77,6 +80,7 @@ export class Traffic {
     if (job && job === this.#starting && ['rows', 'reply', 'last', 'exit'].includes(message.type)) this.halt();
     switch (message.type) {
       case 'session-accepted':
+        this.queues = new Set(queuesAt([{ jobs: message.jobs.map(({ name }) => name) }]));
         return message.jobs.forEach(({ name, stream }) => stream && this.#streams.add(name));
       case 'cast':
         return message.parts.forEach(({ counter }) => this.#cast({ ref: refOf(counter), job: message.job, node }));

@@ -1,18 +1,19 @@
 import { many } from '@muster/base/text';
-import { workHandler } from '@muster/rexi';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ChaosError } from '../chaos-error.ts';
 import { temporaryFiles } from '../lab/leftovers.ts';
-import type { Line } from '../lab/node-process.ts';
+import { isExecutor, type Line } from '../lab/node-process.ts';
 import { findingsOf } from '../lab/verdict.ts';
 import { now } from '../process/child.ts';
-import { processOf } from '../process/machine.ts';
-import { killWithResult, queuedSince } from './background.ts';
+import { descendants, processOf, signalAll } from '../process/machine.ts';
+import { until } from '../process/wait.ts';
+import { killWithResult, settle } from './background.ts';
 import { endOfSession, type Deployment } from './deployment.ts';
-import type { SweepOptions } from './options.ts';
+import { runsSince, workloadOf, type JobRun } from './job-runs.ts';
+import type { ScriptOptions } from './options.ts';
 import { addNode, reload, removeNode, rollingRestart, terminate } from './ordinary-day.ts';
-import type { Fault, Trial } from './plan.ts';
-import type { Task } from './task.ts';
+import { orderly, type Trial, type Workload } from './plan.ts';
+import type { Action, Task } from './task.ts';
 import { isMessage, isOfService, type CastJob } from './traffic.ts';
 
 /** Times in ms. Only failures wait for all of `cleanUp`, so it can allow for a busy machine. */
@@ -26,6 +27,8 @@ const times = {
   lateness: 200,
   /** A job that can end so soon needs no signal. */
   short: 250,
+  /** For which traffic may be held without the loss of a lease. */
+  hold: 1_000,
   betweenAttempts: 1_000,
   betweenLoads: 2_500,
   /** After which a service has read the list of nodes again. */
@@ -34,6 +37,14 @@ const times = {
   queueLease: 20_000,
 };
 
+/** What is normal for a service, as the trial without a fault has found it. */
+export interface Baseline extends Workload {
+  /** Jobs that are always running or due. */
+  readonly endless: readonly string[];
+  /** Requests that fail on purpose. */
+  readonly failing: readonly string[];
+}
+
 /** One attempt at a trial: it runs the load up to a step, causes the fault, and collects what is wrong afterwards. */
 export class TrialRun {
   readonly findings: string[] = [];
@@ -41,39 +52,44 @@ export class TrialRun {
   readonly suspicions: string[] = [];
   /** Why this attempt shows nothing. */
   skipped: string | undefined;
-  /** The job had ended before a fault that was meant to meet it running. */
-  wasLate = false;
+  /** The requests that the fault has cost, and whether it should have cost none. */
+  failedRequests: readonly string[] = [];
+  hasDropped = false;
+  /** Why the check fails, while there is still time for it to pass. */
+  doubt: string | undefined;
   /** What the verdict could not look at on this system. */
   unseen: readonly string[] = [];
   /** The job that was at the step, and the time of the fault. */
   met: CastJob | undefined;
   blow: number = now();
-  /** The jobs of the load without a fault, the longest first. */
-  jobs: readonly string[] = [];
+  baseline: Baseline;
   readonly #deployment: Deployment;
-  readonly #options: SweepOptions;
+  readonly #options: ScriptOptions;
   #load!: Task;
+  readonly #loads: Task[] = [];
 
-  constructor(deployment: Deployment, options: SweepOptions) {
+  constructor(deployment: Deployment, options: ScriptOptions, baseline: Baseline) {
     this.#deployment = deployment;
     this.#options = options;
+    this.baseline = baseline;
   }
 
-  /** Runs the load without a fault. */
+  /** Runs the load without a fault, and measures it. */
   async calm(): Promise<void> {
-    const { traffic, lab } = this.#deployment;
+    const deployment = this.#deployment;
+    const { traffic, lab, probe, timeout } = deployment;
     traffic.haltAt(undefined);
     await this.#serve();
-    const jobs = new Set(Array.from(traffic.jobs.values(), ({ job }) => job));
-    this.jobs = [...jobs].sort((a, b) => this.#durationOf(b) - this.#durationOf(a));
     const hasStarted = (): boolean =>
       lab.agents.some(({ history }) => history.some(({ event }) => ['start', 'actor-up'].includes(event)));
-    if (jobs.size === 0 || !(await this.#deployment.happens(hasStarted, times.cleanUp)))
+    if (traffic.jobs.size === 0 || !(await deployment.happens(hasStarted, times.cleanUp)))
       throw new ChaosError(
-        'No job has started. The load must make the service run one, through connect() without nodes, or Cluster.local.',
+        'No job has started. Each run of the load must start one, through connect() without nodes, Cluster.start or Cluster.local.',
       );
-    if (this.jobs.some((job) => job.endsWith('.add')))
-      await this.#deployment.happens(() => queuedSince(this.#deployment, 0).length > 0, times.cleanUp);
+    const { begun } = this.#load;
+    const endless = await settle(deployment, timeout, this.baseline.endless);
+    const workload = workloadOf(runsSince(deployment, begun), [...traffic.jobs.values()]);
+    this.baseline = { ...workload, endless, failing: probe.failures(begun) ?? [] };
     this.#keepFiles();
     if (await this.#judge()) await this.#check();
   }
@@ -95,76 +111,82 @@ export class TrialRun {
           ...added,
         );
       }
-      deployment.collectGarbage();
-      await deployment.happens(() => false, times.lateness);
+      deployment.probe.collectGarbage();
+      await deployment.pause(times.lateness);
     }
   }
 
   /** Kills a service whose `Cluster.local` has started its own nodes. */
   async killWithLocalNodes(): Promise<void> {
-    await this.#serve();
-    this.#beginLoad();
-    await pause(times.headStart);
-    this.#deployment.expectEnd();
-    this.blow = await this.#deployment.service.kill({ guardian: true });
-    await this.#judge();
-  }
-
-  /** Makes a queue repeat a job that has done its work. */
-  async repeatQueued(name: string): Promise<void> {
     const deployment = this.#deployment;
-    this.#keepFiles();
-    this.#beginLoad();
-    this.met = await killWithResult(deployment, name);
-    this.blow = now();
-    if (this.met === undefined) this.skipped = 'the job did not start, or ended too soon';
-    else {
-      await deployment.lab.restartAgent(this.met.node);
-      await deployment.untilConnected();
-      const isRepeated = (): boolean => queuedSince(deployment, this.blow).some(({ job }) => job === name);
-      if (!(await deployment.happens(isRepeated, times.queueLease + deployment.timeout)))
-        this.skipped = 'the queue has not repeated the job in time';
-    }
-    await deployment.finish('load', this.#load);
-    if (await this.#judge()) await this.#check();
+    if (!deployment.isScript) await this.#serve();
+    const load = this.#beginLoad();
+    const { service } = deployment;
+    const hasExecutor = (): boolean => descendants()(service.pid).some(({ command }) => isExecutor(command));
+    await deployment.until('a job starts', () => load.isOver || hasExecutor());
+    await pause(times.headStart);
+    deployment.expectEnd();
+    if (deployment.isScript && load.isOver) this.skipped = 'the script had already ended';
+    else this.blow = await service.crash({ guardian: true });
+    await this.#judge();
   }
 
   async run(trial: Trial): Promise<void> {
     const deployment = this.#deployment;
+    const { traffic, isScript } = deployment;
     const { step, fault } = trial;
     // Only the first casts of a service race with the start of its guardian.
-    if (fault === 'kill' && ['before-cast', 'between-casts'].includes(step) && !deployment.isFresh) {
+    if (fault === 'kill' && ['before-cast', 'between-casts'].includes(step) && !deployment.isFresh && !isScript) {
       await this.#loseService('kill-both');
       await deployment.startService();
     }
     this.#keepFiles();
-    this.met = await this.#reach(trial);
+    const met = (this.met = await this.#reach(trial));
     this.blow = now();
-    this.skipped = this.met ? undefined : 'the load does not reach this step';
-    if (this.met === undefined) return deployment.traffic.release();
-    this.wasLate = step === 'after-start' && this.met.end !== undefined;
-    const casts = deployment.traffic.jobs.size;
-    await this.#cause(fault, this.met);
+    this.skipped = met ? undefined : 'the load does not reach this step';
+    if (met === undefined) {
+      traffic.release();
+      return void (await deployment.finish('load', this.#load));
+    }
+    const [casts, { begun }] = [traffic.jobs.size, this.#load];
+    await this.#cause(fault, met);
+    if (this.#cameLate(trial, met)) this.skipped = 'the job had already ended';
     if (!(await this.#judge())) return;
-    deployment.traffic.release();
+    traffic.release();
     await deployment.startService();
     // A client that tries again does so now.
-    await deployment.finish('load', this.#load);
-    // `kill` shows that a killed service recovers, so this one can stay fresh for the next trial.
-    if (fault !== 'kill-both') await this.#serve();
-    if (fault === 'kill' || fault === 'cut-off') await this.#serveUntilCast(casts);
+    const failure = await deployment.finish('load', this.#load);
+    this.#countRequests(fault, begun);
+    // `kill` shows that a killed service recovers, so it can stay fresh after `kill-both`. A script that reports success gets no second run.
+    if (isScript ? failure !== undefined || fault === 'sigterm' : fault !== 'kill-both') await this.#serve();
+    if (!isScript && (fault === 'kill' || fault === 'cut-off')) await this.#serveUntilCast(casts);
     await this.#check();
   }
 
-  async #reach({ step, job }: Trial): Promise<CastJob | undefined> {
+  async #reach({ step, fault, job, ms = 0 }: Trial): Promise<CastJob | undefined> {
     const deployment = this.#deployment;
     const { traffic } = deployment;
+    const { queued, lengths } = this.baseline;
+    const isQueued = job !== undefined && queued.includes(job);
+    if (step === 'before-last-ack' && fault === 'kill-node' && isQueued)
+      return killWithResult(deployment, { job, length: lengths.get(job) ?? 0 }, () =>
+        this.#serveUntilRun((runs) => runs.find((run) => run.job === job && run.isQueued)),
+      );
+    if (step === 'mid-job') {
+      const isDue = (run: JobRun | undefined): boolean => run !== undefined && now() >= run.from + ms;
+      const met = await this.#serveUntilRun((runs) => {
+        if (job !== undefined) return runs.find((run) => run.job === job && run.to === Infinity && isDue(run));
+        return isDue(runs[0]) && !this.#load.isOver ? runs.at(-1) : undefined;
+      });
+      traffic.halt();
+      return met;
+    }
     const first = step === 'during-kill' ? 'after-start' : step;
     traffic.haltAt(first, job);
     await this.#serve(() => traffic.halted !== undefined);
     const { halted } = traffic;
     if (halted === undefined || first !== 'after-start') return halted;
-    const hasStarted = (): boolean => (halted.end ?? this.#startOf(halted)) !== undefined;
+    const hasStarted = (): boolean => (halted.end ?? this.#runOf(halted)) !== undefined;
     if (isMessage(halted)) await deployment.happens(hasStarted, times.reaction);
     else await deployment.until(`the job ${halted.job} starts`, hasStarted);
     await deployment.happens(
@@ -175,7 +197,45 @@ export class TrialRun {
     return step === 'after-start' || (await this.#isKilledWithClient(halted)) ? halted : undefined;
   }
 
-  #cause(fault: Fault, met: CastJob): Promise<void> {
+  /** Runs the load until `pick` chooses one of its jobs, or they all have ended. */
+  async #serveUntilRun(pick: (runs: JobRun[]) => JobRun | undefined): Promise<JobRun | undefined> {
+    const deployment = this.#deployment;
+    let met: JobRun | undefined;
+    const isMet = (): boolean => (met ??= pick(runsSince(deployment, this.#load.begun))) !== undefined;
+    deployment.traffic.haltAt(undefined);
+    await this.#serve(isMet);
+    if (isMet()) return met;
+    const rest = deployment.begin(({ signal }) =>
+      settle(deployment, deployment.timeout, this.baseline.endless, signal),
+    );
+    await deployment.until('the jobs end', () => isMet() || rest.isOver, Infinity);
+    rest.stop();
+    return met;
+  }
+
+  /** Whether the fault was meant to meet a running job, and has not. Orderly faults and clients meet its request, which is held open. */
+  #cameLate({ step, fault, job }: Trial, met: CastJob): boolean {
+    const needsJob = step === 'after-start' || (step === 'mid-job' && job !== undefined) || fault === 'kill-job';
+    return needsJob && ![...orderly, 'client-leaves'].includes(fault) && (this.#runOf(met)?.to ?? Infinity) < this.blow;
+  }
+
+  #countRequests(fault: string, since: number): void {
+    const { probe, listed, isScript } = this.#deployment;
+    const loads = this.#loads.filter(({ begun }) => begun >= since);
+    if (loads.some(({ wasStopped }) => wasStopped)) return;
+    const ofLoads = loads.flatMap(({ failure }) => failure ?? []);
+    // After SIGTERM, a service may turn new requests away, since another copy would take them.
+    const seen = probe.failures(since, fault === 'sigterm' ? this.blow : Infinity);
+    const ofService = seen?.filter((failure) => !this.baseline.failing.includes(failure)) ?? [];
+    this.failedRequests = ofService.length > 0 ? ofService : ofLoads;
+    const hasAnswered = seen !== undefined && ofService.length === 0 && this.met?.end !== 'killed';
+    const isExcused =
+      fault === 'sigterm' ? isScript || hasAnswered : fault === 'rolling-restart' && listed.length === 1;
+    this.hasDropped = orderly.includes(fault) && this.failedRequests.length > 0 && !isExcused;
+    if (this.hasDropped && this.#options.strict) this.findings.push('An orderly step must not make requests fail.');
+  }
+
+  async #cause(fault: string, met: CastJob): Promise<void> {
     const { node } = met;
     const deployment = this.#deployment;
     switch (fault) {
@@ -190,6 +250,13 @@ export class TrialRun {
         return terminate(deployment);
       case 'kill-node':
         return this.#killNode(node);
+      case 'kill-job': {
+        const pids = [this.#runOf(met)?.pid ?? []].flat();
+        deployment.lab.timeline.note(node, 'kill', `SIGKILL to the process of ${met.job}`);
+        if (pids.length === 0) this.skipped = 'the job has no process yet';
+        signalAll(pids, 'SIGKILL');
+        return deployment.traffic.release();
+      }
       case 'reload':
         return this.#underLoad(reload(deployment));
       case 'rolling-restart':
@@ -201,7 +268,20 @@ export class TrialRun {
         const absence = Promise.all([removeNode(deployment, node), pause(times.listRead)]);
         return this.#underLoad(absence.then(() => addNode(deployment, node)));
       }
+      default:
+        return this.#causeOwn(fault);
     }
+  }
+
+  async #causeOwn(name: string): Promise<void> {
+    const deployment = this.#deployment;
+    deployment.lab.timeline.note('lab', 'fault', name);
+    const task = deployment.begin(this.#options.faults?.[name] as Action, true);
+    // Even if the service crashes, the fault must get to its end, or a database would stay down.
+    const release = setTimeout(() => deployment.traffic.release(), times.hold);
+    await until(`the fault ${name} ends`, () => task.isOver, deployment.timeout).finally(() => clearTimeout(release));
+    deployment.traffic.release();
+    if (task.failure !== undefined) throw new ChaosError(`The fault has failed: ${task.failure}`);
   }
 
   async #loseService(fault: 'kill' | 'kill-both' | 'cut-off'): Promise<void> {
@@ -216,7 +296,7 @@ export class TrialRun {
       traffic.hold(isOfService);
     } else {
       deployment.expectEnd();
-      await service.kill({ guardian: fault === 'kill-both' });
+      this.blow = await service.crash({ guardian: fault === 'kill-both' });
       // The guardian must not have to race with the news that the connection has closed.
       await deployment.happens(areOver, fault === 'kill' ? times.cleanUp : times.lateness);
       traffic.release();
@@ -257,7 +337,7 @@ export class TrialRun {
 
   async #killNode(id: string): Promise<void> {
     const { lab } = this.#deployment;
-    await lab.killAgent(id);
+    if (lab.node(id).ending === undefined) await lab.killAgent(id);
     // What the proxy holds is lost with the node.
     lab.proxy(id).cut();
     await this.#underLoad(lab.restartAgent(id).then(() => this.#deployment.untilConnected()));
@@ -270,7 +350,8 @@ export class TrialRun {
     let isOver = false;
     const settled = Promise.allSettled([change]).then(() => (isOver = true));
     try {
-      while (!(await deployment.happens(() => isOver, times.betweenLoads))) if (this.#load.isOver) this.#beginLoad();
+      while (!(await deployment.happens(() => isOver, times.betweenLoads)))
+        if (this.#load.isOver && !deployment.isScript) this.#beginLoad();
     } finally {
       // No node may start in a lab that is closing.
       await settled;
@@ -319,49 +400,42 @@ export class TrialRun {
     return verdict.passed;
   }
 
-  /** Background jobs may still change the data, for better or worse. */
+  /** Jobs that run or will be repeated may still change the data, for better or worse. */
   async #check(): Promise<void> {
     const deployment = this.#deployment;
-    const { lab, traffic, timeout } = deployment;
+    const { timeout } = deployment;
     const { check } = this.#options;
+    const { endless, queued } = this.baseline;
+    const open = await settle(deployment, times.queueLease + timeout, endless);
+    const late = open.find((job) => !endless.includes(job) || (job === this.met?.job && queued.includes(job)));
+    if (late !== undefined && this.met !== undefined) this.skipped = `the job ${late} has not finished in time`;
     if (check === undefined) return;
-    const isInBackground = ({ job, ref }: Line): boolean =>
-      !String(job).endsWith(`.${workHandler}`) && !traffic.incarnations.has(String(ref).slice(0, 16));
-    await deployment.happens(
-      () => ![...lab.nodes.values()].some(({ running }) => running.some(isInBackground)),
-      timeout,
-    );
     for (const deadline = now() + timeout; ; await pause(times.betweenAttempts)) {
-      const failure = await deployment.finish('check', deployment.begin(check));
-      if (failure === undefined) return;
-      if (now() > deadline) throw new ChaosError(failure);
+      this.doubt = await deployment.finish('check', deployment.begin(check));
+      if (this.doubt === undefined) return;
+      if (now() > deadline) throw new ChaosError(this.doubt);
     }
   }
 
   /** The shortest whole run of a job so far, since a busy machine only makes runs longer. Infinity: there was none. */
   #durationOf(job: string): number {
     if (isMessage({ job })) return 0;
-    const runs = this.#deployment.lab.agents.flatMap((node) => {
-      const ends = new Map(node.lines('gone').map(({ ref, at }) => [ref, at]));
-      const whole = node
-        .lines('start')
-        .filter((line) => line['job'] === job && this.#deployment.traffic.answered.has(String(line['ref'])));
-      return whole.map(({ ref, at }) => (ends.get(ref) ?? now()) - at);
-    });
-    return runs.reduce((a, b) => Math.min(a, b), Infinity);
+    const { answered } = this.#deployment.traffic;
+    const whole = runsSince(this.#deployment, 0).filter((run) => run.job === job && answered.has(run.ref));
+    return whole.reduce((ms, { from, to }) => Math.min(ms, Math.min(to, now()) - from), Infinity);
   }
 
   #beginLoad(): Task {
-    this.#deployment.isFresh = false;
-    return (this.#load = this.#deployment.begin(this.#options.load));
+    this.#loads.push((this.#load = this.#deployment.beginLoad()));
+    return this.#load;
   }
 
-  #startOf({ node, ref }: CastJob): Line | undefined {
-    return this.#deployment.lab.node(node).history.findLast((line) => line.event === 'start' && line['ref'] === ref);
+  #runOf({ ref }: CastJob): JobRun | undefined {
+    return runsSince(this.#deployment, 0).findLast((run) => run.ref === ref);
   }
 
   #describe(cast: CastJob): string {
-    const found = processOf(Number(this.#startOf(cast)?.['pid']));
+    const found = processOf(Number(this.#runOf(cast)?.pid));
     return `The job ${cast.job} on ${cast.node}${found ? ` (process ${found.pid}, ${found.command})` : ''}`;
   }
 }

@@ -1,0 +1,87 @@
+// fixtures/till/README.md says how to add a bug.
+import { exec } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { describe, it, vi } from 'vitest';
+import { tillSweeper, type TillSweep } from '../harness/till.ts';
+
+interface Bug extends Omit<TillSweep, 'stopAt'> {
+  readonly bug: string;
+  /** What the explanation of the first failed trial must say. It begins with the name of that trial. */
+  readonly says: RegExp;
+  /** A step, a fault or a job. It only saves time: without it, the whole sweep runs up to its first failure. */
+  readonly only?: string;
+}
+
+const bugs: readonly Bug[] = [
+  { bug: 'charges-twice', only: '@charge', says: /kill-node@charge: .*Twice in charges/s },
+  { bug: 'drops-requests', only: 'sigterm', says: /sigterm: .*GET \/sell: cut off/s },
+  { bug: 'unsafe-fourth-second', only: 'mid-job', says: /mid-job:\d{4}ms\/kill@transfer: .*off by -10/s },
+  { bug: 'detached-child', only: 'kill', says: /process \d+ of service \(sleep 321\)/ },
+  { bug: 'not-idempotent', only: 'kill-job,kill-node', says: /@transfer: .*Twice in ledger/s },
+  { bug: 'script-keeps-lock', isScript: true, only: 'kill', says: /\/kill.*EEXIST/s },
+];
+
+/** Each seed has another kind of cluster, unless a row names one. */
+const ways = [
+  { seed: '1', cluster: 'start' },
+  { seed: '2', cluster: 'local' },
+  { seed: '3', cluster: 'connect' },
+] as const;
+
+const sweep = tillSweeper();
+/** A failing check is repeated for so long. */
+const impatient = ['--timeout', '15000'];
+// Sweeps mostly wait.
+vi.setConfig({ maxConcurrency: 4 });
+
+describe.concurrent.each(ways)('With the seed $seed and $cluster, muster chaos', ({ seed, cluster }) => {
+  const usual = ['--strict', '--seed', seed];
+
+  it('passes the correct service', async ({ expect }) => {
+    const { code, output, errors, ms } = await sweep({ cluster, flags: usual });
+    console.log(`${cluster}: ${Math.round(ms / 1_000)} s\n${output}`);
+    expect([errors, code]).toEqual(['', 0]);
+    expect(output).toMatch(/kill-node@charge +passed.*mid-job:\d+ms\/kill@transfer +passed.*sigterm +passed/s);
+  });
+
+  it.for(bugs)('names the bug $bug', async ({ says, only, flags = [], ...row }, { expect }) => {
+    const all = [...usual, ...impatient, ...(only === undefined ? [] : ['--only', only]), ...flags];
+    const { code, output, errors } = await sweep({ cluster, ...row, flags: all, stopAt: /Repeat it: / });
+    expect(output + errors).toMatch(/no-fault +passed.* failed \(/s);
+    expect(output.slice(output.indexOf(' failed ('))).toMatch(says);
+    expect(code).toBe(1);
+  });
+});
+
+describe.concurrent('muster chaos', () => {
+  it('passes the correct script', async ({ expect }) => {
+    const { code, output, errors } = await sweep({ cluster: 'local', isScript: true, flags: ['--strict'] });
+    expect([errors, code]).toEqual(['', 0]);
+    expect(output).toMatch(/mid-job:\d+ms\/kill +passed.*sigterm +passed.*local-nodes +passed/s);
+  });
+
+  it('goes on after wrong data, and prints a command that repeats the failure', async ({ expect }) => {
+    const flags = [...impatient, '--only', 'mid-job:150ms/kill-job@transfer,sigterm'];
+    const { output, cwd, env } = await sweep({ bug: 'not-idempotent', flags });
+    expect(output).toMatch(/kill-job@transfer +failed.*sigterm +passed/s);
+    const [, line] = /Repeat it: npx (.*)/.exec(output) ?? [];
+    const again = promisify(exec)(`echo 'wrong 1' > data/ledger; ../node_modules/.bin/${line}`, { cwd, env });
+    await expect(again).rejects.toThrow(/\nmid-job:150ms\/kill-job@transfer: .*Twice in ledger/s);
+  });
+
+  it('tries further moments until the time of --for is over', async ({ expect }) => {
+    const { output, code } = await sweep({ flags: ['--only', 'kill-job', '--for', '40s'] });
+    expect(new Set(output.match(/mid-job:\d+ms/g)).size).toBeGreaterThan(3);
+    expect(code).toBe(0);
+  });
+
+  it('explains a check that is still failing at Ctrl-C', async ({ expect }) => {
+    const check = 'mkdir once || { mkdir twice || kill -INT $PPID; echo wrong row; false; }';
+    const { output, errors, cwd } = await sweep({ flags: ['--only', 'sigterm', '--check', check] });
+    for (const text of [output, readFileSync(join(cwd, '.muster/chaos.html'), 'utf8')])
+      expect(text).toMatch(/Interrupted before the check had passed.*\n *wrong row/s);
+    expect(errors).toContain('The sweep was interrupted.');
+  });
+});
