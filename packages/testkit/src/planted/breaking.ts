@@ -24,6 +24,23 @@ export function swap<T extends object, Name extends keyof T>(
   return () => void Object.defineProperty(prototype, name, descriptor);
 }
 
+type Override<T, Method> = Method extends (...args: infer Args) => infer Result
+  ? (this: T, real: (...args: Args) => Result, ...args: Args) => Result
+  : never;
+
+/** Like `swap`, for a method that needs its instance. It gets the real method, bound to that instance, before its own arguments. */
+export function override<T extends object, Name extends keyof T>(
+  prototype: T,
+  name: Name,
+  method: NoInfer<Override<T, T[Name]>>,
+): () => void {
+  return swap(prototype, name, (real) => {
+    return function overridden(this: T, ...args: unknown[]): unknown {
+      return Reflect.apply(method, this, [(real as () => unknown).bind(this), ...args]);
+    } as T[Name];
+  });
+}
+
 /** Replaces the value of a getter by the result of `make`. The returned function restores it. */
 export function fix<T extends object, Name extends keyof T>(
   prototype: T,
@@ -49,25 +66,15 @@ export function all(...undo: readonly (() => void)[]): () => void {
 
 /** Drops all messages of this type instead of sending them. */
 export function unsaid(type: string): () => void {
-  return swap(
-    Channel.prototype,
-    'send',
-    (real) =>
-      function send(this: Channel, message, atHandOver) {
-        if (message.type !== type) real.call(this, message, atHandOver);
-      },
-  );
+  return override(Channel.prototype, 'send', (real, message, atHandOver) => {
+    if (message.type !== type) real(message, atHandOver);
+  });
 }
 
 /** Sends every cast twice. */
 export function castsTwice(): () => void {
-  return swap(
-    Channel.prototype,
-    'send',
-    (real) =>
-      function send(this: Channel, message, atHandOver) {
-        real.call(this, message, atHandOver);
-        if (message.type === 'cast') real.call(this, message, atHandOver);
-      },
-  );
+  return override(Channel.prototype, 'send', (real, message, atHandOver) => {
+    real(message, atHandOver);
+    if (message.type === 'cast') real(message, atHandOver);
+  });
 }

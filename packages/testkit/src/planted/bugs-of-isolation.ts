@@ -1,7 +1,7 @@
 import { CallerContext } from '@muster/base';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { fix, swap } from './breaking.ts';
+import { fix, override, swap } from './breaking.ts';
 
 const { ActorCore, Lane, Stopping, Turns } = worker;
 
@@ -23,28 +23,18 @@ export const bugsOfIsolation: readonly Planted[] = [
     name: 'cancel-kills-neighbours',
     breaks: 'Cancelling a job that only waits harms no other job. (This bug kills its process at once.)',
     plant: () =>
-      swap(
-        Stopping.prototype,
-        'ask',
-        (real) =>
-          function ask(this: InstanceType<typeof Stopping>, job, executor, manner, hasBegun) {
-            if (manner.surely) return real.call(this, job, executor, manner, hasBegun);
-            void executor.kill(`blocked event loop of ${job.task.ref}`, job.task.id);
-          },
-      ),
+      override(Stopping.prototype, 'ask', (real, job, executor, manner, hasBegun) => {
+        if (manner.surely) return real(job, executor, manner, hasBegun);
+        void executor.kill(`blocked event loop of ${job.task.ref}`, job.task.id);
+      }),
   },
   {
     name: 'slots-in-order-of-arrival',
     breaks: 'Clients take turns to get the slots of a lane.',
     plant: () =>
-      swap(
-        Turns.prototype,
-        'enqueue',
-        (real) =>
-          function enqueue(this: InstanceType<typeof Turns>, run, options) {
-            real.call(this, run, { ...options, client: '' });
-          },
-      ),
+      override(Turns.prototype, 'enqueue', (real, run, options) => {
+        real(run, { ...options, client: '' });
+      }),
   },
   {
     name: 'slots-wait-for-executors',

@@ -2,7 +2,7 @@
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { all, fix, swap } from './breaking.ts';
+import { all, fix, override, swap } from './breaking.ts';
 import { newerEndsNoOlder } from './bugs-of-ends.ts';
 
 const { GuardianCore } = coordinator;
@@ -36,13 +36,8 @@ export const bugsOfLeases: readonly Planted[] = [
     name: 'renewal-without-stamp',
     breaks: 'A lease starts at the echoed timestamp, not when the echo arrives.',
     plant: () =>
-      swap(
-        Sessions.prototype,
-        'renew',
-        (real) =>
-          function renew(this: InstanceType<typeof Sessions>, incarnation, number, _stamp, now) {
-            return real.call(this, incarnation, number, Math.floor(now), now);
-          },
+      override(Sessions.prototype, 'renew', (real, incarnation, number, _stamp, now) =>
+        real(incarnation, number, Math.floor(now), now),
       ),
   },
   {
@@ -61,31 +56,21 @@ export const bugsOfLeases: readonly Planted[] = [
     plant: () =>
       all(
         swap(GuardianCore.prototype, 'tick', () => () => []),
-        swap(
-          GuardianCore.prototype,
-          'heard',
-          (real) =>
-            function heard(this: InstanceType<typeof GuardianCore>, address, message, now) {
-              this.told({ do: 'beat' }, now);
-              return real.call(this, address, message, now);
-            },
-        ),
+        override(GuardianCore.prototype, 'heard', function (real, address, message, now) {
+          this.told({ do: 'beat' }, now);
+          return real(address, message, now);
+        }),
       ),
   },
   {
     name: 'vouching-for-lost-session',
     breaks: 'A guardian does not renew a session that its coordinator has given up.',
     plant: () =>
-      swap(
-        GuardianCore.prototype,
-        'told',
-        (real) =>
-          function told(this: InstanceType<typeof GuardianCore>, message, now) {
-            if (message.do !== 'end') return real.call(this, message, now);
-            const { address, session } = message;
-            return [{ do: 'say', message: { is: 'ended', address, session, stamp: 0 } }];
-          },
-      ),
+      override(GuardianCore.prototype, 'told', (real, message, now) => {
+        if (message.do !== 'end') return real(message, now);
+        const { address, session } = message;
+        return [{ do: 'say', message: { is: 'ended', address, session, stamp: 0 } }];
+      }),
   },
   {
     name: 'no-vouching',
@@ -97,14 +82,9 @@ export const bugsOfLeases: readonly Planted[] = [
     breaks: 'A lease depends on elapsed time. Setting the wall clock neither ends nor extends it.',
     plant: () =>
       all(
-        swap(
-          Sessions.prototype,
-          'expire',
-          (real) =>
-            function expire(this: InstanceType<typeof Sessions>, now) {
-              return real.call(this, now + jumped(this, now));
-            },
-        ),
+        override(Sessions.prototype, 'expire', function (real, now) {
+          return real(now + jumped(this, now));
+        }),
         fix(Sessions.prototype, 'nextExpiry', (real, sessions) => real - (ahead.get(sessions)?.jumped ?? 0)),
       ),
   },
@@ -112,41 +92,24 @@ export const bugsOfLeases: readonly Planted[] = [
 
 /** Guardians ignore messages of this type. */
 export function guardianDeafTo(type: string): () => void {
-  return swap(
-    GuardianCore.prototype,
-    'heard',
-    (real) =>
-      function heard(this: InstanceType<typeof GuardianCore>, address, message, now) {
-        return message.type === type ? [] : real.call(this, address, message, now);
-      },
+  return override(GuardianCore.prototype, 'heard', (real, address, message, now) =>
+    message.type === type ? [] : real(address, message, now),
   );
 }
 
 /** Leases expire this number of milliseconds late. */
 function leasesEndLate(ms: number): () => void {
   return all(
-    swap(
-      Sessions.prototype,
-      'expire',
-      (real) =>
-        function expire(this: InstanceType<typeof Sessions>, now) {
-          return real.call(this, now - ms);
-        },
-    ),
+    override(Sessions.prototype, 'expire', (real, now) => real(now - ms)),
     fix(Sessions.prototype, 'nextExpiry', (real) => real + ms),
   );
 }
 
 /** A renewal for any session of an incarnation renews its current session. */
 export function leaseOfTheIncarnation(): () => void {
-  return swap(
-    Sessions.prototype,
-    'renew',
-    (real) =>
-      function renew(this: InstanceType<typeof Sessions>, incarnation, number, stamp, now) {
-        return real.call(this, incarnation, this.open(incarnation)?.number ?? number, stamp, now);
-      },
-  );
+  return override(Sessions.prototype, 'renew', function (real, incarnation, number, stamp, now) {
+    return real(incarnation, this.open(incarnation)?.number ?? number, stamp, now);
+  });
 }
 
 /** The difference between wall clock and monotonic clock at the first look, and how far the wall clock has jumped since. */

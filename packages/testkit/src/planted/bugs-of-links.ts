@@ -2,7 +2,7 @@ import { Channel } from '@muster/rexi';
 import { resending } from '@muster/rexi/testing';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { all, swap } from './breaking.ts';
+import { all, override, swap } from './breaking.ts';
 
 const { onlyAnswers, Sessions } = worker;
 
@@ -12,17 +12,12 @@ export const bugsOfLinks: readonly Planted[] = [
     name: 'sent-without-announcement',
     breaks: 'A peer gets only messages and fields that it has announced.',
     plant: () =>
-      swap(
-        Channel.prototype,
-        'send',
-        (real) =>
-          function send(this: Channel, message, atHandOver) {
-            const { supports } = this.peer;
-            Object.assign(this.peer, { supports: () => true });
-            real.call(this, message, atHandOver);
-            Object.assign(this.peer, { supports });
-          },
-      ),
+      override(Channel.prototype, 'send', function (real, message, atHandOver) {
+        const { supports } = this.peer;
+        Object.assign(this.peer, { supports: () => true });
+        real(message, atHandOver);
+        Object.assign(this.peer, { supports });
+      }),
   },
   {
     name: 'frame-forgotten-on-resume',
@@ -80,24 +75,14 @@ export const bugsOfLinks: readonly Planted[] = [
     plant: () => {
       const broken = new Set<string>();
       return all(
-        swap(
-          Sessions.prototype,
-          'linkBroke',
-          (real) =>
-            function linkBroke(this: InstanceType<typeof Sessions>, incarnation, link, by, now) {
-              broken.add(incarnation);
-              return real.call(this, incarnation, link, by, now);
-            },
-        ),
-        swap(
-          Sessions.prototype,
-          'fence',
-          (real) =>
-            function fence(this: InstanceType<typeof Sessions>, incarnation, link, now) {
-              if (!broken.has(incarnation)) return real.call(this, incarnation, link, now);
-              return [{ do: 'send', link, message: { type: 'fenced', killed: 0, left: [] } }];
-            },
-        ),
+        override(Sessions.prototype, 'linkBroke', (real, incarnation, link, by, now) => {
+          broken.add(incarnation);
+          return real(incarnation, link, by, now);
+        }),
+        override(Sessions.prototype, 'fence', (real, incarnation, link, now) => {
+          if (!broken.has(incarnation)) return real(incarnation, link, now);
+          return [{ do: 'send', link, message: { type: 'fenced', killed: 0, left: [] } }];
+        }),
       );
     },
   },
@@ -105,14 +90,9 @@ export const bugsOfLinks: readonly Planted[] = [
     name: 'session-ends-with-its-link',
     breaks: 'A session outlives its link.',
     plant: () =>
-      swap(
-        Sessions.prototype,
-        'linkBroke',
-        () =>
-          function linkBroke(this: InstanceType<typeof Sessions>, incarnation, link, by, now) {
-            return this.linkEnded(incarnation, link, by, now);
-          },
-      ),
+      override(Sessions.prototype, 'linkBroke', function (_real, incarnation, link, by, now) {
+        return this.linkEnded(incarnation, link, by, now);
+      }),
   },
   {
     name: 'lease-stops-without-a-link',
@@ -120,23 +100,13 @@ export const bugsOfLinks: readonly Planted[] = [
     plant: () => {
       const broken = new WeakSet<object>();
       return all(
-        swap(
-          Sessions.prototype,
-          'linkBroke',
-          (real) =>
-            function linkBroke(this: InstanceType<typeof Sessions>, incarnation, link, by, now) {
-              const session = this.current(incarnation, link);
-              if (session !== undefined) broken.add(session);
-              return real.call(this, incarnation, link, by, now);
-            },
-        ),
-        swap(
-          Sessions.prototype,
-          'leaseEnd',
-          (real) =>
-            function leaseEnd(this: InstanceType<typeof Sessions>, session) {
-              return broken.has(session) ? real.call(this, session) + 60_000 : real.call(this, session);
-            },
+        override(Sessions.prototype, 'linkBroke', function (real, incarnation, link, by, now) {
+          const session = this.current(incarnation, link);
+          if (session !== undefined) broken.add(session);
+          return real(incarnation, link, by, now);
+        }),
+        override(Sessions.prototype, 'leaseEnd', (real, session) =>
+          broken.has(session) ? real(session) + 60_000 : real(session),
         ),
       );
     },

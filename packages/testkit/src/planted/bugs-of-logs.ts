@@ -2,21 +2,16 @@ import { internals as coordinator } from '@muster/coordinator/testing';
 import { MemoryBackend, readRecord } from '@muster/log/testing';
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { fix, swap } from './breaking.ts';
+import { fix, override, swap } from './breaking.ts';
 
 const { Rosters } = coordinator;
 const showsIn = { scenario: 'bank' } as const;
 
 /** The search for a log ignores the nodes that are in doubt for this reason. */
 function noDoubt(reason: string): () => void {
-  return swap(
-    Rosters.prototype,
-    'doubts',
-    (real) =>
-      function doubts(this: InstanceType<typeof Rosters>, kind, heard) {
-        return real.call(this, kind, heard).filter(({ why }) => why !== reason);
-      },
-  );
+  return override(Rosters.prototype, 'doubts', (real, kind, heard) => {
+    return real(kind, heard).filter(({ why }) => why !== reason);
+  });
 }
 
 /** Bugs in the logs of durable actors. */
@@ -64,15 +59,10 @@ export const bugsOfLogs: readonly Planted[] = [
     breaks: 'A node answers for its logs, even if its jobs no longer have their kind.',
     showsIn,
     plant: () =>
-      swap(
-        Rosters.prototype,
-        'ask',
-        (real) =>
-          async function ask(this: InstanceType<typeof Rosters>, order, name, node, args) {
-            const heard = await real.call(this, order, name, node, args);
-            const hasKind = [...node.jobs.keys()].some((job) => job.startsWith(`${name.kind}.`));
-            return heard.reason === 'here' && !hasKind ? { ...heard, reason: 'none' } : heard;
-          },
-      ),
+      override(Rosters.prototype, 'ask', async (real, order, name, node, args) => {
+        const heard = await real(order, name, node, args);
+        const hasKind = [...node.jobs.keys()].some((job) => job.startsWith(`${name.kind}.`));
+        return heard.reason === 'here' && !hasKind ? { ...heard, reason: 'none' } : heard;
+      }),
   },
 ];

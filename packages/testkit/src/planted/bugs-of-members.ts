@@ -1,6 +1,6 @@
 import { internals as coordinator } from '@muster/coordinator/testing';
 import type { Planted } from './breaking.ts';
-import { all, fix, swap } from './breaking.ts';
+import { all, fix, override } from './breaking.ts';
 
 const { ClusterNode, GuardianCore, Guardianship, MemberList } = coordinator;
 
@@ -17,15 +17,10 @@ export const bugsOfMembers: readonly Planted[] = [
     plant: () =>
       all(
         absentMeansGone(),
-        swap(
-          MemberList.prototype,
-          'take',
-          (real) =>
-            function take(this: InstanceType<typeof MemberList>, list, now) {
-              const isFirst = this.members.length === 0;
-              return real.call(this, list, now).filter((effect) => isFirst || effect.do !== 'add');
-            },
-        ),
+        override(MemberList.prototype, 'take', function (real, list, now) {
+          const isFirst = this.members.length === 0;
+          return real(list, now).filter((effect) => isFirst || effect.do !== 'add');
+        }),
       ),
   },
   {
@@ -34,15 +29,10 @@ export const bugsOfMembers: readonly Planted[] = [
     plant: () =>
       all(
         absentMeansGone(),
-        swap(
-          GuardianCore.prototype,
-          'told',
-          (real) =>
-            function told(this: InstanceType<typeof GuardianCore>, message, now) {
-              const effects = real.call(this, message, now);
-              return message.do === 'forget' ? [...effects, ...this.replaced(message.address)] : effects;
-            },
-        ),
+        override(GuardianCore.prototype, 'told', function (real, message, now) {
+          const effects = real(message, now);
+          return message.do === 'forget' ? [...effects, ...this.replaced(message.address)] : effects;
+        }),
       ),
   },
   {
@@ -50,18 +40,13 @@ export const bugsOfMembers: readonly Planted[] = [
     breaks: 'After a rest, a session opens only when the guardian has a link to the node again.',
     plant: () => {
       const guarded = new WeakMap<object, Set<string>>();
-      return swap(
-        Guardianship.prototype,
-        'guard',
-        (real) =>
-          async function guard(this: InstanceType<typeof Guardianship>, address, node, addresses) {
-            const known = guarded.get(this) ?? new Set();
-            guarded.set(this, known);
-            if (known.has(node)) return;
-            await real.call(this, address, node, addresses);
-            known.add(node);
-          },
-      );
+      return override(Guardianship.prototype, 'guard', async function (real, address, node, addresses) {
+        const known = guarded.get(this) ?? new Set();
+        guarded.set(this, known);
+        if (known.has(node)) return;
+        await real(address, node, addresses);
+        known.add(node);
+      });
     },
   },
   {
@@ -73,12 +58,5 @@ export const bugsOfMembers: readonly Planted[] = [
 
 /** Drops nodes that are missing in a list a minute too early. */
 function absentMeansGone(): () => void {
-  return swap(
-    MemberList.prototype,
-    'check',
-    (real) =>
-      function look(this: InstanceType<typeof MemberList>, now, standingOf) {
-        return real.call(this, now + 60_000, standingOf);
-      },
-  );
+  return override(MemberList.prototype, 'check', (real, now, standingOf) => real(now + 60_000, standingOf));
 }

@@ -1,6 +1,6 @@
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { swap } from './breaking.ts';
+import { override, swap } from './breaking.ts';
 
 const { ObjectTable } = internals;
 
@@ -25,14 +25,9 @@ export const bugsOfObjects: readonly Planted[] = [
     name: 'large-object-forgotten',
     breaks: 'An object of any size exists as long as its owner.',
     plant: () =>
-      swap(
-        ObjectTable.prototype,
-        'read',
-        (real) =>
-          function read(this: InstanceType<typeof ObjectTable>, name) {
-            const found = real.call(this, name);
-            return found.is === 'here' && found.bytes.length > 60_000 ? { is: 'evicted' } : found;
-          },
-      ),
+      override(ObjectTable.prototype, 'read', (real, name) => {
+        const found = real(name);
+        return found.is === 'here' && found.bytes.length > 60_000 ? { is: 'evicted' } : found;
+      }),
   },
 ];

@@ -2,7 +2,7 @@ import { defaults } from '@muster/rexi';
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { swap } from './breaking.ts';
+import { override, swap } from './breaking.ts';
 
 const { acking, Intake, Part, Source, WindowBudget } = coordinator;
 const { Streams } = worker;
@@ -32,14 +32,9 @@ export const bugsOfRows: readonly Planted[] = [
     name: 'windows-beyond-the-budget',
     breaks: 'Wide windows share one budget.',
     plant: () =>
-      swap(
-        WindowBudget.prototype,
-        'grant',
-        (real) =>
-          function grant(this: InstanceType<typeof WindowBudget>, most) {
-            return { ...real.call(this, most), bytes: defaults.windowBudget };
-          },
-      ),
+      override(WindowBudget.prototype, 'grant', (real, most) => {
+        return { ...real(most), bytes: defaults.windowBudget };
+      }),
   },
   {
     name: 'replacement-repeats-rows',
@@ -50,36 +45,26 @@ export const bugsOfRows: readonly Planted[] = [
     name: 'early-end-drops-last-row',
     breaks: 'Every received row is delivered.',
     plant: () =>
-      swap(
-        Intake.prototype,
-        'take',
-        (real) =>
-          function take(this: InstanceType<typeof Intake>, most) {
-            const rows = real.call(this, most);
-            return rows.length >= most ? rows.slice(0, -1) : rows;
-          },
-      ),
+      override(Intake.prototype, 'take', (real, most) => {
+        const rows = real(most);
+        return rows.length >= most ? rows.slice(0, -1) : rows;
+      }),
   },
   {
     name: 'ack-before-delivery',
     breaks: 'A row is acknowledged only after the consumer has taken it.',
     plant: () => {
       const bytes = new WeakMap<object, number>();
-      return swap(
-        Source.prototype,
-        'rows',
-        (real) =>
-          function rows(this: InstanceType<typeof Source>, message) {
-            real.call(this, message);
-            bytes.set(this, (bytes.get(this) ?? 0) + message.batch.length);
-            this.node.session.send({
-              type: 'ack',
-              counter: this.counter,
-              rows: this.received,
-              bytes: bytes.get(this) ?? 0,
-            });
-          },
-      );
+      return override(Source.prototype, 'rows', function (real, message) {
+        real(message);
+        bytes.set(this, (bytes.get(this) ?? 0) + message.batch.length);
+        this.node.session.send({
+          type: 'ack',
+          counter: this.counter,
+          rows: this.received,
+          bytes: bytes.get(this) ?? 0,
+        });
+      });
     },
   },
   {
@@ -100,12 +85,7 @@ export const bugsOfRows: readonly Planted[] = [
 function windowGrants(
   change: (window: { readonly rows: number; readonly bytes: number }) => { rows: number; bytes: number },
 ): () => void {
-  return swap(
-    Streams.prototype,
-    'start',
-    (real) =>
-      function start(this: InstanceType<typeof Streams>, session, message) {
-        real.call(this, session, { ...message, ...change(message) });
-      },
-  );
+  return override(Streams.prototype, 'start', (real, session, message) => {
+    real(session, { ...message, ...change(message) });
+  });
 }

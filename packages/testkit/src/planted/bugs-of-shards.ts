@@ -1,7 +1,7 @@
 import { Cluster } from '@muster/coordinator';
 import { internals as coordinator } from '@muster/coordinator/testing';
 import type { Planted } from './breaking.ts';
-import { swap } from './breaking.ts';
+import { override, swap } from './breaking.ts';
 
 const { Cover, JobTimes, Session } = coordinator;
 
@@ -21,14 +21,9 @@ export const bugsOfShards: readonly Planted[] = [
     name: 'quorum-of-any-answers',
     breaks: 'All answers of a quorum are equal.',
     plant: () =>
-      swap(
-        Cluster.prototype,
-        'quorum',
-        (real) =>
-          function quorum(this: Cluster, job, args, options) {
-            return real.call(this, job, args, { ...options, digest: () => 0 } as never) as never;
-          },
-      ),
+      override(Cluster.prototype, 'quorum', (real, job, args, options) => {
+        return real(job, args, { ...options, digest: () => 0 } as never) as never;
+      }),
   },
   {
     name: 'unlimited-hedges',

@@ -1,7 +1,7 @@
 import { Agent } from '@muster/worker';
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { all, fix, swap } from './breaking.ts';
+import { all, fix, override, swap } from './breaking.ts';
 
 const { ActorCore, Instance, Intensity, LaneWatch, Mailbox, SupervisorCore, Watchers } = internals;
 
@@ -12,78 +12,53 @@ export const bugsOfSupervision: readonly Planted[] = [
     breaks: 'A supervisor or a lane gives up at the first restart above its limit.',
     plant: () => {
       const spared = new WeakSet<object>();
-      return swap(
-        Intensity.prototype,
-        'allows',
-        (real) =>
-          function allows(this: InstanceType<typeof Intensity>, now) {
-            if (real.call(this, now)) return true;
-            const isFirst = !spared.has(this);
-            spared.add(this);
-            return isFirst;
-          },
-      );
+      return override(Intensity.prototype, 'allows', function (real, now) {
+        if (real(now)) return true;
+        const isFirst = !spared.has(this);
+        spared.add(this);
+        return isFirst;
+      });
     },
   },
   {
     name: 'children-stopped-together',
     breaks: 'Children are stopped one after the other, in reverse order of their start.',
     plant: () =>
-      swap(
-        SupervisorCore.prototype,
-        'handle',
-        (real) =>
-          function handle(this: InstanceType<typeof SupervisorCore>, input, now) {
-            const effects = real.call(this, input, now);
-            if (input.type !== 'close') return effects;
-            const runs = this.which().flatMap(({ id }) => this.runOf(id) ?? []);
-            return [...runs.map((run) => ({ do: 'stop', run }) as const), ...effects];
-          },
-      ),
+      override(SupervisorCore.prototype, 'handle', function (real, input, now) {
+        const effects = real(input, now);
+        if (input.type !== 'close') return effects;
+        const runs = this.which().flatMap(({ id }) => this.runOf(id) ?? []);
+        return [...runs.map((run) => ({ do: 'stop', run }) as const), ...effects];
+      }),
   },
   {
     name: 'late-child-is-not-killed',
     breaks: 'A child that does not stop in time is killed.',
     plant: () =>
-      swap(
-        SupervisorCore.prototype,
-        'handle',
-        (real) =>
-          function handle(this: InstanceType<typeof SupervisorCore>, input, now) {
-            return real.call(this, input, now).filter((effect) => effect.do !== 'kill');
-          },
+      override(SupervisorCore.prototype, 'handle', (real, input, now) =>
+        real(input, now).filter((effect) => effect.do !== 'kill'),
       ),
   },
   {
     name: 'supervisor-ends-before-its-children',
     breaks: 'A supervisor that gives up ends only after all its children have ended.',
     plant: () =>
-      swap(
-        SupervisorCore.prototype,
-        'handle',
-        (real) =>
-          function handle(this: InstanceType<typeof SupervisorCore>, input, now) {
-            const effects = real.call(this, input, now);
-            return effects.flatMap((effect) => {
-              if (effect.do !== 'tell' || effect.event.type !== 'gave-up') return [effect];
-              const { id, exit, restarts } = effect.event;
-              return [effect, { do: 'end', end: { why: 'gave-up', id, exit, restarts } }];
-            });
-          },
-      ),
+      override(SupervisorCore.prototype, 'handle', (real, input, now) => {
+        const effects = real(input, now);
+        return effects.flatMap((effect) => {
+          if (effect.do !== 'tell' || effect.event.type !== 'gave-up') return [effect];
+          const { id, exit, restarts } = effect.event;
+          return [effect, { do: 'end', end: { why: 'gave-up', id, exit, restarts } }];
+        });
+      }),
   },
   {
     name: 'lane-blamed-for-its-neighbours',
     breaks: 'If jobs of one lane kill their executors, this does not count as a failure of other lanes.',
     plant: () =>
-      swap(
-        LaneWatch.prototype,
-        'died',
-        (real) =>
-          function died(this: InstanceType<typeof LaneWatch>, _lane, executor, cause) {
-            for (const lane of ['default', 'brittle']) real.call(this, lane, executor, cause);
-          },
-      ),
+      override(LaneWatch.prototype, 'died', (real, _lane, executor, cause) => {
+        for (const lane of ['default', 'brittle']) real(lane, executor, cause);
+      }),
   },
   {
     name: 'down-lane-takes-jobs',
@@ -99,14 +74,9 @@ export const bugsOfSupervision: readonly Planted[] = [
     name: 'actor-handles-two-at-once',
     breaks: 'An actor handles one message at a time.',
     plant: () =>
-      swap(
-        ActorCore.prototype,
-        'arrive',
-        (real) =>
-          function arrive(this: InstanceType<typeof ActorCore>, message) {
-            return this.phase === 'busy' ? [{ do: 'run', message }] : real.call(this, message);
-          },
-      ),
+      override(ActorCore.prototype, 'arrive', function (real, message) {
+        return this.phase === 'busy' ? [{ do: 'run', message }] : real(message);
+      }),
   },
   {
     name: 'reload-not-announced',
@@ -130,25 +100,15 @@ function unlimitedMailbox(): () => void {
   type AnyMailbox = InstanceType<typeof Mailbox>;
   const surplus = new WeakMap<AnyMailbox, AnyMailbox>();
   return all(
-    swap(
-      Mailbox.prototype,
-      'put',
-      (real) =>
-        function put(this: AnyMailbox, message) {
-          const left = real.call(this, message);
-          if (left === undefined) return undefined;
-          if (!surplus.has(this)) surplus.set(this, new Mailbox(Infinity, 'wait'));
-          return surplus.get(this)?.put(left);
-        },
-    ),
-    swap(
-      Mailbox.prototype,
-      'take',
-      (real) =>
-        function take(this: AnyMailbox, concurrent) {
-          return real.call(this, concurrent) ?? surplus.get(this)?.take(concurrent);
-        },
-    ),
+    override(Mailbox.prototype, 'put', function (real, message) {
+      const left = real(message);
+      if (left === undefined) return undefined;
+      if (!surplus.has(this)) surplus.set(this, new Mailbox(Infinity, 'wait'));
+      return surplus.get(this)?.put(left);
+    }),
+    override(Mailbox.prototype, 'take', function (real, concurrent) {
+      return real(concurrent) ?? surplus.get(this)?.take(concurrent);
+    }),
     fix(Mailbox.prototype, 'length', (real, mailbox) => real + (surplus.get(mailbox)?.length ?? 0)),
   );
 }

@@ -1,7 +1,7 @@
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
-import { all, castsTwice, swap, unsaid } from './breaking.ts';
+import { all, castsTwice, override, swap, unsaid } from './breaking.ts';
 import { bugsOfChildren } from './bugs-of-children.ts';
 import { bugsOfEnds } from './bugs-of-ends.ts';
 import { bugsOfIsolation } from './bugs-of-isolation.ts';
@@ -32,26 +32,16 @@ export const plantedBugs: readonly Planted[] = [
     plant: () => {
       const newest = new WeakMap<object, number>();
       return all(
-        swap(
-          Counters.prototype,
-          'killed',
-          (real) =>
-            function killed(this: InstanceType<typeof Counters>, counter) {
-              newest.set(this, counter);
-              real.call(this, counter);
-            },
-        ),
-        swap(
-          Counters.prototype,
-          'cast',
-          (real) =>
-            function cast(this: InstanceType<typeof Counters>, counter) {
-              const verdict = real.call(this, counter);
-              const forgotten = newest.get(this) !== counter;
-              newest.delete(this);
-              return verdict === 'killed' && forgotten ? 'new' : verdict;
-            },
-        ),
+        override(Counters.prototype, 'killed', function (real, counter) {
+          newest.set(this, counter);
+          real(counter);
+        }),
+        override(Counters.prototype, 'cast', function (real, counter) {
+          const verdict = real(counter);
+          const forgotten = newest.get(this) !== counter;
+          newest.delete(this);
+          return verdict === 'killed' && forgotten ? 'new' : verdict;
+        }),
       );
     },
   },
@@ -78,14 +68,9 @@ export const plantedBugs: readonly Planted[] = [
     name: 'killed-in-the-queue-starts',
     breaks: 'A job that is killed while it waits for a slot does not start.',
     plant: () =>
-      swap(
-        Termination.prototype,
-        'end',
-        (real) =>
-          function end(this: InstanceType<typeof Termination>, job, reason, grace) {
-            if (job.state !== 'queued') real.call(this, job, reason, grace);
-          },
-      ),
+      override(Termination.prototype, 'end', (real, job, reason, grace) => {
+        if (job.state !== 'queued') real(job, reason, grace);
+      }),
   },
   {
     name: 'poisoned-job-runs',
@@ -125,27 +110,17 @@ export const plantedBugs: readonly Planted[] = [
     name: 'grace-of-a-minute',
     breaks: 'A job that ignores an abort is killed after its grace period.',
     plant: () =>
-      swap(
-        Termination.prototype,
-        'end',
-        (real) =>
-          function end(this: InstanceType<typeof Termination>, job, reason, grace) {
-            real.call(this, job, reason, grace === 0 ? 0 : 60_000);
-          },
-      ),
+      override(Termination.prototype, 'end', (real, job, reason, grace) => {
+        real(job, reason, grace === 0 ? 0 : 60_000);
+      }),
   },
   {
     name: 'killed-refs-are-kept',
     breaks: 'The coordinator forgets a reference that it has cancelled or killed.',
     plant: () =>
-      swap(
-        Casts.prototype,
-        'forget',
-        () =>
-          function forget(this: InstanceType<typeof Casts>, counter) {
-            return this.has(counter);
-          },
-      ),
+      override(Casts.prototype, 'forget', function (_real, counter) {
+        return this.has(counter);
+      }),
   },
   {
     name: 'down-not-reported',

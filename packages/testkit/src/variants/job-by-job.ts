@@ -1,5 +1,5 @@
 import { internals } from '@muster/coordinator/testing';
-import { all, swap } from '../planted/breaking.ts';
+import { all, override } from '../planted/breaking.ts';
 
 const { GuardianCore } = internals;
 type Core = InstanceType<typeof GuardianCore>;
@@ -81,61 +81,31 @@ export function guardiansKillJobByJob({ killsOnRelease = true, saysOnce = false 
   };
   const { prototype } = GuardianCore;
   return all(
-    swap(
-      prototype,
-      'told',
-      (real) =>
-        function told(this: Core, message, now) {
-          const mine = of(this);
-          if (message.do === 'block') mine.to = Math.max(mine.to, message.to);
-          if (message.do === 'node') mine.knows(message.address);
-          if (message.do !== 'release') return real.call(this, message, now);
-          return killsOnRelease ? mine.begin(now) : [{ do: 'exit', code: 0 }];
-        },
-    ),
-    swap(
-      prototype,
-      'pipeEnded',
-      () =>
-        function pipeEnded(this: Core, now) {
-          return of(this).begin(now);
-        },
-    ),
-    swap(
-      prototype,
-      'linked',
-      (real) =>
-        function linked(this: Core, address, id) {
-          return [...real.call(this, address, id), ...of(this).linked(address)];
-        },
-    ),
-    swap(
-      prototype,
-      'unlinked',
-      (real) =>
-        function unlinked(this: Core, address) {
-          real.call(this, address);
-          of(this).unlinked(address);
-        },
-    ),
-    swap(
-      prototype,
-      'heard',
-      (real) =>
-        function heard(this: Core, address, message, now) {
-          const mine = of(this);
-          if (!mine.isKilling) return real.call(this, address, message, now);
-          return message.type === 'killed' ? mine.killed(address) : [];
-        },
-    ),
-    swap(
-      prototype,
-      'tick',
-      (real) =>
-        function tick(this: Core, now) {
-          const mine = of(this);
-          return mine.isKilling ? mine.tick(now) : real.call(this, now);
-        },
-    ),
+    override(prototype, 'told', function (real, message, now) {
+      const mine = of(this);
+      if (message.do === 'block') mine.to = Math.max(mine.to, message.to);
+      if (message.do === 'node') mine.knows(message.address);
+      if (message.do !== 'release') return real(message, now);
+      return killsOnRelease ? mine.begin(now) : [{ do: 'exit', code: 0 }];
+    }),
+    override(prototype, 'pipeEnded', function (_real, now) {
+      return of(this).begin(now);
+    }),
+    override(prototype, 'linked', function (real, address, id) {
+      return [...real(address, id), ...of(this).linked(address)];
+    }),
+    override(prototype, 'unlinked', function (real, address) {
+      real(address);
+      of(this).unlinked(address);
+    }),
+    override(prototype, 'heard', function (real, address, message, now) {
+      const mine = of(this);
+      if (!mine.isKilling) return real(address, message, now);
+      return message.type === 'killed' ? mine.killed(address) : [];
+    }),
+    override(prototype, 'tick', function (real, now) {
+      const mine = of(this);
+      return mine.isKilling ? mine.tick(now) : real(now);
+    }),
   );
 }

@@ -1,7 +1,7 @@
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import { SimGuardian } from '../machines/sim-guardian.ts';
-import { all, swap } from '../planted/breaking.ts';
+import { all, override } from '../planted/breaking.ts';
 import { plantedBug } from '../planted/planted.ts';
 
 const { GuardianCore, Incarnation } = coordinator;
@@ -14,53 +14,33 @@ export function without(...names: readonly (string | (() => () => void))[]): () 
 
 /** The guardian does not forward the end of a session. */
 export function endIsNotPassedOn(): () => void {
-  return swap(
-    GuardianCore.prototype,
-    'told',
-    (real) =>
-      function told(this: InstanceType<typeof GuardianCore>, message, now) {
-        const effects = real.call(this, message, now);
-        return message.do === 'end' ? effects.filter((effect) => effect.do !== 'send') : effects;
-      },
-  );
+  return override(GuardianCore.prototype, 'told', (real, message, now) => {
+    const effects = real(message, now);
+    return message.do === 'end' ? effects.filter((effect) => effect.do !== 'send') : effects;
+  });
 }
 
 /** A guardian that fences a stalled coordinator does not tell it, so the coordinator keeps its incarnation. */
 export function stallIsNotSaid(): () => void {
-  return swap(
-    GuardianCore.prototype,
-    'tick',
-    (real) =>
-      function tick(this: InstanceType<typeof GuardianCore>, now) {
-        return real.call(this, now).filter(({ do: what }) => what !== 'say');
-      },
-  );
+  return override(GuardianCore.prototype, 'tick', (real, now) => {
+    return real(now).filter(({ do: what }) => what !== 'say');
+  });
 }
 
 /** Nodes treat every guardian as the first one. */
 export function guardiansAreNotNumbered(): () => void {
-  return swap(
-    Sessions.prototype,
-    'guard',
-    (real) =>
-      function guard(this: InstanceType<typeof Sessions>, incarnation, link, _number, now) {
-        return real.call(this, incarnation, link, 1, now);
-      },
+  return override(Sessions.prototype, 'guard', (real, incarnation, link, _number, now) =>
+    real(incarnation, link, 1, now),
   );
 }
 
 /** The end of a lease also ends the incarnation. */
 export function endOfLeaseFences(): () => void {
-  return swap(
-    Sessions.prototype,
-    'expire',
-    (real) =>
-      function expire(this: InstanceType<typeof Sessions>, now) {
-        const effects = real.call(this, now);
-        const lost = effects.flatMap((effect) => (effect.do === 'end' ? [effect] : [])).filter(isLost);
-        return [...effects, ...lost.flatMap(({ session }) => this.fence(session.incarnation, noLink, now))];
-      },
-  );
+  return override(Sessions.prototype, 'expire', function (real, now) {
+    const effects = real(now);
+    const lost = effects.flatMap((effect) => (effect.do === 'end' ? [effect] : [])).filter(isLost);
+    return [...effects, ...lost.flatMap(({ session }) => this.fence(session.incarnation, noLink, now))];
+  });
 }
 
 const noLink = -1;
@@ -71,48 +51,33 @@ function isLost({ code }: { readonly code: string }): boolean {
 
 /** A session moves to the link whose request arrives last, even if that link is older. */
 export function newestLinkIsTheLastHeard(): () => void {
-  return swap(
-    Sessions.prototype,
-    'resuming',
-    (real) =>
-      function resuming(this: InstanceType<typeof Sessions>, said, now) {
-        const session = this.open(said.incarnation);
-        if (session !== undefined) session.via = 0;
-        return real.call(this, said, now);
-      },
-  );
+  return override(Sessions.prototype, 'resuming', function (real, said, now) {
+    const session = this.open(said.incarnation);
+    if (session !== undefined) session.via = 0;
+    return real(said, now);
+  });
 }
 
 /** Messages of a link go to its last session, even if that has ended. */
 export function castsOutliveSessions(): () => void {
   const last = new WeakMap<object, Map<string, ReturnType<InstanceType<typeof Sessions>['current']>>>();
-  return swap(
-    Sessions.prototype,
-    'current',
-    (real) =>
-      function current(this: InstanceType<typeof Sessions>, incarnation, link) {
-        const mine = last.get(this) ?? new Map<string, ReturnType<InstanceType<typeof Sessions>['current']>>();
-        last.set(this, mine);
-        const key = `${incarnation} ${link}`;
-        const session = real.call(this, incarnation, link) ?? mine.get(key);
-        mine.set(key, session);
-        return session;
-      },
-  );
+  return override(Sessions.prototype, 'current', function (real, incarnation, link) {
+    const mine = last.get(this) ?? new Map<string, ReturnType<InstanceType<typeof Sessions>['current']>>();
+    last.set(this, mine);
+    const key = `${incarnation} ${link}`;
+    const session = real(incarnation, link) ?? mine.get(key);
+    mine.set(key, session);
+    return session;
+  });
 }
 
 /** Casts are sent to a node while its session is still being opened. */
 export function castsBeforeAcceptance(): () => void {
-  return swap(
-    Incarnation.prototype,
-    'node',
-    (real) =>
-      function node(this: InstanceType<typeof Incarnation>, name) {
-        const found = real.call(this, name);
-        if (found?.state === 'opening') found.state = 'up';
-        return found;
-      },
-  );
+  return override(Incarnation.prototype, 'node', (real, name) => {
+    const found = real(name);
+    if (found?.state === 'opening') found.state = 'up';
+    return found;
+  });
 }
 
 /** How long it takes to write a registration, in ms. The jobs are cast meanwhile. */
@@ -122,28 +87,18 @@ const afterwards = 20;
 export function castsThenRegisters(): () => void {
   return all(
     plantedBug('cast-before-registration').plant(),
-    swap(
-      SimGuardian.prototype,
-      'send',
-      (real) =>
-        function send(this: SimGuardian, message) {
-          if (message.do !== 'block') return real.call(this, message);
-          this.process.clock.after(afterwards, () => real.call(this, message));
-        },
-    ),
+    override(SimGuardian.prototype, 'send', function (real, message) {
+      if (message.do !== 'block') return real(message);
+      this.process.clock.after(afterwards, () => real(message));
+    }),
   );
 }
 
 /** A closing coordinator releases its guardian before its last kills were sent. */
 export function closeDoesNotWait(): () => void {
-  return swap(
-    Incarnation.prototype,
-    'close',
-    () =>
-      function close(this: InstanceType<typeof Incarnation>) {
-        for (const node of this.nodes) void node.session.killAll(0);
-        this.guardian.release();
-        return Promise.resolve();
-      },
-  );
+  return override(Incarnation.prototype, 'close', function () {
+    for (const node of this.nodes) void node.session.killAll(0);
+    this.guardian.release();
+    return Promise.resolve();
+  });
 }
