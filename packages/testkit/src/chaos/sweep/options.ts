@@ -89,12 +89,12 @@ export function checkSweep(options: ScriptOptions): void {
   checkOptions({ ...options, service: options?.service ?? null }, rules, { of: 'chaosSweep' });
 }
 
-/** How to repeat one trial. No command can hold a function, and none should show an environment. */
-export function repetitionOf(trial: string, options: ScriptOptions): string {
+/** How to repeat trials. No command can hold a function, and none should show an environment. */
+export function repetitionOf(trials: readonly string[], options: ScriptOptions): string {
   const { service, jobs, load, check, reset, faults = {}, strict, nodes, timeout, args = [], env } = options;
   if ([jobs, load, check, reset, env, ...Object.values(faults)].some((value) => typeof (value ?? '') !== 'string'))
-    return `Repeat it with the option only: ['${trial}']`;
-  const flags = Object.entries({ jobs, load, check, reset, count: nodes, timeout, only: trial });
+    return `Repeat it with the option only: ['${trials.join("', '")}']`;
+  const flags = Object.entries({ jobs, load, check, reset, count: nodes, timeout, only: trials.join() });
   const words = [
     ...flags.flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
     ...Object.entries(faults).flatMap(([name, command]) => ['--fault', `${name}=${String(command)}`]),

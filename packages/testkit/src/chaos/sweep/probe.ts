@@ -1,13 +1,14 @@
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
 
 const preload = `const fs = require('node:fs');
+const log = fs.openSync(__filename + '.log', 'a');
 fs.watchFile(__filename, { persistent: false, interval: 200 }, () => {
   require('node:v8').setFlagsFromString('--expose-gc');
   require('node:vm').runInNewContext('gc')();
 });
 require('node:diagnostics_channel').subscribe('http.server.request.start', ({ request, response, socket }) => {
   const facts = { id: Math.random(), at: Date.now(), what: request.method + ' ' + request.url.split('?')[0] };
-  const note = (status) => fs.appendFileSync(__filename + '.log', JSON.stringify({ ...facts, status }) + '\\n');
+  const note = (status) => fs.writeSync(log, JSON.stringify({ ...facts, status }) + '\\n');
   note();
   response.once('finish', () => socket.destroyed || note(response.statusCode));
 });`;

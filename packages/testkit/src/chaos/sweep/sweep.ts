@@ -21,7 +21,7 @@ import { Deployment } from './deployment.ts';
 import { checkSweep, repetitionOf, type ScriptOptions } from './options.ts';
 import { matches, nameOf, patternOf, plainTrials, planOf, sentenceOf, type PlainTrial, type Trial } from './plan.ts';
 import { lastWordsOf } from './task.ts';
-import { TrialRun, type Baseline } from './trial-run.ts';
+import { tooLate, TrialRun, type Baseline } from './trial-run.ts';
 
 /** The trials of a sweep that has passed, by name. */
 export interface SweepResult {
@@ -31,6 +31,9 @@ export interface SweepResult {
 
 /** A suspicion must come up so many times in a row. */
 const attempts = 3;
+
+/** For a job of more ms, a whole load after each of its kills would take most of the sweep. */
+const longJob = 2_000;
 
 /**
  * Starts nodes and your service, and runs your load again and again, with a fault at each step of the protocol. After each fault, no process,
@@ -73,6 +76,8 @@ class Sweep {
   readonly #warnings: Set<string> = new Set();
   #baseline: Baseline = { jobs: [], queued: [], lengths: new Map(), span: 0, endless: [], failing: [] };
   #mustReset = false;
+  /** The trials that have left it to the next one to show that the service recovers. */
+  #unproven: string[] = [];
 
   constructor(deployment: Deployment, options: ScriptOptions) {
     const { only = [], skip = [], faults = {} } = options;
@@ -96,14 +101,18 @@ class Sweep {
     const plan = [...ifWanted('leaks'), ...this.#plan(0)];
     const last = this.#deployment.isLocal ? ifWanted('local-nodes') : [];
     const count = plan.length + last.length;
-    for (const [at, trial] of plan.entries()) await this.#run(trial, `${at + 1}/${count}`);
+    for (const [at, trial] of plan.entries()) await this.#run(trial, `${at + 1}/${count}`, plan[at + 1]);
     for (let round = 1; now() < end; round += 1) {
       const more = this.#plan(round).filter((trial) => trial.step === 'mid-job' && !this.#obstacleOf(trial));
       if (more.length === 0) break;
       for (const trial of more) if (now() < end) await this.#run(trial, '+');
     }
     for (const trial of last) await this.#run(trial, `${count}/${count}`);
-    if (this.#with('skipped').length === this.reports.length - 1 && only.join() !== 'no-fault')
+    // A fault just after the end of a short job has still met its request.
+    const missed = this.#with('skipped').filter(
+      ({ scenario, note }) => note !== tooLate || scenario.startsWith('mid-job'),
+    );
+    if (missed.length === this.reports.length - 1 && only.join() !== 'no-fault')
       throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
   }
 
@@ -134,19 +143,26 @@ class Sweep {
   }
 
   /** `place` is for the progress. */
-  async #run(trial: Trial | PlainTrial, place: string): Promise<void> {
+  async #run(trial: Trial | PlainTrial, place: string, next?: Trial | PlainTrial): Promise<void> {
     const isPlain = typeof trial === 'string';
     const [scenario, says] = isPlain ? [trial, plainTrials[trial]] : [nameOf(trial), sentenceOf(trial)];
     const obstacle = isPlain ? undefined : this.#obstacleOf(trial);
     const report: TrialReport = obstacle
       ? { scenario, says, verdict: 'skipped', violations: [], took: 0, note: obstacle }
-      : await this.#decide(trial, scenario, says);
+      : await this.#decide(trial, scenario, says, !isPlain && this.#isFollowed(trial, next));
     this.reports.push(report);
     const { verdict, took, note } = report;
     const outcome = verdict === 'skipped' ? `: ${note}` : ` (${duration(took)})${note && `; ${note}`}`;
     this.#tell(`${place.padStart(5)}  ${scenario.padEnd(36)} ${verdict}${outcome}`);
     if (verdict === 'failed') this.#tell(explanationOf(report).replaceAll(/^/gm, '       '));
     this.#options.signal?.throwIfAborted();
+  }
+
+  #isFollowed({ fault, job = '', ms = Infinity }: Trial, next: Trial | PlainTrial | undefined): boolean {
+    const goesFurther = typeof next === 'object' && matches(next, { fault, job }) && (next.ms ?? 0) > ms;
+    return (
+      goesFurther && fault === 'kill' && !this.#deployment.isScript && (this.#baseline.lengths.get(job) ?? 0) > longJob
+    );
   }
 
   /** What one trial has left must not fail the next. */
@@ -163,15 +179,15 @@ class Sweep {
     });
   }
 
-  async #decide(trial: Trial | PlainTrial, name: string, sentence: string): Promise<TrialReport> {
+  async #decide(trial: Trial | PlainTrial, name: string, sentence: string, isFollowed: boolean): Promise<TrialReport> {
     await this.#prepare(trial);
     const { only, signal, strict } = this.#options;
     const began = now();
     const isMissed = ({ skipped }: TrialRun): boolean => skipped !== undefined && only?.includes(name) === true;
     const isOpen = (run: TrialRun): boolean =>
       !signal?.aborted && run.findings.length === 0 && (run.suspicions.length > 0 || isMissed(run));
-    let run = await this.#attempt(trial, 1);
-    for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) run = await this.#attempt(trial, nth);
+    let run = await this.#attempt(trial, 1, isFollowed);
+    for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) run = await this.#attempt(trial, nth, isFollowed);
     const { met, skipped, failedRequests, hasDropped } = run;
     const findings = [...run.findings, ...run.suspicions];
     if (findings.length === 0 && isMissed(run) && met === undefined)
@@ -179,6 +195,8 @@ class Sweep {
     this.#baseline = run.baseline;
     this.#mustReset = findings.length > 0;
     const verdict = this.#mustReset ? 'failed' : skipped === undefined ? 'passed' : 'skipped';
+    const suspects = [...this.#unproven, name];
+    this.#unproven = isFollowed && !this.#mustReset ? suspects : [];
     const { lab, service } = this.#deployment;
     const requests = [...new Set(failedRequests)].slice(0, 3).map((text) => `A request has failed: ${text}`);
     const printed = lastWordsOf(service)
@@ -192,19 +210,19 @@ class Sweep {
       scenario: name,
       says: `${sentence}${met ? ` The job was ${met.job} on ${met.node}.` : ''}`,
       verdict,
-      violations: verdict === 'failed' ? [...details, repetitionOf(name, this.#options)] : requests,
+      violations: verdict === 'failed' ? [...details, repetitionOf(suspects, this.#options)] : requests,
       took: now() - began,
       note: skipped ?? `${isWarning ? 'warning: ' : ''}${lost}`,
       story: storySince(lab, began, run.blow),
     };
   }
 
-  async #attempt(trial: Trial | PlainTrial, nth: number): Promise<TrialRun> {
+  async #attempt(trial: Trial | PlainTrial, nth: number, isFollowed: boolean): Promise<TrialRun> {
     const { signal } = this.#options;
     const run = new TrialRun(this.#deployment, this.#options, this.#baseline);
     // A script that has done its work may find none the next time.
     if (this.#deployment.isScript) await this.#deployment.reset();
-    await this.#perform(run, trial, nth === attempts).catch((error: unknown) => {
+    await this.#perform(run, trial, nth === attempts, isFollowed).catch((error: unknown) => {
       if (!signal?.aborted) run.findings.push(messageOf(error));
       else if (run.doubt !== undefined) run.findings.push(`Interrupted before the check had passed. ${run.doubt}`);
     });
@@ -213,7 +231,7 @@ class Sweep {
     return run;
   }
 
-  async #perform(run: TrialRun, trial: Trial | PlainTrial, isLast: boolean): Promise<void> {
+  async #perform(run: TrialRun, trial: Trial | PlainTrial, isLast: boolean, isFollowed: boolean): Promise<void> {
     if (trial === 'no-fault') return run.calm();
     if (trial === 'leaks') return run.watchGrowth(undefined, isLast);
     if (trial === 'local-nodes') return run.killWithLocalNodes();
@@ -222,7 +240,7 @@ class Sweep {
     const mayLeak = !growsAnyway && ['client-leaves', 'kill-node', 'kill-job', ...this.#own].includes(trial.fault);
     const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
     for (const job of needsLongJob ? this.#baseline.jobs : [trial.job]) {
-      await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }));
+      await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }, isFollowed));
       if (run.met !== undefined) return;
     }
   }

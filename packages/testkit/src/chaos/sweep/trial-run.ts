@@ -37,6 +37,8 @@ const times = {
   queueLease: 20_000,
 };
 
+export const tooLate = 'the job had already ended';
+
 /** What is normal for a service, as the trial without a fault has found it. */
 export interface Baseline extends Workload {
   /** Jobs that are always running or due. */
@@ -84,7 +86,7 @@ export class TrialRun {
       lab.agents.some(({ history }) => history.some(({ event }) => ['start', 'actor-up'].includes(event)));
     if (traffic.jobs.size === 0 || !(await deployment.happens(hasStarted, times.cleanUp)))
       throw new ChaosError(
-        'No job has started. Each run of the load must start one, through connect() without nodes, Cluster.start or Cluster.local.',
+        'No job has started. Each run of the load must start one, through connect() without nodes, Cluster.start or Cluster.local. A script may need --reset for that.',
       );
     const { begun } = this.#load;
     const endless = await settle(deployment, timeout, this.baseline.endless);
@@ -99,6 +101,7 @@ export class TrialRun {
     const deployment = this.#deployment;
     const before = await deployment.stock();
     await (trial ? this.run(trial) : this.#serve());
+    if (trial === undefined) this.#countRequests('none', this.blow);
     const deadline = now() + (isPatient ? times.cleanUp : times.reaction);
     while (this.findings.length === 0) {
       const after = await deployment.stock();
@@ -131,7 +134,8 @@ export class TrialRun {
     await this.#judge();
   }
 
-  async run(trial: Trial): Promise<void> {
+  /** `isFollowed`: the next trial runs the same job further, and so shows whether the service has recovered. */
+  async run(trial: Trial, isFollowed = false): Promise<void> {
     const deployment = this.#deployment;
     const { traffic, isScript } = deployment;
     const { step, fault } = trial;
@@ -146,17 +150,21 @@ export class TrialRun {
     this.skipped = met ? undefined : 'the load does not reach this step';
     if (met === undefined) {
       traffic.release();
-      return void (await deployment.finish('load', this.#load));
+      await deployment.finish('load', this.#load);
+      return step === 'mid-job' ? this.#check() : undefined;
     }
     const [casts, { begun }] = [traffic.jobs.size, this.#load];
+    const hadAnswered = met.end !== undefined;
     await this.#cause(fault, met);
-    if (this.#cameLate(trial, met)) this.skipped = 'the job had already ended';
+    if (needsRunningJob(trial) && (hadAnswered || (this.#runOf(met)?.to ?? Infinity) < this.blow))
+      this.skipped = tooLate;
     if (!(await this.#judge())) return;
     traffic.release();
     await deployment.startService();
     // A client that tries again does so now.
     const failure = await deployment.finish('load', this.#load);
     this.#countRequests(fault, begun);
+    if (isFollowed && (await this.#passesCheck(0))) return;
     // `kill` shows that a killed service recovers, so it can stay fresh after `kill-both`. A script that reports success gets no second run.
     if (isScript ? failure !== undefined || fault === 'sigterm' : fault !== 'kill-both') await this.#serve();
     if (!isScript && (fault === 'kill' || fault === 'cut-off')) await this.#serveUntilCast(casts);
@@ -211,12 +219,6 @@ export class TrialRun {
     await deployment.until('the jobs end', () => isMet() || rest.isOver, Infinity);
     rest.stop();
     return met;
-  }
-
-  /** Whether the fault was meant to meet a running job, and has not. Orderly faults and clients meet its request, which is held open. */
-  #cameLate({ step, fault, job }: Trial, met: CastJob): boolean {
-    const needsJob = step === 'after-start' || (step === 'mid-job' && job !== undefined) || fault === 'kill-job';
-    return needsJob && ![...orderly, 'client-leaves'].includes(fault) && (this.#runOf(met)?.to ?? Infinity) < this.blow;
   }
 
   #countRequests(fault: string, since: number): void {
@@ -400,8 +402,12 @@ export class TrialRun {
     return verdict.passed;
   }
 
-  /** Jobs that run or will be repeated may still change the data, for better or worse. */
   async #check(): Promise<void> {
+    if (!(await this.#passesCheck(this.#deployment.timeout))) this.findings.push(String(this.doubt));
+  }
+
+  /** Jobs that run or will be repeated may still change the data, for better or worse. */
+  async #passesCheck(patience: number): Promise<boolean> {
     const deployment = this.#deployment;
     const { timeout } = deployment;
     const { check } = this.#options;
@@ -409,11 +415,10 @@ export class TrialRun {
     const open = await settle(deployment, times.queueLease + timeout, endless);
     const late = open.find((job) => !endless.includes(job) || (job === this.met?.job && queued.includes(job)));
     if (late !== undefined && this.met !== undefined) this.skipped = `the job ${late} has not finished in time`;
-    if (check === undefined) return;
-    for (const deadline = now() + timeout; ; await pause(times.betweenAttempts)) {
+    if (check === undefined) return true;
+    for (const deadline = now() + patience; ; await pause(times.betweenAttempts)) {
       this.doubt = await deployment.finish('check', deployment.begin(check));
-      if (this.doubt === undefined) return;
-      if (now() > deadline) throw new ChaosError(this.doubt);
+      if (this.doubt === undefined || now() > deadline) return this.doubt === undefined;
     }
   }
 
@@ -438,4 +443,10 @@ export class TrialRun {
     const found = processOf(Number(this.#runOf(cast)?.pid));
     return `The job ${cast.job} on ${cast.node}${found ? ` (process ${found.pid}, ${found.command})` : ''}`;
   }
+}
+
+/** Orderly faults and clients meet the job's request instead, which is held open. */
+function needsRunningJob({ step, fault, job }: Trial): boolean {
+  const isDuringJob = step === 'after-start' || (step === 'mid-job' && job !== undefined) || fault === 'kill-job';
+  return isDuringJob && fault !== 'client-leaves' && !orderly.includes(fault);
 }
