@@ -35,10 +35,10 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     expect([errors, readFileSync(join(cwd, 'asked'), 'utf8')]).toEqual(['', '']);
   });
 
-  it('kills a script in the middle of its job, and skips a moment that the job does not reach', async ({ expect }) => {
-    const flags = only('mid-job:20ms/kill@transfer,kill/mid-job:99000ms@transfer');
+  it('kills a script halfway, and skips a moment that the job does not reach', async ({ expect }) => {
+    const flags = only('before-last-ack/kill,kill/mid-job:99000ms@transfer');
     const { output, errors } = await sweep({ isScript: true, flags });
-    expect(output).toMatch(/20ms\/kill@transfer +passed.*99000ms\/kill@transfer +skipped/s);
+    expect(output).toMatch(/ack\/kill +passed.*99000ms\/kill@transfer +skipped/s);
     expect(errors).toBe('');
   });
 });

@@ -43,7 +43,8 @@ describe.concurrent.each(ways)('With the seed $seed and $cluster, muster chaos',
     const { code, output, errors, ms } = await sweep({ cluster, flags: usual });
     console.log(`${cluster}: ${Math.round(ms / 1_000)} s\n${output}`);
     expect([errors, code]).toEqual(['', 0]);
-    expect(output).toMatch(/kill-node@charge +passed.*mid-job:\d+ms\/kill@transfer +passed.*sigterm +passed/s);
+    expect(output).toMatch(/kill-node@charge +passed.*sigterm +passed/s);
+    expect(output).toMatch(/mid-job:\S+@transfer +passed/);
   });
 
   it.for(bugs)('names the bug $bug', async ({ says, only, flags = [], ...row }, { expect }) => {
@@ -69,6 +70,11 @@ describe.concurrent('muster chaos', () => {
     const [, line] = /Repeat it: npx (.*)/.exec(output) ?? [];
     const again = promisify(exec)(`echo 'wrong 1' > data/ledger; ../node_modules/.bin/${line}`, { cwd, env });
     await expect(again).rejects.toThrow(/\nmid-job:150ms\/kill-job@transfer: .*Twice in ledger/s);
+  });
+
+  it('measures a job again whose first run was slow', async ({ expect }) => {
+    const { output } = await sweep({ flags: ['--only', 'kill-job', '--reset', 'echo 3000 > data/warm-up'] });
+    expect(output).toMatch(/skipped.*\+ +mid-job:\d{1,3}ms\/kill-job@transfer +passed/s);
   });
 
   it('tries further moments until the time of --for is over', async ({ expect }) => {

@@ -32,18 +32,18 @@ export class ServiceProcess extends Child {
 
   /** @internal Like `kill`, but as when memory runs out: only the processes that use Muster die, with their wrappers, and not their children. */
   crash({ guardian }: { readonly guardian: boolean }): Promise<number> {
-    return this.#kill(() => {
-      const [{ own }, below] = [this, descendants()];
-      const users = own.filter((pid) => below(pid).some(({ command }) => isOfMuster(command)));
-      return [...(users.length > 0 ? users : own), ...(guardian ? this.guardians : [])];
-    });
+    // One search, since the job goes on meanwhile.
+    const below = descendants();
+    const all = below(this.pid, ({ command }) => !isOfMuster(command));
+    const own = [this.pid, ...all.flatMap(({ pid, command }) => (isOfMuster(command) ? [] : pid))];
+    const users = own.filter((pid) => below(pid).some(({ command }) => isOfMuster(command)));
+    return this.#kill(() => [...(users.length > 0 ? users : this.own), ...(guardian ? this.guardians : [])]);
   }
 
   async #kill(victims: () => number[]): Promise<number> {
     // A stopped process neither sees a death nor starts another process.
-    const stopped = victims();
-    signalAll(stopped, 'SIGSTOP');
-    const pids = [...new Set([...stopped, ...victims()])];
+    signalAll(victims(), 'SIGSTOP');
+    const pids = victims();
     const at = this.#timeline.note('coordinator', 'kill', `SIGKILL to the processes ${pids.join(', ')}`);
     this.killedAt ??= at;
     signalAll(pids.toReversed(), 'SIGKILL');

@@ -102,7 +102,8 @@ class Sweep {
     const last = this.#deployment.isLocal ? ifWanted('local-nodes') : [];
     const count = plan.length + last.length;
     for (const [at, trial] of plan.entries()) await this.#run(trial, `${at + 1}/${count}`, plan[at + 1]);
-    for (let round = 1; now() < end; round += 1) {
+    for (const trial of this.#replacements(plan)) await this.#run(trial, '+');
+    for (let round = 2; now() < end; round += 1) {
       const more = this.#plan(round).filter((trial) => trial.step === 'mid-job' && !this.#obstacleOf(trial));
       if (more.length === 0) break;
       for (const trial of more) if (now() < end) await this.#run(trial, '+');
@@ -140,6 +141,17 @@ class Sweep {
     return this.#chosen
       .flatMap((pattern) => [...new Map(planOf(pattern, scope).map((trial) => [nameOf(trial), trial])).values()])
       .filter((trial) => !this.#unwanted.some((pattern) => matches(trial, pattern)));
+  }
+
+  /** New moments, by the latest times of the jobs, wherever over a quarter of the planned ones have missed. */
+  #replacements(plan: readonly (Trial | PlainTrial)[]): Trial[] {
+    const timed = plan.flatMap((trial) => (typeof trial === 'object' && trial.step === 'mid-job' ? trial : []));
+    const skipped = new Set(this.#with('skipped').map(({ scenario }) => scenario));
+    return this.#plan(1).filter((trial) => {
+      const series = timed.filter(({ fault, job }) => fault === trial.fault && job === trial.job).map(nameOf);
+      const isNew = trial.step === 'mid-job' && !series.includes(nameOf(trial));
+      return isNew && series.filter((name) => skipped.has(name)).length > series.length / 4;
+    });
   }
 
   /** `place` is for the progress. */

@@ -151,7 +151,11 @@ export class TrialRun {
     if (met === undefined) {
       traffic.release();
       await deployment.finish('load', this.#load);
-      return step === 'mid-job' ? this.#check() : undefined;
+      if (step !== 'mid-job') return;
+      // The first run may have been slow, as with cold caches.
+      const { lengths, span } = workloadOf(runsSince(deployment, this.#load.begun), []);
+      this.baseline = { ...this.baseline, lengths: new Map([...this.baseline.lengths, ...lengths]), span };
+      return this.#check();
     }
     const [casts, { begun }] = [traffic.jobs.size, this.#load];
     const hadAnswered = met.end !== undefined;
