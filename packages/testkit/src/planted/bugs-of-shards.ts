@@ -22,7 +22,7 @@ export const bugsOfShards: readonly Planted[] = [
     breaks: 'All answers of a quorum are equal.',
     plant: () =>
       override(Cluster.prototype, 'quorum', (real, job, args, options) => {
-        return real(job, args, { ...options, digest: () => 0 } as never) as never;
+        return real(job, args, { ...options, digest: () => 0 });
       }),
   },
   {

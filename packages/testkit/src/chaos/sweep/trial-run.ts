@@ -407,7 +407,7 @@ export class TrialRun {
   }
 
   async #check(): Promise<void> {
-    if (!(await this.#passesCheck(this.#deployment.timeout))) this.findings.push(String(this.doubt));
+    if (!(await this.#passesCheck(this.#deployment.timeout))) throw new ChaosError(String(this.doubt));
   }
 
   /** Jobs that run or will be repeated may still change the data, for better or worse. */
