@@ -217,3 +217,17 @@ tests:
             exp_annotations:
               summary: 'Jobs of the queue "many" have failed for good'
               description: '"muster queue NAME list --state failed" lists them with their errors.'
+
+  - name: a certificate is told a week before its end
+    interval: 1m
+    input_series:
+      - { series: 'muster_certificate_expiry_timestamp_seconds{instance="a",certificate="own"}', values: '605100x10' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: MusterCertificateEnds, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MusterCertificateEnds
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a, certificate: own }
+            exp_annotations:
+              summary: The certificate "own" of a has less than a week left
+              description: Renew it. After its end, open connections continue, but new ones fail.

@@ -13,6 +13,13 @@ groups:
           summary: '{{ $labels.instance }} takes no jobs'
           description: Its /readyz says why. If it does not answer, its process has ended or hangs.
 
+      - alert: MusterCertificateEnds
+        expr: muster_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The certificate "{{ $labels.certificate }}" of {{ $labels.instance }} has less than a week left'
+          description: Renew it. After its end, open connections continue, but new ones fail.
+
       - alert: MusterJobsFail
         # Nodes of earlier releases have only the second metric.
         expr: |

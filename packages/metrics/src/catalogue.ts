@@ -23,6 +23,12 @@ export const catalogue = {
   muster_node_reload_failed: { of: 'node', type: 'gauge', labels: [], help: 'Whether its last reload has failed.' },
   muster_node_ready: { of: 'node', type: 'gauge', labels: [], help: 'Whether the node accepts jobs, as /readyz says.' },
   muster_node_draining: { of: 'node', type: 'gauge', labels: [], help: 'Whether the node is draining.' },
+  muster_certificate_expiry_timestamp_seconds: {
+    of: 'node',
+    type: 'gauge',
+    labels: ['certificate'],
+    help: 'When a certificate ends: `own`, `runner`, or the authority of either. Services and object servers have it too.',
+  },
   muster_queue_unreachable_seconds: {
     of: 'node',
     type: 'gauge',

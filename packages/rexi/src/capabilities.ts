@@ -36,6 +36,7 @@ export const capabilities: Readonly<
     | 'sole-keys'
     | 'spans'
     | 'releases'
+    | 'second-secret'
     | 'deep-values',
     string
   >
@@ -70,6 +71,7 @@ export const capabilities: Readonly<
   recalls: 'Gives back functions that have not begun, so that a new node can run them: `recall`.',
   'sole-keys': 'Reads the mark of a key that only its reply has (section 4.1).',
   'deep-values': 'Reads values of more than 32 levels, and keys of more than 256 bytes (section 5).',
+  'second-secret': 'Reads proofs of further secrets on an open link (section 2.1).',
   spans: 'Passes the spans and the baggage of a tracer on to jobs: `traced` in `cast` (section 4.4).',
   releases:
     'Says, or asks for, the release of jobs: `release` in `session-accepted`, `jobs-changed` and `cast`, and `runs-on`.',

@@ -177,6 +177,8 @@ export type { ReachOptions } from './reverse-dial/reach-nodes.ts';
 export { authorityOf } from './handshake/authority.ts';
 export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
+export { Keyring, secretBytes, secretsIn, warnOfSecrets } from './handshake/keyring.ts';
+export { certificateEnds } from './transport/certificate-ends.ts';
 export { subprotocol } from './handshake/transcript.ts';
 export { pinOf } from './handshake/certificate.ts';
 export { checkTls, connectionCode, loadDialling, prepareTransport, wsTransport } from './transport/ws.ts';

@@ -45,6 +45,8 @@ export type ToRunner =
   | { readonly do: 'begin'; readonly setup: RunnerSetup }
   /** Addresses, or a string as for `--nodes`. It comes once. */
   | { readonly do: 'peers'; readonly peers: string | readonly string[] }
+  /** The node's secrets from now on, in base64. */
+  | { readonly do: 'secrets'; readonly secrets: readonly string[] }
   /** What the jobs module has now. */
   | {
       readonly do: 'serve';
@@ -77,6 +79,8 @@ export type FromRunner =
   | {
       readonly is: 'alive';
       readonly troubles: readonly QueueTrouble[];
+      /** Why a peer and this node do not accept each other. */
+      readonly refusal?: string | undefined;
       /** The queues of all peers, once they are known. */
       readonly known?: readonly string[] | undefined;
       readonly renamed?: readonly (readonly [queue: string, isEmpty: boolean])[];

@@ -143,7 +143,7 @@ export interface ListenOptions {
   readonly secret: Uint8Array;
   /** Additional names (`host:port`) under which this listener can be dialled. */
   readonly advertise?: readonly string[];
-  /** Allowed origins. Upgrade requests with any other `Origin` header are refused. */
+  /** Allowed origins. Upgrade requests with any other `Origin` header are refused. Those without one do not come from browsers. */
   readonly origins?: readonly string[];
   /** Allowed roles. Absent: all except `worker`. */
   readonly roles?: readonly Role[];
@@ -178,6 +178,8 @@ export interface Listener {
    * `bad_options` if they are invalid; the old ones then stay in use.
    */
   reload?(): Promise<void>;
+  /** Those in use, as PEM. @internal */
+  certificates?(): { readonly ca: string; readonly cert: string };
   /** Also accepts links over connections that this side opens to a service at `host:port`, which accepts nodes there. */
   dial?(to: string, options: ServiceDialOptions): ServiceDial;
   /** Stops listening. Existing links continue. */

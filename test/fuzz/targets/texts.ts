@@ -62,7 +62,7 @@ function checkBookmark(text: string): void {
   if (given === rejected) return;
   attempt(ClusterError, () => {
     checkRequest('stream', 'job', { startAfter: given });
-    const startAfter = bookmarkIn(given, 'job', { readingCodec: codec, pageKey: () => Buffer.alloc(64) });
+    const startAfter = bookmarkIn(given, 'job', { readingCodec: codec, pageKeys: () => [Buffer.alloc(64)] });
     positionOf(part, startAfter, codec);
     bookmarkOf(new Map([[{ spec: part } as never, undefined]]), startAfter, codec);
   });

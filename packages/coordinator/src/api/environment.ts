@@ -10,7 +10,7 @@ export function withEnvironment(
   // oxlint-disable-next-line no-restricted-globals -- the one place where a coordinator reads its settings from there
   env: NodeJS.ProcessEnv = serviceEnvironment(),
 ): ConnectOptions {
-  const { MUSTER_NODES: list, MUSTER_SECRET_FILE: file } = env;
+  const [list, file] = [env['MUSTER_NODES'], given.secretFile ?? env['MUSTER_SECRET_FILE']];
   const { MUSTER_TLS_CA: ca, MUSTER_TLS_CERT: cert, MUSTER_TLS_KEY: key, MUSTER_TLS_PIN: pin } = env;
   // Nodes that the program names may be those of another cluster, without TLS.
   const isSecure = Array.isArray(given.nodes)
@@ -25,5 +25,5 @@ export function withEnvironment(
   const secret = options.secret ?? (file ? readSecretFile(file) : undefined);
   if (secret === undefined)
     throw badOptions("secret must be the secret of the cluster's nodes; got undefined. Or set MUSTER_SECRET_FILE.");
-  return { ...options, nodes, secret };
+  return { ...options, nodes, secret, ...(options.secret === undefined && file && { secretFile: file }) };
 }

@@ -1,9 +1,9 @@
 import { holdProcess, systemClock, systemEntropy } from '@muster/base';
 import { expectNode } from '@muster/base/files';
-import { checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
+import { checkTls, jobWaits, Keyring, prepareTransport, warnOfSecrets, wsTransport } from '@muster/rexi';
 import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
-import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';
+import { certificates, checkConnect, checkNodes } from '../hub/connect-options.ts';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import { infoOfSource } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
@@ -29,49 +29,24 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = options.seams ?? {};
   const { id = 'coordinator' } = options;
   const tls = certificates(options);
+  const keyring = options.seams?.keyring ?? Keyring.of(options);
+  const unfollow = keyring.follow(given.secretFile === undefined ? undefined : warnOfSecrets);
   const hold = options.seams?.isBackground === true ? () => () => undefined : keepAlive();
   const release = hold();
   let accepted: AcceptedNodes | undefined;
   try {
-    const {
-      note,
-      warn,
-      findsCallers,
-      resharded,
-      restartsNodes,
-      hasOneNode,
-      willFinish,
-      finishing,
-      willClose,
-      closing,
-    } = options.seams ?? {};
     if (tls !== undefined) await checkTls(tls, { id, role: 'coordinator' });
-    accepted = await acceptedNodes(options, { clock, entropy });
+    accepted = await acceptedNodes(options, { clock, entropy, keyring });
     const openWaiting = accepted?.open;
-    const transport = options.seams?.transport ?? wsTransport({ clock, entropy, tls, openWaiting });
+    const transport = options.seams?.transport ?? wsTransport({ clock, entropy, tls, keyring, openWaiting });
     const closed = async (): Promise<void> => {
+      unfollow();
       accepted?.close();
       await options.seams?.closed?.();
     };
     const cluster = newCluster<Jobs>(
       { ...options, ...(tls && { tls }), ...(accepted && { nodes: accepted }) },
-      {
-        clock,
-        entropy,
-        transport,
-        spawn: (events) => spawn(events, openWaiting),
-        ...(note && { note }),
-        ...(resharded && { resharded }),
-        ...(warn && { warn }),
-        ...(findsCallers && { findsCallers }),
-        ...(restartsNodes && { restartsNodes }),
-        ...(hasOneNode && { hasOneNode }),
-        ...(willFinish && { willFinish }),
-        ...(finishing && { finishing }),
-        ...(willClose && { willClose }),
-        ...(closing && { closing }),
-        closed,
-      },
+      { ...options.seams, clock, entropy, transport, keyring, spawn: (events) => spawn(events, openWaiting), closed },
       hold,
     );
     if (accepted !== undefined)
@@ -85,6 +60,7 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
     }
     return cluster;
   } catch (error) {
+    unfollow();
     accepted?.close();
     throw error;
   } finally {
@@ -107,13 +83,13 @@ export async function connectWhen<Jobs>(options: Promise<ConnectOptions>): Promi
 
 /** Opens the port for nodes that dial this service, if there is one. */
 async function acceptedNodes(
-  { accept, nodes, secret, tls }: ConnectOptions,
-  seams: Pick<Seams, 'clock' | 'entropy'>,
+  { accept, nodes, tls }: ConnectOptions,
+  seams: Required<Pick<Seams, 'clock' | 'entropy' | 'keyring'>>,
 ): Promise<AcceptedNodes | undefined> {
   if (accept === undefined) return undefined;
   if (!isNodeSource(nodes) && nodes.length > 0) checkNodes(nodes);
   const { listen } = accept;
-  return AcceptedNodes.open({ ...seams, nodes, listen, secret: secretBytes(secret), secure: tls !== undefined });
+  return AcceptedNodes.open({ ...seams, nodes, listen, secret: seams.keyring.first, secure: tls !== undefined });
 }
 
 /** Sockets and guardian never keep the process alive; what is under way does, until its hold is released. */

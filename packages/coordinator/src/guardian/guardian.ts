@@ -1,6 +1,6 @@
 import type { Clock, Entropy, Timer } from '@muster/base';
 import { ClusterError } from '@muster/base';
-import type { Constants, Identity, Link, Transport } from '@muster/rexi';
+import type { Constants, Identity, Keyring, Link, Transport } from '@muster/rexi';
 import { backoff, chance, Channel, CloseCode, constants as tableOf } from '@muster/rexi';
 import { Dials, urgency } from '../limits/dials.ts';
 import type { GuardianEffect } from './guardian-core.ts';
@@ -12,6 +12,8 @@ export interface GuardianOptions {
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly transport: Transport;
+  /** That of the transport. @internal */
+  readonly keyring?: Keyring;
   /** Sends a line to the coordinator. */
   readonly say: (message: FromGuardian) => void;
   /** Ends the process after everything was sent. */
@@ -54,6 +56,8 @@ export class Guardian {
   }
 
   told(message: ToGuardian): void {
+    if (message.do === 'secrets')
+      return this.#options.keyring?.set(message.secrets.map((one) => Buffer.from(one, 'base64')));
     this.#perform(this.#core.told(message, this.#options.clock.now()));
   }
 

@@ -1,7 +1,7 @@
 import { withPipeTexts } from '@muster/base/os';
 import type { BackoffPolicy, Clock, Timer } from '@muster/base';
 import { backoffDelay, ClusterError } from '@muster/base';
-import type { Constants, Identity, OpenWaiting, TlsOptions } from '@muster/rexi';
+import type { Constants, Identity, Keyring, OpenWaiting, TlsOptions } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import { judging } from '../limits/silence.ts';
 import type { FromGuardian, ToGuardian } from './pipe.ts';
@@ -30,6 +30,8 @@ export interface GuardianshipOptions {
   readonly constants: Constants;
   readonly identity: Identity;
   readonly secret: Uint8Array;
+  /** Replaces `secret`. @internal */
+  readonly keyring?: Keyring;
   /** Paths must be absolute. */
   readonly tls?: TlsOptions | undefined;
   readonly spawn: SpawnGuardian;
@@ -93,6 +95,7 @@ export class Guardianship {
   #registered = 0;
   #silenceTimer: Timer | undefined;
   readonly #exitListeners: (() => void)[] = [];
+  #unwatch: (() => void) | undefined;
   #beat: Timer | undefined;
   #state: 'alive' | 'released' | 'over' = 'alive';
 
@@ -229,7 +232,7 @@ export class Guardianship {
   }
 
   #start(): void {
-    const { identity, secret, tls, constants } = this.#options;
+    const { identity, secret, keyring, tls, constants } = this.#options;
     this.#restart?.cancel();
     this.#restart = undefined;
     this.#number += 1;
@@ -249,6 +252,9 @@ export class Guardianship {
       ...(tls && { tls: withPipeTexts(tls) }),
       constants,
     });
+    const tell = (): void => keyring && guardian.send({ do: 'secrets', secrets: keyring.encoded });
+    this.#unwatch = keyring?.watch(tell);
+    if (keyring?.all.some((one) => one !== secret)) tell();
     for (const [address, node] of this.#nodes) {
       node.linked = false;
       guardian.send(nodeLine(address, node));
@@ -328,6 +334,7 @@ export class Guardianship {
   #exited(why?: ClusterError): void {
     this.#silenceTimer?.cancel();
     this.#process = undefined;
+    this.#unwatch?.();
     for (const left of this.#exitListeners.splice(0)) left();
     // The guardian has stopped its renewals, but its last timestamps are unknown.
     for (const deferred of this.#ending.values()) for (const { resolve } of deferred) resolve(Number.POSITIVE_INFINITY);

@@ -21,7 +21,7 @@ let isFirstRelease = false;
 const ward = new Guardians({
   clock,
   entropy,
-  transportFor: (tls, openWaiting) => wsTransport({ clock, entropy, tls, openWaiting }),
+  transportFor: wsTransport,
   say: (line) => (isFirstRelease ? sendToFirstRelease(line) : write(channel, toLine(line))),
   exit: () => process.exit(0),
 });

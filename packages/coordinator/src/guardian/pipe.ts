@@ -56,6 +56,8 @@ export type ToGuardian =
    * incarnation can run there. Then answer `forgotten`.
    */
   | { readonly do: 'forget'; readonly address: string; readonly bound: number }
+  /** The coordinator's secrets from now on, in base64. */
+  | { readonly do: 'secrets'; readonly secrets: readonly string[] }
   /** A sign of life, answered with `alive`. */
   | { readonly do: 'beat' }
   /** The coordinator closes normally: fence the remaining jobs and exit. */

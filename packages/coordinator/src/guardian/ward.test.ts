@@ -15,7 +15,7 @@ function setup(): { ward: Guardians; said: FromProcess[]; open: OpenWaiting } {
   const ward = new Guardians({
     clock,
     entropy,
-    transportFor: (_tls, openWaiting) => {
+    transportFor: ({ openWaiting }) => {
       open = openWaiting;
       return memoryNetwork({ clock, entropy });
     },

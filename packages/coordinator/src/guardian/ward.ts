@@ -1,15 +1,12 @@
 import { onAbort } from '@muster/base';
-import type { OpenWaiting } from '@muster/rexi';
+import { Keyring, type OpenWaiting, type WsOptions } from '@muster/rexi';
 import type { Socket } from 'node:net';
 import type { GuardianOptions } from './guardian.ts';
 import { Guardian } from './guardian.ts';
 import type { FromProcess, ToProcess } from './pipe.ts';
 
 export interface WardOptions extends Pick<GuardianOptions, 'clock' | 'entropy'> {
-  readonly transportFor: (
-    tls: GuardianOptions['begin']['tls'],
-    openWaiting: OpenWaiting,
-  ) => GuardianOptions['transport'];
+  readonly transportFor: (options: WsOptions) => GuardianOptions['transport'];
   readonly say: (line: FromProcess) => void;
   /** No guardian is left, and no more will be added. */
   readonly exit: () => void;
@@ -54,11 +51,14 @@ export class Guardians {
 
   #begin(number: number, begin: GuardianOptions['begin']): Guardian {
     const { clock, entropy, transportFor, say } = this.#options;
+    const keyring = new Keyring<Uint8Array>([Buffer.from(begin.secret, 'base64')]);
+    const openWaiting: OpenWaiting = (name, lost) => this.#open(number, name, lost);
     return new Guardian({
+      keyring,
       begin,
       clock,
       entropy,
-      transport: transportFor(begin.tls, (name, lost) => this.#open(number, name, lost)),
+      transport: transportFor({ clock, entropy, tls: begin.tls, keyring, openWaiting }),
       say: (message) => say([number, message]),
       exit: () => this.#gone(number),
     });

@@ -1,6 +1,7 @@
+import { secretBytes } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { connect } from '../api/connect.ts';
-import { checkNodes, secretBytes, shardMap } from './connect-options.ts';
+import { checkNodes, shardMap } from './connect-options.ts';
 
 const badOptions = (says: RegExp) =>
   expect.objectContaining({ code: 'bad_options', message: expect.stringMatching(says) as string }) as Error;

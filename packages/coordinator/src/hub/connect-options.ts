@@ -10,8 +10,8 @@ import {
   isLoopback,
   shown,
 } from '@muster/base';
-import type { Constants, TlsOptions, Transport } from '@muster/rexi';
-import { authorityOf, looksLikeRoleKey } from '@muster/rexi';
+import type { Constants, Keyring, TlsOptions, Transport } from '@muster/rexi';
+import { authorityOf } from '@muster/rexi';
 import { resolve } from 'node:path';
 import { countOf, milliseconds } from '../contract/check-options.ts';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';
@@ -43,6 +43,8 @@ export interface ConnectOptions {
    * secret: readFileSync('/run/secrets/muster', 'utf8')
    */
   readonly secret: string | Uint8Array;
+  /** A file (mode 0600) in place of `secret`. It is read every second, so that the secret can change: see "Change the secret". */
+  readonly secretFile?: string;
   /**
    * Certificates for `wss://`, as paths or PEM text. `muster certs` makes some. Files are read again for each connection. Default: none.
    * @example
@@ -103,6 +105,8 @@ export interface Seams {
   readonly entropy: Entropy;
   readonly transport: Transport;
   readonly spawn: SpawnGuardian;
+  /** Default: the secrets of the options. @internal */
+  readonly keyring?: Keyring;
   /** Receives the events in the coordinator's history: casts, kills, ends, sessions. Default: none. */
   readonly note?: Note;
   /** The nodes come back by themselves, which must not repeat a request that has named one of them. @internal */
@@ -131,7 +135,6 @@ export interface Seams {
   readonly closed?: () => Promise<void>;
 }
 
-const minSecret = 16;
 const minMemory = 2 ** 20;
 const minRest = 1_000;
 
@@ -139,6 +142,7 @@ const minRest = 1_000;
 const connect: Rules<ConnectOptions> = {
   nodes: anything,
   secret: anything,
+  secretFile: aText,
   tls: anObject,
   accept: anObject,
   shards: anything,
@@ -217,19 +221,6 @@ function absolute({ ca, cert, key, pins }: TlsOptions): TlsOptions {
   if (missing) throw badOptions(`tls.${missing[0]} is missing; TLS needs ca, cert and key, each a path or PEM text.`);
   const at = (given: string): string => (given.includes('-----BEGIN ') ? given : resolve(given));
   return { ca: at(ca), cert: at(cert), key: at(key), ...(pins && { pins }) };
-}
-
-/** @throws ClusterError `bad_options` for a missing or short secret. */
-export function secretBytes(secret: string | Uint8Array | undefined): Uint8Array {
-  if (typeof secret !== 'string' && !(secret instanceof Uint8Array)) {
-    throw badOptions(`secret must be the secret of the cluster's nodes, as a string or bytes; got ${shown(secret)}.`);
-  }
-  if (looksLikeRoleKey(Buffer.from(secret).toString('latin1')))
-    throw badOptions('This is the key of a role, for operators; connect needs the secret of the cluster.');
-  const bytes = typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
-  if (bytes.length < minSecret)
-    throw badOptions(`The cluster secret must have at least ${minSecret} bytes; got ${bytes.length}.`);
-  return bytes;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { CallerContext, ClusterError, systemClock } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import { constants as tableOf, largeLimits, newIdentity, tooOld, ValueCodec } from '@muster/rexi';
+import { certificateEnds, constants, Keyring, largeLimits, newIdentity, tooOld, ValueCodec } from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, SoleRefs, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
@@ -23,7 +23,7 @@ import type { ClusterNode } from '../session/node.ts';
 import { ClusterObjects } from '../session/objects.ts';
 import { ServiceObjects } from '../session/service-objects.ts';
 import type { ConnectOptions, Seams } from './connect-options.ts';
-import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from './connect-options.ts';
+import { checkCertificates, checkNodes, restAfter, shardMap } from './connect-options.ts';
 import { Incarnation } from './incarnation.ts';
 import { jobWarnings, type WarnOfJob } from './job-warnings.ts';
 import { MapFollower } from './map-follower.ts';
@@ -84,7 +84,7 @@ export class Coordinator {
   readonly shuttingDown: AbortController = new AbortController();
   readonly #holds: Set<() => void> = new Set();
   readonly #owner: CoordinatorOwner;
-  readonly #secret: Uint8Array;
+  readonly #keyring: Keyring;
   readonly #objects: ClusterObjects;
   readonly #soleRefs: SoleRefs;
   /** Listeners run in the context of the caller of `connect`. */
@@ -104,12 +104,13 @@ export class Coordinator {
     this.callers = seams.findsCallers && new Callers(clock, () => this.incarnation);
     seams.findsCallers?.((ref) => this.callers?.of(ref));
     this.#owner = owner;
-    this.constants = tableOf({
+    this.constants = constants({
       ...options.constants,
       ...(options.memory !== undefined && { windowBudget: options.memory }),
     });
-    this.#secret = secretBytes(options.secret);
+    this.#keyring = seams.keyring ?? Keyring.of(options);
     this.metrics = new RequestMetrics(clock, () => this.incarnation?.members.jobs);
+    this.metrics.registry.observed('muster_certificate_expiry_timestamp_seconds', () => certificateEnds(options.tls));
     this.#objects = new ClusterObjects({
       clock,
       codec: () => objectCodec,
@@ -158,9 +159,9 @@ export class Coordinator {
     return this.#soleRefs.ref(this.#objects.own.put(bytes));
   }
 
-  /** The key of page tokens. All services of a cluster have the same. */
-  pageKey(): Buffer {
-    return Buffer.from(hkdfSync('sha256', this.#secret, '', 'muster page token', 64));
+  /** The keys of page tokens. All services of a cluster have the same. */
+  pageKeys(): Buffer[] {
+    return this.#keyring.all.map((secret) => Buffer.from(hkdfSync('sha256', secret, '', 'muster page token', 64)));
   }
 
   /** The running incarnation. If the last one was declared dead, the next one begins. @throws ClusterError `closed` */
@@ -233,22 +234,20 @@ export class Coordinator {
   #begin(): Incarnation {
     const { options } = this;
     const { events, hold } = this.#owner;
-    const { clock, entropy, transport, spawn, note } = this.seams;
+    const { entropy, note } = this.seams;
     const incarnation: Incarnation = new Incarnation({
+      ...this.seams,
       list: this.#list,
       isDynamic: isNodeSource(options.nodes),
-      clock,
-      entropy,
       constants: this.constants,
-      transport,
       identity: newIdentity('coordinator', options.id ?? 'coordinator', entropy),
-      secret: this.#secret,
+      secret: this.#keyring.first,
+      keyring: this.#keyring,
       tls: options.tls,
       codec: this.codec,
       readingCodec: this.readingCodec,
       release: this.unread.release,
       discard: this.#soleRefs.discard,
-      spawn,
       admission: { ...admissionDefaults, ...options.admission },
       metrics: this.metrics,
       rest: restAfter(options),

@@ -1,6 +1,6 @@
 import type { Clock, Entropy, ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, TurnoverMap, within } from '@muster/base';
-import type { Constants, Identity, Message, TlsOptions, Transport, ValueCodec } from '@muster/rexi';
+import type { Constants, Identity, Message, Transport, ValueCodec } from '@muster/rexi';
 import { formatRef, graceAtEnd } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GuardianshipOptions } from '../guardian/guardianship.ts';
@@ -21,19 +21,13 @@ import { ClusterNode } from '../session/node.ts';
 import type { Note } from '../session/session.ts';
 import { Standstill } from '../session/standstill.ts';
 
-export interface IncarnationOptions {
+export interface IncarnationOptions extends Omit<GuardianshipOptions, 'fenced'> {
   /** The nodes that are known at its start. */
   readonly list: NodeList;
   /** Whether lists come from a source, so that nodes can join and leave. */
   readonly isDynamic: boolean;
-  readonly clock: Clock;
   readonly entropy: Entropy;
-  readonly constants: Constants;
   readonly transport: Transport;
-  readonly identity: Identity;
-  readonly secret: Uint8Array;
-  /** For the guardian, which dials the nodes itself. */
-  readonly tls?: TlsOptions | undefined;
   readonly codec: ValueCodec;
   /** Decodes rows a second time, e.g. for bookmarks. It does not take over objects from them. */
   readonly readingCodec: ValueCodec;
@@ -41,7 +35,6 @@ export interface IncarnationOptions {
   readonly release: (rows: readonly unknown[]) => void;
   /** Drops the object of a reply that nobody will read. */
   readonly discard: (reply: Uint8Array) => void;
-  readonly spawn: GuardianshipOptions['spawn'];
   readonly admission: Required<AdmissionLimits>;
   readonly metrics: RequestMetrics;
   /** After how many ms without use a session ends. Infinity: never. */
@@ -134,7 +127,7 @@ export class Incarnation {
   #isSetUp = false;
 
   constructor(options: IncarnationOptions) {
-    const { clock, entropy, constants, identity, secret, tls, codec, spawn, hold, fenced } = options;
+    const { clock, entropy, constants, identity, secret, codec, hold, fenced } = options;
     this.clock = clock;
     this.entropy = entropy;
     this.constants = constants;
@@ -150,12 +143,7 @@ export class Incarnation {
     this.admission = new Admission(options.admission);
     this.#children = new Admission({ ...options.admission, waiting: 0 });
     this.guardian = new Guardianship({
-      clock,
-      constants,
-      identity,
-      secret,
-      tls,
-      spawn,
+      ...options,
       fenced: (why, error) => this.#over(error, () => fenced(why), options.next),
     });
     this.knock = async (expect, address) => {

@@ -1,17 +1,10 @@
-import type { Clock, Entropy } from '@muster/base';
 import { ClusterError } from '@muster/base';
-import type { Entrance, OpenWaiting, Refusal } from '@muster/rexi';
+import type { AcceptOptions, Entrance, OpenWaiting, Refusal } from '@muster/rexi';
 import { acceptNodes } from '@muster/rexi';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 import { isNodeSource } from './node-source.ts';
 
-export interface AcceptedNodesOptions {
-  readonly clock: Clock;
-  readonly entropy: Entropy;
-  readonly secret: Uint8Array;
-  /** Whether the service has certificates. */
-  readonly secure: boolean;
-  readonly listen: string;
+export interface AcceptedNodesOptions extends Omit<AcceptOptions, 'changed' | 'refused'> {
   /** The nodes that the service dials itself. */
   readonly nodes: ListedNodes | NodeSource;
 }
@@ -21,34 +14,27 @@ const reportInterval = 60_000;
 /** A list of nodes with those that have dialled this service. It is a source, since they come and go. */
 export class AcceptedNodes implements NodeSource {
   readonly #options: AcceptedNodesOptions;
-  readonly #entrance: Entrance;
+  #entrance!: Entrance;
   /** The latest list of the nodes that the service dials. */
   #listed: ListedNodes;
   #refusal: ClusterError | undefined;
   #reportedAt = -Infinity;
   /** Called when a node was refused, at most once a minute, since a node tries again and again. */
   reportTrouble: (trouble: ClusterError) => void = () => undefined;
-  #changed: PromiseWithResolvers;
+  #change: () => void = () => undefined;
+  #changed: Promise<undefined> = this.#nextChange();
 
   /** @throws ClusterError `bad_options` if the service cannot listen there */
   static async open(options: AcceptedNodesOptions): Promise<AcceptedNodes> {
-    const events = { changed: (): void => undefined, refused: (_refusal: Refusal): void => undefined };
-    const entrance = await acceptNodes({
-      ...options,
-      changed: () => events.changed(),
-      refused: (refusal) => events.refused(refusal),
-    });
-    const nodes = new AcceptedNodes(options, entrance);
-    events.changed = () => nodes.#change();
-    events.refused = (refusal) => nodes.#refused(refusal);
+    const nodes = new AcceptedNodes(options);
+    const refused = (refusal: Refusal): void => nodes.#refused(refusal);
+    nodes.#entrance = await acceptNodes({ ...options, refused, changed: () => nodes.#change() });
     return nodes;
   }
 
-  private constructor(options: AcceptedNodesOptions, entrance: Entrance) {
+  private constructor(options: AcceptedNodesOptions) {
     this.#options = options;
-    this.#entrance = entrance;
     this.#listed = isNodeSource(options.nodes) ? [] : options.nodes;
-    this.#changed = withResolvers();
   }
 
   /** The `host:port` at which the service listens. */
@@ -82,7 +68,7 @@ export class AcceptedNodes implements NodeSource {
     const lists = isNodeSource(nodes) ? nodes[Symbol.asyncIterator]() : undefined;
     let next = lists && quietly(lists.next());
     for (;;) {
-      const { promise } = this.#changed;
+      const promise = this.#changed;
       const all = [...this.#listed, ...this.#entrance.nodes];
       if (all.length > 0) yield all;
       const list = await (next === undefined ? promise : Promise.race([promise, next]));
@@ -96,22 +82,11 @@ export class AcceptedNodes implements NodeSource {
     this.#entrance.close();
   }
 
-  #change(): void {
-    const { resolve } = this.#changed;
-    this.#changed = withResolvers();
-    resolve();
+  #nextChange(): Promise<undefined> {
+    return new Promise((resolve) => {
+      this.#change = () => ((this.#changed = this.#nextChange()), resolve(undefined));
+    });
   }
-}
-
-interface PromiseWithResolvers {
-  readonly promise: Promise<undefined>;
-  readonly resolve: () => void;
-}
-
-function withResolvers(): PromiseWithResolvers {
-  let resolve = (): void => undefined;
-  const promise = new Promise<undefined>((settle) => (resolve = () => settle(undefined)));
-  return { promise, resolve };
 }
 
 /** Nobody waits for the next list while the latest one is read. An error is thrown when somebody does. */

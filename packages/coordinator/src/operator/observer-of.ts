@@ -11,10 +11,11 @@ export function observerOf(
 ): { readonly observer: Operator; readonly leaving: AbortSignal } | undefined {
   const coordinator = coordinatorOf.get(cluster);
   if (coordinator === undefined) return undefined;
-  const { nodes, secret, tls, constants = {} } = coordinator.options;
+  const { nodes, secret, secretFile, tls, constants = {} } = coordinator.options;
   if (tls !== undefined || isNodeSource(nodes)) return undefined;
   const addresses = nodes.flatMap((node) => [node].flat().slice(0, 1));
-  return { observer: operate({ nodes: addresses, secret, constants }), leaving: coordinator.leaving.signal };
+  const observer = operate({ nodes: addresses, secret, secretFile, constants });
+  return { observer, leaving: coordinator.leaving.signal };
 }
 
 /** A signal that is aborted by `shutdown()` of a cluster handle, but not by its `close()`. */

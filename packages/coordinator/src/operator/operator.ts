@@ -91,16 +91,19 @@ interface Request {
 export class Operator implements AsyncDisposable {
   readonly role: OperatingRole;
   readonly #nodes: OperatedNodes;
+  readonly #unfollow: () => void;
 
   /** Use `operate`. */
   constructor(about: ResolvedOptions, seams: OperateOptions['seams'] = {}) {
     const { clock = systemClock, entropy = systemEntropy } = seams;
     const service = about.through === undefined ? undefined : new PassingService(about.through, about, clock);
-    const transport = seams.transport ?? wsTransport({ clock, entropy, tls: about.tls, openWaiting: service?.open });
+    const { tls, keyring } = about;
+    const transport = seams.transport ?? wsTransport({ clock, entropy, tls, keyring, openWaiting: service?.open });
     const identity = newIdentity(about.role, about.id, entropy);
     this.role = about.role;
     const all = { ...about, nodes: service ?? about.nodes };
     this.#nodes = new OperatedNodes({ about: all, identity, clock, entropy, transport });
+    this.#unfollow = keyring.follow();
   }
 
   /** The addresses of the nodes. No node is asked. */
@@ -229,6 +232,7 @@ export class Operator implements AsyncDisposable {
   /** Ends all links. May be called twice. */
   // oxlint-disable-next-line require-await -- it ends as everything that is closed does
   async close(): Promise<void> {
+    this.#unfollow();
     this.#nodes.close();
   }
 

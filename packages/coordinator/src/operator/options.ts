@@ -1,8 +1,8 @@
 import type { Clock, Entropy, Rules } from '@muster/base';
 import { anInteger, anObject, anything, aText, badOptions, checkOptions, oneOf } from '@muster/base';
 import type { Constants, Credential, TlsOptions, Transport } from '@muster/rexi';
-import { constants as tableOf, parseRoleKey } from '@muster/rexi';
-import { anEntrance, certificates, checkNodes, secretBytes } from '../hub/connect-options.ts';
+import { constants as tableOf, Keyring, parseRoleKey } from '@muster/rexi';
+import { anEntrance, certificates, checkNodes } from '../hub/connect-options.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
 
@@ -23,6 +23,8 @@ export interface OperateOptions {
   readonly secret?: string | Uint8Array;
   /** The key of one role from `muster key`, instead of the secret. */
   readonly roleKey?: string;
+  /** A file in place of `secret`, or the one that `roleKey` comes from. It is read every second, so that they can change. */
+  readonly secretFile?: string | undefined;
   /** Default: the role of the key; with a secret, `observer`. */
   readonly role?: OperatingRole;
   /** The name that nodes record for changes by this operator. Default: the role. */
@@ -47,6 +49,8 @@ export interface ResolvedOptions {
   readonly through: string | undefined;
   readonly role: OperatingRole;
   readonly credential: Credential;
+  /** @internal */
+  readonly keyring: Keyring<Credential>;
   readonly id: string;
   readonly timeout: number;
   readonly constants: Constants;
@@ -59,6 +63,7 @@ const rules: Rules<OperateOptions> = {
   tls: anObject,
   secret: anything,
   roleKey: aText,
+  secretFile: aText,
   role: oneOf('operator', 'observer'),
   id: aText,
   timeout: { ...anInteger(1), is: 'a whole number of milliseconds' },
@@ -70,21 +75,14 @@ const rules: Rules<OperateOptions> = {
 export function resolveOptions(options: OperateOptions): ResolvedOptions {
   checkOptions(options, rules, { of: 'operate' });
   const constants = tableOf(options.constants);
-  const { role, credential } = credentialOf(options);
+  const { role, keyring } = credentialOf(options);
   const { id = role, timeout = constants.connect, nodes, through } = options;
   if (through !== undefined && isNodeSource(nodes))
     throw badOptions('through needs a list of nodes, which may be empty; a source of lists needs another handle.');
   const isEmpty = through !== undefined && Array.isArray(nodes) && nodes.length === 0;
-  return {
-    nodes: isNodeSource(nodes) ? nodes : isEmpty ? [] : firstAddresses(nodes),
-    through,
-    role,
-    credential,
-    id,
-    timeout,
-    constants,
-    tls: certificates(options),
-  };
+  const listed = isNodeSource(nodes) ? nodes : isEmpty ? [] : firstAddresses(nodes);
+  const tls = certificates(options);
+  return { nodes: listed, through, role, credential: keyring.first, keyring, id, timeout, constants, tls };
 }
 
 /** @throws ClusterError `bad_options` for an invalid list of nodes. */
@@ -92,13 +90,14 @@ export function firstAddresses(nodes: unknown): string[] {
   return checkNodes(nodes).map(([address = '']) => address);
 }
 
-function credentialOf({ secret, roleKey, role }: OperateOptions): Pick<ResolvedOptions, 'role' | 'credential'> {
-  if (roleKey === undefined) return { role: role ?? 'observer', credential: secretBytes(secret) };
-  if (secret !== undefined) throw badOptions('Pass either secret or roleKey, not both.');
-  const key = parseRoleKey(roleKey);
-  const own = key.role as OperatingRole;
-  if (role !== undefined && role !== own) {
-    throw badOptions(`This key is for the role ${own}, not ${role}; use the key of that role.`);
-  }
-  return { role: own, credential: key };
+function credentialOf({ roleKey, role, ...source }: OperateOptions): Pick<ResolvedOptions, 'role' | 'keyring'> {
+  if (roleKey === undefined) return { role: role ?? 'observer', keyring: Keyring.of(source) };
+  if (source.secret !== undefined) throw badOptions('Pass either secret or roleKey, not both.');
+  const keyring = Keyring.of({ ...source, secret: roleKey }, (text) => {
+    const key = parseRoleKey(text);
+    role ??= key.role as OperatingRole;
+    if (key.role === role) return key;
+    throw badOptions(`This key is for the role ${key.role}, not ${role}; use the key of that role.`);
+  });
+  return { role: keyring.first.role as OperatingRole, keyring };
 }

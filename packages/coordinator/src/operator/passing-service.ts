@@ -13,11 +13,11 @@ export class PassingService implements NodeSource {
   readonly #nodes: ReachedNodes;
 
   constructor(service: string, about: ResolvedOptions, clock: Clock) {
-    const { role, credential, tls } = about;
+    const { role, credential, keyring, tls } = about;
     this.#service = service;
     this.#about = about;
     this.#clock = clock;
-    this.#nodes = new ReachedNodes({ clock, service, role, credential, secure: tls !== undefined });
+    this.#nodes = new ReachedNodes({ clock, service, role, credential, keyring, secure: tls !== undefined });
   }
 
   get open(): ReachedNodes['open'] {

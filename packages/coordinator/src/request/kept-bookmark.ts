@@ -10,8 +10,8 @@ import { fingerprintOf, namesOf } from './row-order.ts';
 /** What bookmarks need of their coordinator. */
 export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
-  /** 64 bytes that only those with the cluster's secret know. */
-  pageKey(): Buffer;
+  /** 64 bytes that only those with the cluster's secret know, for each secret. New tokens use the first. */
+  pageKeys(): readonly Buffer[];
 }
 
 interface Opened extends Pick<Bookmark, 'parts'> {
@@ -102,7 +102,7 @@ export function tokenOf<T>(
   // One shard can be read in either direction from its position.
   if (merge !== undefined && (unique !== undefined || list.length > 1)) list[0]?.push(fingerprintOf(merge));
   const plain = deflateRawSync(keeper.readingCodec.pack(list, 'the bookmark'));
-  const key = keeper.pageKey();
+  const key = keeper.pageKeys()[0] as Buffer;
   const tag = tagOf(key, version, job, plain);
   return Buffer.concat([Buffer.of(version), tag, crypted(key, tag, plain)]).toString('base64url');
 }
@@ -122,10 +122,12 @@ function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
   // The decoder skips what it does not know, so several texts have the same bytes.
   if (version === undefined || bytes.length <= 1 + tagBytes || bytes.toString('base64url') !== token)
     throw badToken(token, job);
-  const key = keeper.pageKey();
   const tag = bytes.subarray(1, 1 + tagBytes);
-  const plain = crypted(key, tag, bytes.subarray(1 + tagBytes));
-  if (!timingSafeEqual(tag, tagOf(key, version, job, plain))) throw badToken(token, job);
+  const [plain] = keeper.pageKeys().flatMap((key) => {
+    const opened = crypted(key, tag, bytes.subarray(1 + tagBytes));
+    return timingSafeEqual(tag, tagOf(key, version, job, opened)) ? [opened] : [];
+  });
+  if (plain === undefined) throw badToken(token, job);
   const list = keeper.readingCodec.unpack(inflateRawSync(plain)) as [
     Position['shard'],
     Position['range'],

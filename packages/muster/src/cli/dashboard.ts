@@ -69,7 +69,8 @@ async function serve(args: Arguments, terminal: Terminal): Promise<number> {
 /** A second handle, with the key of an operator. */
 function actor(args: Arguments): Operator | undefined {
   const file = args['operator-key'];
-  return file === undefined ? undefined : operatorOf(args, { roleKey: readSecret(file), role: 'operator' });
+  if (file === undefined) return undefined;
+  return operatorOf(args, { roleKey: readSecret(file), secretFile: file, role: 'operator' });
 }
 
 async function login(name: string, args: Arguments, terminal: Terminal): Promise<number> {

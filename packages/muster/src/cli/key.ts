@@ -1,9 +1,7 @@
-import { badUsage, choice, needed, option } from '@muster/base/cli';
-import { formatRoleKey } from '@muster/rexi';
+import { choice, needed, option } from '@muster/base/cli';
+import { formatRoleKey, Keyring } from '@muster/rexi';
 import { command } from './command.ts';
 import { clusterSecret, secretFlag } from './looking.ts';
-
-const leastSecret = 16;
 
 export const key = command({
   says: 'prints the key of a role, for people who should not have the secret',
@@ -13,11 +11,8 @@ export const key = command({
   flags: { role: option('ROLE', 'observer or operator', choice(['observer', 'operator'])), ...secretFlag },
   run(args, terminal) {
     const role = needed(args, 'role');
-    const secret = Buffer.from(clusterSecret(needed(args, 'secret')).trim());
-    if (secret.length < leastSecret) {
-      throw badUsage(`--secret: the cluster secret must have at least ${leastSecret} bytes; it has ${secret.length}.`);
-    }
-    terminal.out(`${formatRoleKey(secret, role)}\n`);
+    const { all } = Keyring.of({ secret: clusterSecret(needed(args, 'secret')) });
+    terminal.out(`${all.map((secret) => formatRoleKey(secret, role)).join('\nalso: ')}\n`);
     return 0;
   },
 });

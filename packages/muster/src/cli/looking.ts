@@ -118,7 +118,7 @@ export async function clusterOf(
   const tls = certificates(args, '--coordinator');
   const id = tls && nameIn(tls.cert);
   const nodes = nodesFrom(list, { secure: tls !== undefined });
-  return connect({ nodes, secret, ...defined({ tls, id }), ...more });
+  return connect({ nodes, secret, ...defined({ tls, id, secretFile: args.secret }), ...more });
 }
 
 function nodeList(args: Reach): string {
@@ -145,7 +145,7 @@ function nameIn(cert: string): string | undefined {
   return /^CN=(.+)$/m.exec(subjectOf(cert))?.[1];
 }
 
-type Proof = Pick<OperateOptions, 'secret' | 'roleKey' | 'role'>;
+type Proof = Pick<OperateOptions, 'secret' | 'secretFile' | 'roleKey' | 'role'>;
 
 /** With the key of an operator one may look as well; with that of an observer nobody is an operator. */
 function proof(args: Arguments, role: OperatingRole): Proof {
@@ -153,9 +153,10 @@ function proof(args: Arguments, role: OperatingRole): Proof {
   if (secretFile !== undefined && keyFile !== undefined)
     throw badUsage('--secret and --role-key: give one of the two.');
   if (args.through === undefined) nodeList(args);
-  if (keyFile !== undefined) return { roleKey: readSecret(keyFile), ...(role === 'operator' && { role }) };
+  if (keyFile !== undefined)
+    return { roleKey: readSecret(keyFile), secretFile: keyFile, ...(role === 'operator' && { role }) };
   if (secretFile === undefined) throw badUsage('--secret is missing, or --role-key; --help tells what they are.');
-  return { secret: clusterSecret(secretFile, 'say --role-key'), role };
+  return { secret: clusterSecret(secretFile, 'say --role-key'), secretFile, role };
 }
 
 /** @throws ClusterError `bad_options` where it is another key, or cannot be read. */

@@ -13,9 +13,9 @@ import {
   Runner,
 } from '@muster/queue/runner';
 import type { FromRunner, QueueQuestion, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
-import { queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
+import { Keyring, queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
 import { Doubles } from './doubles.ts';
-import { doubtOf, isUnheard, nodesOf } from './peers.ts';
+import { doubtOf, isUnheard, nodesOf, refusalsOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 
 const lookMs = 100;
@@ -31,6 +31,7 @@ export interface Inside {
 
 /** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
 export class NodeRunner {
+  readonly keyring: Keyring;
   readonly #setup: RunnerSetup;
   readonly #say: (message: FromRunner) => void;
   readonly #inside: Inside | undefined;
@@ -48,6 +49,7 @@ export class NodeRunner {
   #dead: readonly string[] | undefined;
   /** Why it has not begun. */
   #doubt: string | undefined = 'The peers are not known yet.';
+  #refusals: ReadonlyMap<string, string> = new Map();
   #isUp = false;
   #isClosed = false;
   /** Since when it cannot start jobs, if it cannot. */
@@ -65,6 +67,7 @@ export class NodeRunner {
     this.#inside = inside;
     this.#say = say;
     this.#setup = setup;
+    this.keyring = new Keyring<Uint8Array>([Buffer.from(setup.secret, 'base64')]);
     this.#name = `${setup.node}/${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
     this.#renames = new Renames(this.#name);
     this.#predecessors = new Predecessors(setup.dataDir, setup.node);
@@ -123,24 +126,35 @@ export class NodeRunner {
     return { known: nodes && queuesAt(nodes), renamed: [...this.#renames.isEmpty] };
   }
 
+  get refusal(): string | undefined {
+    return [...this.#refusals.values()][0];
+  }
+
+  /** A message starts its queue, which a peer that refuses this node may have. So that is left to services meanwhile. */
+  async #expectInReach(queue: string): Promise<void> {
+    const { refusal } = this;
+    if (refusal !== undefined && !(await this.#link?.errands.runsActor(queue))) throw new Error(refusal);
+  }
+
   /** Without all peers, a message could begin a second queue. */
   get #cluster(): Cluster | undefined {
     return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
   }
 
   async glance(question: QueueQuestion): Promise<unknown> {
+    await this.#expectInReach(question.queue);
     if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
     return glanceAt(this.#cluster.queue(question.queue, { timeout: 3_000 }), question);
   }
 
   /** @throws ClusterError */
   async meet(peers: string | readonly string[]): Promise<void> {
-    const { node, secret, constants, tls } = this.#setup;
+    const { node, constants, tls } = this.#setup;
     const { id = `queues-${node}`.slice(0, 64), ...certificates } = tls ?? {};
     this.#connecting = connect({
       id,
       nodes: nodesOf(peers, this.#setup),
-      secret: Buffer.from(secret, 'base64'),
+      secret: this.keyring.first,
       ...(tls && { tls: certificates as Omit<typeof tls, 'id'> }),
       constants: { ...constants, vouch: this.#vouch },
       minNodes: 0,
@@ -148,7 +162,9 @@ export class NodeRunner {
       reminders: this.#setup.wakes === true,
       seams: {
         ...this.#inside?.seams,
-        standsBy: (name) => name === node && this.#isUp && !this.#isRedialling && this.#finished === undefined,
+        keyring: this.keyring,
+        standsBy: (name) =>
+          name === node && this.#cluster !== undefined && !this.refusal && this.#finished === undefined,
       },
     });
     const cluster = await this.#connecting;
@@ -201,7 +217,7 @@ export class NodeRunner {
     const keepers = new LogKeepers(this.#link.cluster);
     for (const kind of this.#queues) void this.#doubles.look(kind, () => keepers.rivalsFor({ kind, key: actorKey }));
     const cluster = this.#cluster;
-    if (cluster === undefined || this.#finished !== undefined) return;
+    if (cluster === undefined || this.refusal || this.#finished !== undefined) return;
     this.#renames.carry((queue, handler, message) =>
       untraced(() => cluster.actor(queue, actorKey).call(handler, message, { timeout: 10_000 })),
     );
@@ -231,6 +247,7 @@ export class NodeRunner {
     if (this.#link === undefined) return;
     const { cluster, errands } = this.#link;
     const nodes = cluster.nodes();
+    this.#refusals = refusalsOf(nodes, this.#refusals);
     const wasUp = this.#isUp;
     this.#allowFor(errands.bound);
     this.#isRedialling &&= nodes.some(isUnheard);
@@ -270,12 +287,12 @@ export class NodeRunner {
     const port: RunnerPort = {
       clock,
       dying: () => this.dying,
-      call: (handler, message, timeout) =>
-        this.#isRedialling
-          ? Promise.reject(new Error('The peers have not answered yet.'))
-          : (untraced(() => actor.call(handler, message, { timeout })).then(
-              handler === workHandler ? noteInbox : undefined,
-            ) as Promise<never>),
+      call: async (handler, message, timeout) => {
+        if (this.refusal) await this.#expectInReach(queue);
+        if (this.#isRedialling) throw new Error('The peers have not answered yet.');
+        const answer = await untraced(() => actor.call(handler, message, { timeout }));
+        return (handler === workHandler ? noteInbox(answer) : answer) as never;
+      },
       run: (start, args, events) =>
         errands.run(
           {

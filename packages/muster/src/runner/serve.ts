@@ -32,7 +32,7 @@ export function serveRunner(setup: RunnerSetup, host: RunnerHost): ServedRunner 
     if (isOver) return;
     runner.tidy();
     runner.watch();
-    say({ is: 'alive', troubles: runner.troubles, ...runner.names });
+    say({ is: 'alive', troubles: runner.troubles, refusal: runner.refusal, ...runner.names });
     clock.after(heartbeat, beat);
   };
   beat();
@@ -46,6 +46,7 @@ export function serveRunner(setup: RunnerSetup, host: RunnerHost): ServedRunner 
           (error: unknown) => say({ is: 'seen', serial: order.serial, error: messageOf(error) }),
         );
       else if (order.do === 'finish') void runner.finish(order.ms).then(() => say({ is: 'finished' }));
+      else if (order.do === 'secrets') runner.keyring.set(order.secrets.map((one) => Buffer.from(one, 'base64')));
       else if (order.do === 'hold') runner.hold(order);
       else if (order.do === 'exit') exit();
     },

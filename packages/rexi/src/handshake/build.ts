@@ -1,11 +1,9 @@
-import { createHmac } from 'node:crypto';
 import type { Build } from '../capabilities.ts';
 import { firstBuild } from '../capabilities.ts';
 import type { Credential } from '../seams.ts';
-import { proofBytes, same } from './evidence.ts';
+import { mac, proofBytes, same } from './evidence.ts';
 import { readBytes, readParams, writeBytes, writeParams } from './header.ts';
-import { provesAs, roleKey } from './role-key.ts';
-import { fieldBytes, transcriptBytes, type Side, type Transcript } from './transcript.ts';
+import { fieldBytes, type Side, type Transcript } from './transcript.ts';
 
 /*
  * Each side announces its build in a header that the first release ignores:
@@ -50,7 +48,5 @@ export function readBuild(
 }
 
 function proofOf(side: Side, about: Transcript, secret: Credential, text: string): Uint8Array {
-  const key = roleKey(secret, provesAs(side, about.role));
-  const bytes = Buffer.concat([...fieldBytes(domain), ...fieldBytes(text), transcriptBytes(side, about)]);
-  return createHmac('sha256', key).update(bytes).digest();
+  return mac(side, about, secret, ...fieldBytes(domain), ...fieldBytes(text));
 }

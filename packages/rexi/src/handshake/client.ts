@@ -15,6 +15,7 @@ import {
 import { readChallenge, readEvidence, writeClaim, type Challenge } from './claim.ts';
 import { evidence, flaw, type Flaw } from './evidence.ts';
 import { keysOf } from './identity.ts';
+import type { Opening } from './link-proofs.ts';
 import { refusalError } from './refusal.ts';
 import { listenerRole, nonceBytes, subprotocol, type Transcript } from './transcript.ts';
 
@@ -40,6 +41,7 @@ export interface CredentialHeaders {
 
 /** The second request, and the check of its answer. */
 export interface Reply extends CredentialHeaders {
+  readonly opening: Opening;
   /**
    * Returns the proven listener. Call it before any frame is read.
    * @throws ClusterError `unauthorized` if the listener has not proved its identity.
@@ -65,31 +67,16 @@ export function reply(
   if (answer.refused !== undefined || challenge === undefined) throw refusalOf(address, answer);
   expected(address, options.expect, challenge);
   certified(address, underlay.certificate, challenge);
-  const about = transcript(address, options, entropy, challenge, underlay);
+  const { role, id: clientId, incarnation: clientIncarnation } = options.identity;
+  const own = { role, clientId, clientIncarnation, clientNonce: entropy.bytes(nonceBytes) };
+  const about: Transcript = { ...own, ...challenge, authority: authorityOf(address), binding: underlay.binding };
   const keys = keysOf(entropy);
   const shown = evidence('client', about, options.secret, options.identity.seed, keys);
   return {
     authorization: writeClaim({ about, shown }),
     build: writeBuild('client', about, options.secret, options.build ?? ownBuild),
+    opening: { side: 'client', about, secret: options.secret },
     verify: (last) => verify(address, about, options, keys, last),
-  };
-}
-
-function transcript(
-  address: string,
-  { identity }: ClientOptions,
-  entropy: Entropy,
-  challenge: Challenge,
-  { binding }: Underlay,
-): Transcript {
-  return {
-    role: identity.role,
-    clientNonce: entropy.bytes(nonceBytes),
-    clientId: identity.id,
-    clientIncarnation: identity.incarnation,
-    authority: authorityOf(address),
-    binding,
-    ...challenge,
   };
 }
 

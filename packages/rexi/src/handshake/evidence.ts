@@ -30,7 +30,7 @@ export function evidence(
   keys: Keys = keysOf({}),
 ): Evidence {
   const bytes = transcriptBytes(side, about);
-  return { key: keys.publicKey(seed), signature: keys.sign(seed, bytes), proof: mac(side, about, secret, bytes) };
+  return { key: keys.publicKey(seed), signature: keys.sign(seed, bytes), proof: mac(side, about, secret) };
 }
 
 /**
@@ -45,14 +45,16 @@ export function flaw(
   keys: Keys = keysOf({}),
 ): Flaw | undefined {
   const bytes = transcriptBytes(side, about);
-  if (!same(shown.proof, mac(side, about, secret, bytes))) return 'proof';
+  if (!same(shown.proof, mac(side, about, secret))) return 'proof';
   const claimed = side === 'client' ? about.clientIncarnation : about.serverIncarnation;
   if (shown.key.length !== keyBytes || !same(Buffer.from(claimed), Buffer.from(incarnationOf(shown.key))))
     return 'incarnation';
   return keys.verify(shown.key, bytes, shown.signature) ? undefined : 'signature';
 }
 
-function mac(side: Side, about: Transcript, secret: Credential, bytes: Uint8Array): Uint8Array {
+/** The proof of the transcript, or of what comes `before` it and belongs to this handshake. */
+export function mac(side: Side, about: Transcript, secret: Credential, ...before: Uint8Array[]): Uint8Array {
+  const bytes = Buffer.concat([...before, transcriptBytes(side, about)]);
   const key = roleKey(secret, provesAs(side, about.role));
   return createHmac('sha256', key).update(bytes).digest();
 }

@@ -1,12 +1,13 @@
-import { type Build, ownBuild } from '../capabilities.ts';
+import { ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer.ts';
-import type { Clock, Entropy, Identity, Role } from '../seams.ts';
+import type { Clock, Credential, Entropy, ListenOptions, Role } from '../seams.ts';
 import { normalAuthority } from './authority.ts';
 import { buildHeader, readBuild, writeBuild } from './build.ts';
 import { certificateFlaw, certifiedRole, ownerOf, plain, type Certificate, type Underlay } from './certificate.ts';
 import { everyRole, readClaim, writeChallenge, writeEvidence, type Claim } from './claim.ts';
-import { evidence, flaw } from './evidence.ts';
+import { evidence, flaw, mac, same } from './evidence.ts';
 import { keysOf } from './identity.ts';
+import type { Keyring } from './keyring.ts';
 import { Nonces } from './nonces.ts';
 import { subprotocol, type Transcript } from './transcript.ts';
 import { refusedFor, refused, wrongProtocol, type Refused, type Verdict } from './verdict.ts';
@@ -24,20 +25,13 @@ export interface UpgradeRequest {
   readonly underlay?: Underlay;
 }
 
-export interface GateOptions {
+export interface GateOptions extends Pick<ListenOptions, 'identity' | 'secret' | 'origins' | 'roles' | 'build'> {
   readonly clock: Clock;
   readonly entropy: Entropy;
-  readonly identity: Identity;
-  /** The cluster secret. */
-  readonly secret: Uint8Array;
+  /** Replaces `secret`. */
+  readonly keyring?: Keyring<Credential> | undefined;
   /** The names of this listener, as returned by `authoritySet`. They are read for each request. */
   readonly authorities: () => ReadonlySet<string>;
-  /** Allowed origins. Default: none. Requests without an `Origin` do not come from browsers and are allowed. */
-  readonly origins?: readonly string[] | undefined;
-  /** Allowed roles. Default: all except `worker`. */
-  readonly roles?: readonly Role[] | undefined;
-  /** The build to announce. Default: this one. */
-  readonly build?: Build | undefined;
   /** How long a nonce is valid, in ms. Default 5000. */
   readonly nonceLifetime?: number | undefined;
   /** Maximum number of remembered used nonces. If it is reached, new links must wait. Default 4096. */
@@ -79,7 +73,9 @@ export class Gate {
     const { underlay = plain } = request;
     const claim = readClaim(request.authorization, this.#options.identity, underlay.binding);
     if (claim === undefined) return refused('malformed', `The Authorization header is not valid for ${subprotocol}.`);
-    return this.#checkClaim(claim, underlay) ?? this.#accept(claim.about, request.build);
+    const isProved = (key: Credential): boolean => same(claim.shown.proof, mac('client', claim.about, key));
+    const secret = this.#options.keyring?.find(isProved) ?? this.#options.secret;
+    return this.#checkClaim(claim, underlay, secret) ?? this.#accept(claim.about, request.build, secret);
   }
 
   /** Checks that apply to every request, with or without `Authorization`. */
@@ -96,7 +92,7 @@ export class Gate {
   }
 
   /** The checks run from the cheapest to the most expensive. */
-  #checkClaim({ about, shown }: Claim, { certificate }: Underlay): Refused | undefined {
+  #checkClaim({ about, shown }: Claim, { certificate }: Underlay, secret: Credential): Refused | undefined {
     const checkName = this.#checkName(about.authority);
     if (checkName !== undefined) return checkName;
     const roles = this.#options.roles ?? defaultRoles;
@@ -104,8 +100,7 @@ export class Gate {
     const uncertified = certificate && checkOwner(certificate, about);
     if (uncertified !== undefined) return uncertified;
     const wrong =
-      this.#nonces.flaw(about.serverNonce) ??
-      flaw('client', about, this.#options.secret, shown, keysOf(this.#options.entropy));
+      this.#nonces.flaw(about.serverNonce) ?? flaw('client', about, secret, shown, keysOf(this.#options.entropy));
     return wrong && refusedFor(wrong);
   }
 
@@ -118,8 +113,8 @@ export class Gate {
     );
   }
 
-  #accept(about: Transcript, said: string | undefined): Verdict {
-    const { secret, identity, entropy, build = ownBuild } = this.#options;
+  #accept(about: Transcript, said: string | undefined, secret: Credential): Verdict {
+    const { identity, entropy, build = ownBuild } = this.#options;
     const theirs = readBuild('client', about, secret, said);
     if (theirs === undefined) {
       return refused(
@@ -131,7 +126,8 @@ export class Gate {
     const peer = peerOf({ role: about.role, id: about.clientId, incarnation: about.clientIncarnation }, theirs, build);
     const proof = writeEvidence(evidence('server', about, secret, identity.seed, keysOf(entropy)));
     const own = writeBuild('server', about, secret, build);
-    return { kind: 'accepted', peer, headers: { 'Rexi-Proof': proof, ...(own && { [buildHeader]: own }) } };
+    const headers = { 'Rexi-Proof': proof, ...(own && { [buildHeader]: own }) };
+    return { kind: 'accepted', peer, headers, opening: { side: 'server', about, secret } };
   }
 
   #challenge(): Refused {

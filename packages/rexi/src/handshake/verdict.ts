@@ -3,6 +3,7 @@ import { buildHeader } from './build.ts';
 import type { CertificateFlaw } from './certificate.ts';
 import type { HandshakeAnswer } from './client.ts';
 import type { Flaw } from './evidence.ts';
+import type { Opening } from './link-proofs.ts';
 import type { StaleNonce } from './nonces.ts';
 import { refusals, refusedHeader, sentence, sentenceHeader, type Reason } from './refusal.ts';
 import { subprotocol } from './transcript.ts';
@@ -11,6 +12,7 @@ import { subprotocol } from './transcript.ts';
 export interface Accepted {
   readonly kind: 'accepted';
   readonly peer: Peer;
+  readonly opening: Opening;
   readonly headers: Readonly<Record<string, string>>;
 }
 

@@ -1,5 +1,7 @@
-import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { authority, hostAndPort, onAbort } from '@muster/base';
+import type { Keyring } from '../handshake/keyring.ts';
 import { nonceBytes } from '../handshake/transcript.ts';
 import type { Clock, Entropy, Refusal, Timer } from '../seams.ts';
 import { listenFailed } from '../transport/failure.ts';
@@ -15,6 +17,8 @@ export interface AcceptOptions {
   readonly entropy: Entropy;
   /** The cluster secret. */
   readonly secret: Uint8Array;
+  /** Replaces `secret`. @internal */
+  readonly keyring?: Keyring;
   /** `host:port`. Port 0 selects a free one. */
   readonly listen: string;
   /** Whether links over these connections use TLS. */
@@ -64,7 +68,13 @@ export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
   server.maxConnections = connections;
   const entrance = new NodeEntrance(options, new Lobby({ clock, max, timeout }));
   server.on('connection', (socket) => entrance.greet(socket));
-  const { port } = await bound(server, wanted, options.listen);
+  // If no file descriptor is left for a connection, the connection fails, not the process.
+  server.on('error', () => undefined);
+  // Otherwise the workers of `node:cluster` would all get the same free port.
+  await once(server.listen({ ...wanted, exclusive: wanted.port === 0 }), 'listening').catch((error: Error) => {
+    throw listenFailed(options.listen, error);
+  });
+  const { port } = server.unref().address() as AddressInfo;
   return {
     address: authority(wanted.host, port),
     get nodes() {
@@ -76,25 +86,6 @@ export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
       entrance.close();
     },
   };
-}
-
-function bound(
-  server: Server,
-  at: { readonly host: string; readonly port: number },
-  address: string,
-): Promise<AddressInfo> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: Error): void => reject(listenFailed(address, error));
-    server.once('error', failed);
-    // Otherwise the workers of `node:cluster` would all get the same free port.
-    server.listen({ ...at, exclusive: at.port === 0 }, () => {
-      server.off('error', failed);
-      // If no file descriptor is left for a connection, the connection fails, not the process.
-      server.on('error', () => undefined);
-      server.unref();
-      resolve(server.address() as AddressInfo);
-    });
-  });
 }
 
 interface WaitingSocket extends WaitingConnection {
@@ -123,7 +114,7 @@ class NodeEntrance {
 
   /** Waits for the proof of a new connection. */
   greet(socket: Socket): void {
-    const { secure, entropy, secret, refused } = this.#options;
+    const { secure, entropy, keyring, refused } = this.#options;
     this.#lobby.enter(socket);
     socket.on('error', () => socket.destroy());
     // A service that has nothing to do may end, as with nodes that it dials.
@@ -131,6 +122,9 @@ class NodeEntrance {
     const greeting = { secure, nonce: entropy.bytes(nonceBytes) };
     const stop = readLines(socket, (line) => {
       stop();
+      const isProved = (key: Uint8Array): boolean =>
+        !('refused' in (readQuestion(line, greeting, key) ?? readAnswer(line, greeting, key)));
+      const secret = keyring?.find(isProved) ?? this.#options.secret;
       const question = readQuestion(line, greeting, secret);
       if (question !== undefined && 'role' in question) return this.#pass(socket, question);
       if (question !== undefined)

@@ -5,6 +5,7 @@ import { isId } from '../handshake/identity.ts';
 import { sentence } from '../handshake/refusal.ts';
 import { roleKey } from '../handshake/role-key.ts';
 import { fieldBytes, listenerRole, nonceBytes } from '../handshake/transcript.ts';
+import type { Credential } from '../seams.ts';
 import type { Socket } from 'node:net';
 
 /*
@@ -55,7 +56,7 @@ export function readGreeting(line: string): Greeting | undefined {
 }
 
 /** The node's answer: who it is, and that it knows the secret. */
-export function writeAnswer(id: string, greeting: Greeting, secret: Uint8Array): string {
+export function writeAnswer(id: string, greeting: Greeting, secret: Credential): string {
   return `${writeText(id)} ${writeBytes(proofOf(id, greeting, secret))}`;
 }
 
@@ -72,7 +73,7 @@ export function readAnswer(
   return same(proof, proofOf(id, greeting, secret)) ? { id } : { refused: 'proof' };
 }
 
-function proofOf(id: string, { secure, nonce }: Greeting, secret: Uint8Array): Uint8Array {
+function proofOf(id: string, { secure, nonce }: Greeting, secret: Credential): Uint8Array {
   const fields = [domain, nonce, id, secure ? 'tls' : 'plain'];
   return createHmac('sha256', roleKey(secret, listenerRole))
     .update(Buffer.concat(fields.flatMap(fieldBytes)))

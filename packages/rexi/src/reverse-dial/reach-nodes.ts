@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { ClusterError } from '@muster/base';
+import { Keyring } from '../handshake/keyring.ts';
 import type { Clock, Credential, Role } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
 import { openTcp, Reached } from '../transport/open-tcp.ts';
@@ -16,6 +17,8 @@ export interface ReachOptions {
   readonly role: Role;
   /** The cluster secret, or the key of that role. */
   readonly credential: Credential;
+  /** Replaces `credential`. @internal */
+  readonly keyring?: Keyring<Credential>;
   /** Whether links use TLS. */
   readonly secure: boolean;
 }
@@ -49,7 +52,12 @@ export class ReachedNodes {
     this.#ask(this.#ids.get(name) ?? name, lost, (line) => line === hereLine);
 
   /** Asks on a new connection. `isLast`: whether this line of the answer is the last one. */
-  async #ask(id: string | undefined, lost: AbortSignal, isLast: (line: string) => boolean): Promise<Socket> {
+  #ask(id: string | undefined, lost: AbortSignal, isLast: (line: string) => boolean): Promise<Socket> {
+    const { credential, keyring = new Keyring([credential]) } = this.#options;
+    return keyring.attempt((key) => this.#askWith(key, id, lost, isLast));
+  }
+
+  async #askWith(key: Credential, id: Question['id'], lost: AbortSignal, isLast: (line: string) => boolean) {
     const { clock, service, role } = this.#options;
     const socket = await openTcp(service, { clock, reached: this.#reached, lost, urgent: false }).catch(
       (error: Error) => {
@@ -61,7 +69,7 @@ export class ReachedNodes {
       let isGreeted = false;
       const stop = readLines(socket, (line) => {
         try {
-          if (!isGreeted) socket.write(`${this.#questionTo(line, { role, id })}\n`);
+          if (!isGreeted) socket.write(`${this.#questionTo(line, { role, id }, key)}\n`);
           else if (isLast(checked(service, line))) {
             stop();
             resolve();
@@ -76,8 +84,8 @@ export class ReachedNodes {
     return socket;
   }
 
-  #questionTo(line: string, question: Question): string {
-    const { service, secure, credential } = this.#options;
+  #questionTo(line: string, question: Question, credential: Credential): string {
+    const { service, secure } = this.#options;
     const greeting = readGreeting(line);
     if (greeting === undefined) throw refusal(service, 'no-service', 'no service accepts nodes there; check the port');
     if (greeting.secure !== secure)

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { ClusterError, onAbort } from '@muster/base';
-import type { Clock, Entropy, ServiceDialOptions, Timer } from '../seams.ts';
+import { Keyring } from '../handshake/keyring.ts';
+import type { Clock, Credential, Entropy, ServiceDialOptions, Timer } from '../seams.ts';
 import { openTcp, type Reached } from '../transport/open-tcp.ts';
 import { probeAfter } from './accept-nodes.ts';
 import { hereLine, readGreeting, readLines, readRefusal, useLine, waitLine, writeAnswer } from './greeting.ts';
@@ -12,6 +13,7 @@ export interface WaitingLineOptions extends ServiceDialOptions {
   readonly reached: Reached;
   readonly id: string;
   readonly secret: Uint8Array;
+  readonly keyring?: Keyring<Credential> | undefined;
   /** Whether this node has certificates. */
   readonly secure: boolean;
   /** Timeout for the connection and its greeting, in ms. */
@@ -58,12 +60,12 @@ export class WaitingLine {
   async #open(): Promise<void> {
     if (this.#opening !== undefined || this.#over.signal.aborted) return;
     const own = (this.#opening = {});
-    const { clock, timeout, report } = this.#options;
+    const { clock, timeout, report, secret, keyring = new Keyring<Credential>([secret]) } = this.#options;
     const lost = new AbortController();
     const timer = clock.after(timeout, () => lost.abort(new Error(`no answer within ${timeout} ms`)));
     const leave = onAbort(this.#over.signal, () => lost.abort(this.#over.signal.reason));
     try {
-      await this.#reach(lost.signal);
+      await keyring.attempt((key) => this.#reach(lost.signal, key));
       report?.({ address: this.#to });
     } catch (error) {
       if (this.#over.signal.aborted) return;
@@ -78,7 +80,7 @@ export class WaitingLine {
   }
 
   /** Resolves when the connection waits. */
-  async #reach(lost: AbortSignal): Promise<void> {
+  async #reach(lost: AbortSignal, secret: Credential): Promise<void> {
     const { clock, reached } = this.#options;
     const socket = await openTcp(this.#to, { clock, reached, lost, urgent: this.#pace.isUrgent(clock.now()) });
     socket.setKeepAlive(true, probeAfter);
@@ -91,7 +93,7 @@ export class WaitingLine {
         try {
           if (expected === 'greeting') {
             expected = 'answer';
-            socket.write(`${this.#answerTo(line)}\n`);
+            socket.write(`${this.#answerTo(line, secret)}\n`);
           } else if (expected === 'answer') {
             expected = 'use';
             this.#checkAnswer(line);
@@ -109,8 +111,8 @@ export class WaitingLine {
     });
   }
 
-  #answerTo(line: string): string {
-    const { id, secret, secure } = this.#options;
+  #answerTo(line: string, secret: Credential): string {
+    const { id, secure } = this.#options;
     const greeting = readGreeting(line);
     if (greeting === undefined) throw refused(this.#to, 'no-service', 'no service accepts nodes there; check the port');
     if (greeting.secure !== secure) throw refused(this.#to, 'tls', secure ? plainService : secureService);

@@ -3,9 +3,8 @@ import type { ServerOptions } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TlsOptions as TlsServerOptions, TLSSocket } from 'node:tls';
-import type { ClusterError } from '@muster/base';
 import type { Underlay } from '../handshake/certificate.ts';
-import type { Clock, Identity, ListenOptions, Timer } from '../seams.ts';
+import type { Identity } from '../seams.ts';
 import { underlayOf } from './tls-connection.ts';
 import { onlyTls13, type TlsMaterial, type TlsSource } from './tls-source.ts';
 
@@ -13,25 +12,20 @@ import { onlyTls13, type TlsMaterial, type TlsSource } from './tls-source.ts';
 export class TlsFront {
   readonly #source: TlsSource;
   readonly #identity: Identity;
-  #material: TlsMaterial;
+  material: TlsMaterial;
   #server: Server | undefined;
   /** The TCP connections by both their ports, which are the same for the TLS socket. */
   readonly #below = new Map<string, Socket>();
 
-  /** @throws ClusterError `bad_options` for certificates that are invalid, or belong to another node. */
-  static async of(source: TlsSource, identity: Identity): Promise<TlsFront> {
-    return new TlsFront(source, identity, await source.read(identity));
-  }
-
-  private constructor(source: TlsSource, identity: Identity, material: TlsMaterial) {
+  constructor(source: TlsSource, identity: Identity, material: TlsMaterial) {
     this.#source = source;
     this.#identity = identity;
-    this.#material = material;
+    this.material = material;
   }
 
   /** Creates the server. Call it once. */
   server(settings: ServerOptions): Server {
-    const server = createServer({ ...settings, ...context(this.#material), ...acceptAll });
+    const server = createServer({ ...settings, ...context(this.material), ...acceptAll });
     server.on('connection', (socket: Socket) => {
       const name = endOf(socket);
       if (name === undefined) return void socket.destroy();
@@ -56,38 +50,13 @@ export class TlsFront {
    * @throws ClusterError `bad_options` for certificates that cannot be used; those from before stay.
    */
   async reload(): Promise<boolean> {
-    const before = this.#material;
-    this.#material = await this.#source.read(this.#identity);
-    const isRenewed = this.#material !== before;
-    if (isRenewed) this.#server?.setSecureContext(context(this.#material));
+    const before = this.material;
+    this.material = await this.#source.read(this.#identity);
+    const isRenewed = this.material !== before;
+    if (isRenewed) this.#server?.setSecureContext(context(this.material));
     return isRenewed;
   }
-
-  /**
-   * Reads them again every minute, since whatever renews them only writes files. Calls `renewed` when it uses new ones, and once for each
-   * reason why it cannot.
-   */
-  follow(clock: Clock, renewed: NonNullable<ListenOptions['renewed']> = () => undefined): Pick<Timer, 'cancel'> {
-    let last = '';
-    const look = async (): Promise<void> => {
-      try {
-        if (await this.reload()) renewed();
-        last = '';
-      } catch (error) {
-        const { message } = error as ClusterError;
-        if (message !== last) renewed(error as ClusterError);
-        last = message;
-      }
-    };
-    const wait = (): Timer => clock.after(interval, () => void look().then(() => isOver || (timer = wait())));
-    let isOver = false;
-    let timer = wait();
-    return { cancel: () => ((isOver = true), timer.cancel()) };
-  }
 }
-
-/** Milliseconds between two looks at the files of certificates. */
-const interval = 60_000;
 
 /**
  * Clients without a valid certificate are refused by the gate, which can explain the reason. A failed TLS handshake

@@ -72,13 +72,8 @@ export class TlsSource {
   }
 
   /** The same; while they are being replaced and cannot be used, those that were read last. */
-  async current(who: Holder): Promise<TlsMaterial> {
-    try {
-      return await this.read(who);
-    } catch (error) {
-      if (this.#last === undefined) throw error;
-      return this.#last;
-    }
+  current(who: Holder): Promise<TlsMaterial> {
+    return this.read(who).catch((error: Error) => this.#last ?? Promise.reject(error));
   }
 }
 

@@ -3,6 +3,7 @@ import { connect, type ConnectOpts, type IpcSocketConnectOpts, type Socket } fro
 import { os } from '@muster/base/os';
 import { authorityOf } from '../handshake/authority.ts';
 import { reply, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
+import { LinkProofs } from '../handshake/link-proofs.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import type { DialOptions, Link } from '../seams.ts';
 import { race } from './dial-race.ts';
@@ -26,11 +27,11 @@ export function unixDial(address: string, name: string, options: DialOptions, to
   return race(clock, address, options, async (lost) => {
     const challenge = await ask(address, name, lost);
     challenge.socket.destroy();
-    const { verify, ...shown } = reply(address, options, entropy, challenge.answer);
+    const { verify, opening, ...shown } = reply(address, options, entropy, challenge.answer);
     const { answer, socket, reads, head } = await ask(address, name, lost, shown);
     try {
-      const peer = verify(answer);
-      return new UnixLink({ socket, reads, head, peer, clock, largest: limits.frame, closing: limits.closing });
+      const [peer, proofs] = [verify(answer), new LinkProofs(tools.keyring, opening)];
+      return new UnixLink({ socket, reads, head, peer, proofs, clock, largest: limits.frame, closing: limits.closing });
     } catch (error) {
       socket.destroy();
       throw error;

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { CloseCode } from '../close-code.ts';
+import type { LinkProofs } from '../handshake/link-proofs.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts';
 import { largeMemory } from '../large-memory.ts';
 import { keepPieces, piecesOf, sizeOf } from './frame-pieces.ts';
@@ -15,6 +16,7 @@ export interface UnixLinkOptions {
   /** Data that was read after the handshake. */
   readonly head: Buffer;
   readonly peer: Peer;
+  readonly proofs?: LinkProofs;
   readonly clock: Clock;
   /** Maximum frame size in bytes. */
   readonly largest: number;
@@ -35,6 +37,7 @@ export class UnixLink implements Link {
   readonly #closeTimeout: number;
   readonly #largest: number;
   #reader: FrameReader | undefined;
+  readonly #proofs: LinkProofs | undefined;
   #handler: LinkHandler | undefined;
   /** Frames that leave together, and their size in bytes. */
   #frames: (readonly Uint8Array[])[] = [];
@@ -51,8 +54,9 @@ export class UnixLink implements Link {
   #told = false;
   #closing: Timer | undefined;
 
-  constructor({ socket, reads, head, peer, clock, largest, closing }: UnixLinkOptions) {
+  constructor({ socket, reads, head, peer, proofs, clock, largest, closing }: UnixLinkOptions) {
     this.peer = peer;
+    this.#proofs = proofs;
     this.#socket = socket;
     this.#reads = reads;
     this.#clock = clock;
@@ -73,7 +77,7 @@ export class UnixLink implements Link {
 
   handle(handler: LinkHandler): void {
     const isFirst = this.#handler === undefined;
-    this.#handler = handler;
+    this.#handler = this.#told ? handler : (this.#proofs?.around(this, handler) ?? handler);
     this.#reader ??= this.#newReader(handler.part !== undefined);
     if (isFirst) this.#begin(handler.borrows === true);
     const end = this.#end;

@@ -1,10 +1,11 @@
-import type { IncomingMessage } from 'node:http';
-import { ClusterError, isLoopback } from '@muster/base';
+import { ClusterError, isLoopback, onAbort } from '@muster/base';
 import { WebSocket } from 'ws';
 import { authorityOf, schemeOf } from '../handshake/authority.ts';
-import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
+import { reply, refusalOf, type Reply } from '../handshake/client.ts';
+import type { Keyring } from '../handshake/keyring.ts';
+import { LinkProofs } from '../handshake/link-proofs.ts';
 import { subprotocol } from '../handshake/transcript.ts';
-import type { Clock, DialOptions, Entropy, Link, Peer } from '../seams.ts';
+import type { Clock, Credential, DialOptions, Entropy, Link } from '../seams.ts';
 import { race } from './dial-race.ts';
 import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
 import { dialFailed } from './failure.ts';
@@ -23,6 +24,7 @@ export interface WsTools {
   readonly limits: WsLimits;
   /** The certificates, if any. */
   readonly tls: (() => Promise<TlsSource>) | undefined;
+  readonly keyring?: Keyring<Credential> | undefined;
   readonly reached: Reached;
   readonly openWaiting?: OpenWaiting | undefined;
 }
@@ -37,8 +39,8 @@ export function wsDial(address: string, options: DialOptions, tools: WsTools): P
     const { answer, isOpen } = await knock(address, first, tools.entropy);
     step();
     const connection = isOpen ? first : await open();
-    const { verify, ...shown } = reply(address, options, tools.entropy, answer, connection.underlay);
-    return new Request({ address, tools, lost, connection, shown }).link(verify);
+    const shown = reply(address, options, tools.entropy, answer, connection.underlay);
+    return upgrade(address, connection, shown, tools, lost);
   });
 }
 
@@ -71,80 +73,35 @@ export function needsTls(address: string): ClusterError {
   return new ClusterError('bad_options', text, { detail: 'tls' });
 }
 
-interface RequestOptions {
-  readonly address: string;
-  readonly tools: WsTools;
-  readonly lost: AbortSignal;
-  readonly connection: Connection;
-  readonly shown: CredentialHeaders;
-}
-
-/** The second upgrade request. Unless it results in a link, its socket is destroyed. */
-class Request {
-  readonly #address: string;
-  readonly #tools: WsTools;
-  readonly #lost: AbortSignal;
-  readonly #ws: WebSocket;
-  readonly #connection: Connection;
-  readonly #hangUp = (): void => this.#ws.terminate();
-
-  constructor({ address, tools, lost, connection, shown }: RequestOptions) {
-    this.#address = address;
-    this.#connection = connection;
-    this.#tools = tools;
-    this.#lost = lost;
-    lost.throwIfAborted();
-    this.#ws = new WebSocket(`${schemeOf(address)}://${authorityOf(address)}`, subprotocol, {
-      ...socketOptions(tools.limits),
-      createConnection: () => connection.socket,
-      headers: headersOf(shown),
-      maxHeaderSize,
-      // Masks protect caches between browsers and servers. There are none here, and a mask of zeros costs nothing.
-      generateMask: () => undefined,
-    });
-    lost.addEventListener('abort', this.#hangUp, { once: true });
+/** The second upgrade request. Unless `verify` accepts the headers of its 101, its socket is destroyed. */
+function upgrade(address: string, over: Connection, shown: Reply, tools: WsTools, lost: AbortSignal): Promise<Link> {
+  const { clock, limits, keyring } = tools;
+  lost.throwIfAborted();
+  const ws = new WebSocket(`${schemeOf(address)}://${authorityOf(address)}`, subprotocol, {
+    ...socketOptions(limits),
+    createConnection: () => over.socket,
+    headers: headersOf(shown),
+    maxHeaderSize,
+    // Masks protect caches between browsers and servers. There are none here, and a mask of zeros costs nothing.
+    generateMask: () => undefined,
+  });
+  const leave = onAbort(lost, () => ws.terminate());
+  ws.once('close', leave);
+  return new Promise((resolve, reject) => {
+    const fail = (error: unknown): void => (reject(error), ws.terminate());
     // `terminate` emits an error after the promise has settled.
-    this.#ws.on('error', () => undefined);
-  }
-
-  /** Returns the link if `verify` accepts the headers of the 101. */
-  link(verify: (answer: HandshakeAnswer) => Peer): Promise<Link> {
-    return new Promise((resolve, reject) => {
-      this.#answered((answer) => reject(refusalOf(this.#address, answer)), reject);
-      this.#ws.once('upgrade', (response) => {
-        try {
-          const peer = verify(answerOf(response));
-          this.#ws.once('open', () => resolve(this.#made(response, peer)));
-        } catch (error) {
-          reject(error);
-          this.#hangUp(); // This must happen in the same turn, so that no frame is read.
-        }
-      });
+    ws.on('error', (error) => reject(dialFailed(address, error)));
+    ws.once('unexpected-response', (_request, response) => fail(refusalOf(address, answerOf(response))));
+    ws.once('upgrade', (response) => {
+      try {
+        const [peer, proofs] = [shown.verify(answerOf(response)), new LinkProofs(keyring, shown.opening)];
+        const { closing, frame: largest } = limits;
+        ws.once('open', () =>
+          resolve(new WsLink({ ...over, ws, peer, proofs, clock, closing, largest, dialled: true })),
+        );
+      } catch (error) {
+        fail(error); // This must happen in the same turn, so that no frame is read.
+      }
     });
-  }
-
-  #answered(answered: (answer: HandshakeAnswer) => void, failed: (error: Error) => void): void {
-    this.#ws.once('unexpected-response', (_request, response) => {
-      answered(answerOf(response));
-      this.#hangUp();
-    });
-    this.#ws.once('error', (error) => failed(dialFailed(this.#address, error)));
-    this.#ws.once('close', () => this.#lost.removeEventListener('abort', this.#hangUp));
-  }
-
-  #made({ socket }: IncomingMessage, peer: Peer): WsLink {
-    const { clock, limits } = this.#tools;
-    const { tcp, reads } = this.#connection;
-    const { closing, frame: largest } = limits;
-    return new WsLink({
-      ws: this.#ws,
-      socket,
-      tcp,
-      peer,
-      clock,
-      closing,
-      dialled: true,
-      ...(reads && { reads, largest }),
-    });
-  }
+  });
 }

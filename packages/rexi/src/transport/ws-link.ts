@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { WebSocket } from 'ws';
 import { CloseCode } from '../close-code.ts';
+import type { LinkProofs } from '../handshake/link-proofs.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts';
 import { largeMemory } from '../large-memory.ts';
 import { Cork } from './cork.ts';
@@ -20,6 +21,7 @@ export interface WsLinkOptions {
   /** The underlying TCP connection, because TLS cannot be reset. Default `socket`. */
   readonly tcp?: Socket;
   readonly peer: Peer;
+  readonly proofs?: LinkProofs;
   readonly clock: Clock;
   /** How long to wait for the peer's answer to a close, in ms. After that, the socket is reset. */
   readonly closing: number;
@@ -57,6 +59,7 @@ export class WsLink implements Link {
   readonly #turn: ReadTurn;
   readonly #largest: number;
   readonly #reads: SocketReads | undefined;
+  readonly #proofs: LinkProofs | undefined;
   #handler: LinkHandler | undefined;
   #paused = false;
   /** Whether anything was sent since the last `drained`. */
@@ -70,6 +73,7 @@ export class WsLink implements Link {
   constructor(options: WsLinkOptions) {
     const { ws, socket, tcp = socket, peer, clock, closing, dialled, reads, largest = wsDefaults.frame } = options;
     this.peer = peer;
+    this.#proofs = options.proofs;
     this.#buffers = new FrameBuffers(dialled);
     this.#ws = ws;
     this.#socket = socket;
@@ -96,7 +100,7 @@ export class WsLink implements Link {
 
   handle(handler: LinkHandler): void {
     if (this.#handler === undefined && handler.borrows === true) this.#divert();
-    this.#handler = handler;
+    this.#handler = this.#told ? handler : (this.#proofs?.around(this, handler) ?? handler);
     const end = this.#end;
     if (this.#told && end) this.#clock.soon(() => handler.ended(end));
     this.#flow();

@@ -4,26 +4,31 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { authority, hostAndPort, untracedServer } from '@muster/base';
 import { os, type HeldName } from '@muster/base/os';
-import { WebSocketServer, type WebSocket } from 'ws';
+import { WebSocketServer } from 'ws';
 import { authorityOf, authoritySet, schemeOf, unixName } from '../handshake/authority.ts';
 import { buildHeader } from '../handshake/build.ts';
 import { plain } from '../handshake/certificate.ts';
+import { followFiles } from '../handshake/follow-files.ts';
 import { Gate } from '../handshake/gate.ts';
+import { LinkProofs } from '../handshake/link-proofs.ts';
 import { refusedHeader } from '../handshake/refusal.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import type { Accepted, Refused } from '../handshake/verdict.ts';
-import type { Listener, ListenOptions, Peer, ServiceDial, ServiceDialOptions } from '../seams.ts';
+import type { Listener, ListenOptions, ServiceDial, ServiceDialOptions } from '../seams.ts';
 import { DialledService } from '../reverse-dial/dial-service.ts';
 import { waitingName } from '../reverse-dial/waiting-name.ts';
 import { equivalent } from './connect-tcp.ts';
 import { listenFailed } from './failure.ts';
 import { TlsFront } from './tls-front.ts';
-import { UnixLink } from './unix-link.ts';
+import { UnixLink, type UnixLinkOptions } from './unix-link.ts';
 import { needsTls, type WsTools } from './ws-dial.ts';
 import { WsLink } from './ws-link.ts';
 import { wsDefaults, type WsLimits } from './ws-limits.ts';
 import { maxHeaderSize, socketOptions } from './ws-options.ts';
 import { Lobby } from './ws-lobby.ts';
+
+/** Between two looks at the files of certificates. */
+const renewalMs = 60_000;
 
 /**
  * Listens at an address. Port 0 selects a free port, which the result's `address` contains. A unix name can have only
@@ -46,8 +51,9 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
   const gate = new Gate({ ...tools, ...options, authorities: () => names });
   const entrance = new Entrance(gate, { ...options, isPlain: unix !== undefined }, tools, front);
   entrance.serve(server);
-  const renewal = front?.follow(tools.clock, options.renewed);
-  const close = (): Promise<void> => (renewal?.cancel(), entrance.close(held));
+  const renew = async (): Promise<unknown> => (await front?.reload()) && options.renewed?.();
+  const unfollow = front && followFiles(tools.clock, renewalMs, renew, options.renewed);
+  const close = (): Promise<void> => (unfollow?.(), entrance.close(held));
   if (unix !== undefined) return { address, close };
   const dial = (to: string, more: ServiceDialOptions): ServiceDial => {
     const { identity, secret } = options;
@@ -57,7 +63,8 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
     return new DialledService(to, { ...tools, ...more, ...about, use });
   };
   if (front === undefined) return { address: `ws://${name}`, close, dial };
-  return { address: `wss://${name}`, close, dial, reload: async () => void (await front.reload()) };
+  const reload = async (): Promise<void> => void (await front.reload());
+  return { address: `wss://${name}`, close, dial, reload, certificates: () => front.material };
 }
 
 /** Returns a function that takes the paused connections of a port without TLS, at which the caller listens. */
@@ -76,7 +83,8 @@ export function wsDoor(
 
 async function frontOf(address: string, { identity }: ListenOptions, { tls }: WsTools): Promise<TlsFront> {
   if (tls === undefined) throw needsTls(address);
-  return TlsFront.of(await tls(), identity);
+  const source = await tls();
+  return new TlsFront(source, identity, await source.read(identity));
 }
 
 /** Server options that limit slow clients and large headers. */
@@ -111,11 +119,13 @@ interface DoorOptions extends Pick<ListenOptions, 'accept' | 'refused'> {
   readonly isPlain: boolean;
 }
 
+type EntranceTools = Pick<WsTools, 'clock' | 'limits' | 'keyring'>;
+
 /** Handles connections until they are links. */
 class Entrance {
   readonly #gate: Gate;
   readonly #options: DoorOptions;
-  readonly #tools: Pick<WsTools, 'clock' | 'limits'>;
+  readonly #tools: EntranceTools;
   readonly #front: TlsFront | undefined;
   readonly #lobby: Lobby;
   readonly #upgrader: WebSocketServer;
@@ -124,7 +134,7 @@ class Entrance {
   /** Headers for the 101 answer. `ws` requests them in an event. */
   readonly #proofs = new WeakMap<IncomingMessage, Readonly<Record<string, string>>>();
 
-  constructor(gate: Gate, options: DoorOptions, tools: Pick<WsTools, 'clock' | 'limits'>, front: TlsFront | undefined) {
+  constructor(gate: Gate, options: DoorOptions, tools: EntranceTools, front: TlsFront | undefined) {
     this.#gate = gate;
     this.#front = front;
     this.#options = options;
@@ -179,7 +189,7 @@ class Entrance {
     this.#proofs.set(request, verdict.headers);
     this.#upgrader.handleUpgrade(request, socket, head, (ws) => {
       this.#lobby.leave(tcp);
-      this.#options.accept(this.#link(ws, request.socket, tcp, verdict.peer));
+      this.#options.accept(new WsLink({ ws, socket: request.socket, tcp, dialled: false, ...this.#ofLink(verdict) }));
     });
   }
 
@@ -193,16 +203,15 @@ class Entrance {
     server.emit(this.#front === undefined ? 'connection' : 'secureConnection', socket);
   }
 
-  #plain(socket: Socket, head: Buffer, { headers, peer }: Accepted): void {
-    const { clock, limits } = this.#tools;
+  #plain(socket: Socket, head: Buffer, verdict: Accepted): void {
     this.#lobby.leave(socket);
-    socket.write(headOf(101, { ...headers, Connection: 'Upgrade', Upgrade: 'rexi' }));
-    this.#options.accept(new UnixLink({ socket, head, peer, clock, largest: limits.frame, closing: limits.closing }));
+    socket.write(headOf(101, { ...verdict.headers, Connection: 'Upgrade', Upgrade: 'rexi' }));
+    this.#options.accept(new UnixLink({ socket, head, ...this.#ofLink(verdict) }));
   }
 
-  #link(ws: WebSocket, socket: Socket, tcp: Socket, peer: Peer): WsLink {
-    const { clock, limits } = this.#tools;
-    return new WsLink({ ws, socket, tcp, peer, clock, closing: limits.closing, dialled: false, largest: limits.frame });
+  #ofLink({ peer, opening }: Accepted): Omit<UnixLinkOptions, 'socket' | 'head'> {
+    const { clock, limits, keyring } = this.#tools;
+    return { peer, proofs: new LinkProofs(keyring, opening), clock, closing: limits.closing, largest: limits.frame };
   }
 }
 

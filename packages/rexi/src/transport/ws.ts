@@ -1,7 +1,8 @@
 import { ClusterError } from '@muster/base';
 import { withRequire } from '@muster/base/files';
 import { unixName } from '../handshake/authority.ts';
-import type { Clock, Entropy, Role, Transport } from '../seams.ts';
+import type { Keyring } from '../handshake/keyring.ts';
+import type { Clock, Credential, Entropy, Role, Transport } from '../seams.ts';
 import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
 import { prepareTcp } from './connect-tcp.ts';
 import { Reached } from './open-tcp.ts';
@@ -16,6 +17,8 @@ export interface WsOptions {
   readonly limits?: Partial<WsLimits>;
   /** Certificates for `wss://`. With them, `ws://` can only be dialled on loopback. */
   readonly tls?: TlsOptions | undefined;
+  /** Replaces the `secret` of each dial and listener. Links end when they no longer fit it. @internal */
+  readonly keyring?: Keyring<Credential> | undefined;
   /** Opens connections to nodes that dial this process: see `acceptNodes`. Default: none can be dialled. */
   readonly openWaiting?: OpenWaiting | undefined;
 }
@@ -25,16 +28,18 @@ export interface WsOptions {
  * `ws://host:port` without TLS, or `unix:name` on this machine. TLS must end in this process, because the handshake
  * proves the connection itself. So a proxy has to forward it unchanged.
  */
-export function wsTransport({ clock, entropy, limits, tls, openWaiting }: WsOptions): Transport {
+export function wsTransport({ clock, entropy, limits, tls, ...rest }: WsOptions): Transport {
   const reached = new Reached();
-  const tools = { clock, entropy, limits: { ...wsDefaults, ...limits }, tls: lazily(tls), reached, openWaiting };
+  const tools = { ...rest, clock, entropy, limits: { ...wsDefaults, ...limits }, tls: lazily(tls), reached };
   // Loaded with the first link, because executors use this package only for values.
+  const dial: Transport['dial'] = async (address, options) => {
+    const name = unixName(address);
+    if (name === undefined) return (await connectionCode(import('./ws-dial.ts'))).wsDial(address, options, tools);
+    return (await connectionCode(import('./unix-dial.ts'))).unixDial(address, name, options, tools);
+  };
   return {
-    async dial(address, options) {
-      const name = unixName(address);
-      if (name === undefined) return (await connectionCode(import('./ws-dial.ts'))).wsDial(address, options, tools);
-      return (await connectionCode(import('./unix-dial.ts'))).unixDial(address, name, options, tools);
-    },
+    dial: (address, options) =>
+      rest.keyring?.attempt((secret) => dial(address, { ...options, secret })) ?? dial(address, options),
     listen: async (address, options) => (await withRequire(import('./ws-listen.ts'))).wsListen(address, options, tools),
   };
 }

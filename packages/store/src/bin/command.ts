@@ -32,7 +32,7 @@ async function obey(onSignal: OnSignal): Promise<void> {
   if (only === 'help') return console.log(usage(process.stdout.columns));
   if (only === 'version') return console.log(ownBuild.version);
   if (only === 'owned') return serveOwner(onSignal);
-  const server = await objectServer({ ...settings, secret: readSecretFile(secret) });
+  const server = await objectServer({ ...settings, secret: readSecretFile(secret), secretFile: secret });
   // Node may hear only in the next turn of a signal that came while modules were loaded.
   await new Promise<void>((resolve) => systemClock.soon(resolve));
   onSignal(() => void server.close());

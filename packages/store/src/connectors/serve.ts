@@ -1,9 +1,9 @@
 import { ClusterError, isLoopback, warnOfUnknown } from '@muster/base';
 import { MetricsSnapshot, Registry } from '@muster/metrics';
 import type { PageAddress } from '@muster/metrics/server';
-import { authorityOf } from '@muster/rexi';
+import { authorityOf, certificateEnds, warnOfSecrets, type TlsOptions } from '@muster/rexi';
 import { serveObjects, type ObjectServer } from '../server/object-server.ts';
-import { ofServers, ownSeams, secretOf, type ServerSettings } from '../server/settings.ts';
+import { ofServers, ownSeams, type ServerSettings } from '../server/settings.ts';
 import { openSpill } from './spill-directory.ts';
 
 /**
@@ -13,12 +13,14 @@ import { openSpill } from './spill-directory.ts';
  */
 export async function objectServer(settings: ServerSettings): Promise<ObjectServer> {
   warnOfUnknown(settings, ofServers, 'objectServer');
-  const { secret, spill: disk, listen, plaintext = false, metrics, ...options } = settings;
+  const { spill: disk, listen, plaintext = false, metrics, ...options } = settings;
   if (listen !== undefined) refusePlaintext(listen, plaintext);
   const spill = disk && (await openSpill(disk));
   try {
-    const server = await serveObjects({ ...options, listen, secret: secretOf(secret), spill }, ownSeams(options.tls));
-    return metrics === undefined ? server : await withPages(server, metrics);
+    const seams = ownSeams(settings);
+    const server = await serveObjects({ ...options, listen, secret: seams.keyring.first, spill }, seams);
+    void server.closed.then(seams.keyring.follow(warnOfSecrets));
+    return metrics === undefined ? server : await withPages(server, metrics, options.tls);
   } catch (error) {
     await spill?.close();
     throw error;
@@ -26,10 +28,11 @@ export async function objectServer(settings: ServerSettings): Promise<ObjectServ
 }
 
 /** Only few servers need what serves HTTP. */
-async function withPages(server: ObjectServer, at: PageAddress): Promise<ObjectServer> {
+async function withPages(server: ObjectServer, at: PageAddress, tls: TlsOptions | undefined): Promise<ObjectServer> {
   const { observeProcess, serveMetrics } = await import('@muster/metrics/server');
   const own = new Registry();
   observeProcess(own);
+  own.observed('muster_certificate_expiry_timestamp_seconds', () => certificateEnds(tls));
   const read = (): MetricsSnapshot => new MetricsSnapshot([...server.metrics().families, ...own.collect()]);
   try {
     const pages = await serveMetrics(at, read);

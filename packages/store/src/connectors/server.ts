@@ -4,7 +4,7 @@ import { checkConnector, someBytes, someTime } from '../backend/connector-rules.
 import { linkedPorts } from '../server/linked-ports.ts';
 import { policies } from '../server/room.ts';
 import { ServerConnector } from '../server/server-connector.ts';
-import { ownSeams, secretOf, turnsOf, type ServerSettings } from '../server/settings.ts';
+import { ownSeams, turnsOf, type ServerSettings } from '../server/settings.ts';
 import { findObjectServer, startObjectServer } from '../server/start.ts';
 
 export interface ServerConnectorSettings extends ServerSettings, ConnectorSeams {
@@ -18,6 +18,7 @@ export interface ServerConnectorSettings extends ServerSettings, ConnectorSeams 
 const rules: Rules<Omit<ServerConnectorSettings, 'name' | keyof ConnectorSeams>> = {
   server: aText,
   secret: aSecret,
+  secretFile: aText,
   timeout: someTime,
   listen: aText,
   advertise: aText,
@@ -42,7 +43,7 @@ export async function serverConnector(settings: ServerConnectorSettings): Promis
   const given: ServerConnectorSettings & { readonly kind?: string } = settings;
   const { kind: _, name = 'server', timeout, clock, entropy, report, ...server } = given;
   const home = await startObjectServer(server);
-  const own = ownSeams(server.tls);
+  const own = ownSeams(server);
   const { largest } = home;
   return new ServerConnector({
     clock,
@@ -53,7 +54,8 @@ export async function serverConnector(settings: ServerConnectorSettings): Promis
     config: { ...server, kind: 'server', name, ...(timeout === undefined ? {} : { timeout }) },
     ports: linkedPorts({
       ...own,
-      secret: secretOf(server.secret),
+      secret: own.keyring.first,
+      closed: own.keyring.follow(),
       home,
       // If another process started the server, that one must restart it with its settings.
       next: () => (home.stop ? startObjectServer(server) : findObjectServer(server)),

@@ -17,6 +17,7 @@ export interface LinkedPortsOptions {
   readonly entropy: Entropy;
   readonly transport: Transport;
   readonly secret: Uint8Array;
+  readonly closed?: () => void;
   readonly home: ServerPorts['home'];
   /** Finds the server that has the same name now. Default: the server never changes. */
   readonly next?: (() => Promise<ServerPorts['home'] | undefined>) | undefined;
@@ -90,6 +91,7 @@ export function linkedPorts(options: LinkedPortsOptions): ServerPorts {
     async close() {
       const all = [...ports.values()];
       ports.clear();
+      options.closed?.();
       await Promise.all(all.map(({ dialled }) => dialled.then((port) => port.close()).catch(() => {})));
     },
   };

@@ -1,10 +1,11 @@
 import { availableParallelism } from 'node:os';
 // oxlint-disable-next-line no-restricted-imports -- here a clock is made
 import { nextTick } from 'node:process';
+import { orUndefined } from '@muster/base';
 import { ownUser } from '@muster/base/files';
 import type { PageAddress } from '@muster/metrics/server';
 import type { Clock, TlsOptions } from '@muster/rexi';
-import { ClusterError, systemClock, systemEntropy, wsTransport, type Transport } from '@muster/rexi';
+import { ClusterError, Keyring, systemClock, systemEntropy, wsTransport } from '@muster/rexi';
 import type { ConnectorConfig } from '../connector.ts';
 import type { ServerSeams } from './object-server.ts';
 import type { WhenFull } from './room.ts';
@@ -17,6 +18,8 @@ export interface ServerSettings {
   readonly server?: string | undefined;
   /** The secret that its clients need, at least 16 bytes: that of the cluster, or a separate one. */
   readonly secret: string;
+  /** The file that `secret` comes from. The server and its clients read it every second, so that the secret can change. */
+  readonly secretFile?: string | undefined;
   /**
    * The address for other machines: `wss://host:port` or `ws://host:port`; port 0 selects a free one. Default: only
    * this machine can use it.
@@ -45,30 +48,31 @@ export interface ServerSettings {
 }
 
 export const ofServers = [
-  ...(['server', 'secret', 'listen', 'advertise', 'tls', 'plaintext'] as const),
+  ...(['server', 'secret', 'secretFile', 'listen', 'advertise', 'tls', 'plaintext'] as const),
   ...(['budget', 'whenFull', 'spill', 'largest', 'metrics'] as const),
 ];
 
 const leastSecret = 16;
 
 /** The secret as bytes. @throws ClusterError `bad_options` */
-export function secretOf(secret: string): Uint8Array {
+function secretOf(secret: string): Uint8Array {
   const bytes = Buffer.from(typeof secret === 'string' ? secret.trim() : '');
   if (bytes.length >= leastSecret) return bytes;
   const text = `The secret of an object server must have at least ${leastSecret} bytes; got ${bytes.length}. Clients need the same secret.`;
   throw new ClusterError('bad_options', text, { detail: 'secret' });
 }
 
-/** The clock, randomness and transport for connections to object servers. */
-export function ownSeams(
-  tls: TlsOptions | undefined,
-): Omit<ServerSeams, 'transport'> & { readonly transport: Transport } {
+/** The clock, randomness, secrets and transport for connections to object servers. */
+export function ownSeams({ tls, secret, secretFile }: ServerSettings): ServerSeams & { readonly keyring: Keyring } {
+  // Settings are kept and passed on, so their secret may be outdated.
+  const keyring = Keyring.of({ secret, secretFile }, secretOf);
+  orUndefined(() => keyring.reload());
   // Calls and answers that are made in one run of code leave together, and at once: another turn of the event loop would
   // cost a call that is alone as much as all the rest.
   const clock: Clock = { ...systemClock, soon: (run) => nextTick(run) };
   const seams = { clock, entropy: systemEntropy };
-  const transport = wsTransport({ clock: systemClock, entropy: systemEntropy, tls, limits: serverLimits });
-  return { ...seams, transport, user: ownUser() ?? -1, turns: turnsOf(), memory: memoryOfMachine };
+  const transport = wsTransport({ clock: systemClock, entropy: systemEntropy, tls, keyring, limits: serverLimits });
+  return { ...seams, transport, keyring, user: ownUser() ?? -1, turns: turnsOf(), memory: memoryOfMachine };
 }
 
 /** The clock for polling for answers. On a single processor, polling would keep the server from answering. */

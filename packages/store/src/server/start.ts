@@ -6,7 +6,7 @@ import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { addressOfName } from './names.ts';
 import { hear, unlessNobody } from './linked-ports.ts';
-import { ofServers, ownSeams, secretOf, type ServerSettings } from './settings.ts';
+import { ofServers, ownSeams, type ServerSettings } from './settings.ts';
 
 /** An object server that answers, in whichever process it is. */
 export interface StartedServer {
@@ -70,15 +70,11 @@ export async function startObjectServer(settings: ServerSettings): Promise<Start
 }
 
 /** The object server of that name and user on this machine, where there is one. @throws ClusterError as `startObjectServer` does */
-export async function findObjectServer({
-  server = 'objects',
-  secret,
-  tls,
-}: ServerSettings): Promise<StartedServer | undefined> {
-  const { transport, entropy, clock, user } = ownSeams(tls);
-  const address = addressOfName(user, server);
+export async function findObjectServer(settings: ServerSettings): Promise<StartedServer | undefined> {
+  const { transport, entropy, clock, user, keyring } = ownSeams(settings);
+  const address = addressOfName(user, settings.server ?? 'objects');
   const identity = newIdentity('peer', 'objects', entropy);
-  const dialled = transport.dial(address, { identity, secret: secretOf(secret), timeout: patience });
+  const dialled = transport.dial(address, { identity, secret: keyring.first, timeout: patience });
   const link = await dialled.catch((error: unknown) => unlessNobody(address, error));
   return link && hear(link, clock).catch(unlessGone);
 }

@@ -105,6 +105,7 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
     }),
     savesAtClose: hasParent(options) && (options.snapshots !== undefined || options.copies?.plainActors === 'shared'),
     secret,
+    secretFile: file,
     log,
     ...(json && { note: (event, facts) => output.say(event, facts, '') }),
   });

@@ -13,6 +13,8 @@ export interface Log {
   /** Whether a line of this level would be written. Check it before building an expensive line. */
   has(level: LineLevel): boolean;
   write(level: LineLevel, message: string, facts?: Facts): void;
+  /** From now on, these are the secrets that no line may show. @internal */
+  withhold?(secrets: readonly string[]): void;
 }
 
 export function isLogLevel(value: unknown): value is LogLevel {

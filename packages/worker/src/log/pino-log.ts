@@ -27,9 +27,11 @@ interface PinoLog extends Log {
 /** A log based on pino. Each value has at most 2 KiB, no control characters and no secrets. */
 export function pinoLog(options: PinoLogOptions): PinoLog {
   let made: Pino.Logger | undefined;
-  const logger = (): Pino.Logger => (made ??= newLogger(options));
+  let { secrets = [] } = options;
+  const logger = (): Pino.Logger => (made ??= newLogger(options, () => secrets));
   return {
     load: () => void logger(),
+    withhold: (all) => void (secrets = all),
     get level() {
       return logger().level as LogLevel;
     },
@@ -43,9 +45,8 @@ export function pinoLog(options: PinoLogOptions): PinoLog {
   };
 }
 
-function newLogger({ node, level, json, now, secrets = [], write }: PinoLogOptions): Pino.Logger {
+function newLogger({ node, level, json, now, write }: PinoLogOptions, secrets: () => readonly string[]): Pino.Logger {
   const { pino } = createRequire(import.meta.url)('pino') as typeof Pino;
-  const hidden = secrets.map((secret) => secret.trim()).filter((secret) => secret !== '');
   return pino(
     {
       level,
@@ -55,6 +56,7 @@ function newLogger({ node, level, json, now, secrets = [], write }: PinoLogOptio
     },
     {
       write(text: string) {
+        const hidden = secrets().flatMap((secret) => secret.trim() || []);
         // In the JSON form, each secret has only one spelling.
         const line = hidden.reduce((rest, secret) => rest.replaceAll(inJson(secret), '[withheld]'), text.trimEnd());
         write(`${json ? escaped(line) : readable(JSON.parse(line) as Record<string, unknown>)}\n`);

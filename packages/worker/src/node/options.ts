@@ -53,6 +53,8 @@ export interface BaseNodeOptions {
   readonly runnerTls?: Pick<TlsOptions, 'cert' | 'key'>;
   /** The cluster secret, at least 16 bytes. Strings are encoded as UTF-8 without surrounding white space. */
   readonly secret: string | Uint8Array;
+  /** The file that `secret` comes from. It is read every second and at each reload, so that the secret can change. */
+  readonly secretFile?: string;
   /**
    * Certificates for `wss://`. The node's own must have its `id` as CN and OU=worker. It is used for incoming and
    * outgoing links. Default: none.
@@ -140,11 +142,6 @@ export interface BaseNodeOptions {
 /** An invalid option. `detail` is its name, so that a command line can use its own spelling. */
 export function bad(option: string, message: string, cause?: unknown): ClusterError {
   return new ClusterError('bad_options', message, { detail: option, ...(cause === undefined ? {} : { cause }) });
-}
-
-/** Removes surrounding white space from a string, such as the newline at the end of a file, like `connect` does. */
-export function secretBytes(secret: BaseNodeOptions['secret']): Uint8Array {
-  return typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
 }
 
 /** Turns an error of the part that uses an option into an error of that option. */

@@ -1,6 +1,6 @@
 import { channel } from 'node:diagnostics_channel';
 import { messageOf, within } from '@muster/base';
-import type { Clock, Constants, Entropy, Identity, Link, Listener, Refusal, Transport } from '@muster/rexi';
+import type { Clock, Constants, Entropy, Identity, Keyring, Link, Listener, Refusal, Transport } from '@muster/rexi';
 import {
   ClusterError,
   constants as tableOf,
@@ -33,6 +33,7 @@ import { healthOf } from './health/health.ts';
 import type { HealthAddress, HealthServer } from './health/health-server.ts';
 import { metricsPlace, serveHealth } from './health/health-server.ts';
 import { InlineFaults } from './inline-faults.ts';
+import { NodeKeys } from './keys.ts';
 import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import { Descriptors } from './health/descriptors.ts';
@@ -41,7 +42,7 @@ import { Limits } from './jobs/limits.ts';
 import { warnOfLimits, warnOfOrphans } from './system.ts';
 import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
-import { type BaseNodeOptions, ofOption, secretBytes } from './options.ts';
+import { type BaseNodeOptions, ofOption } from './options.ts';
 import { Refusals } from './record.ts';
 import type { Shell } from './requests/requested-node.ts';
 import { holdingsFile } from './shards/holdings-file.ts';
@@ -53,6 +54,7 @@ export interface NodeParts {
   readonly log: Log;
   readonly metrics: Registry;
   readonly entropy: Entropy;
+  readonly keyring: Keyring;
 }
 
 /** What a node is put together with. */
@@ -86,6 +88,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   readonly #clock: Clock;
   readonly #entropy: Entropy;
   readonly #transport: Transport;
+  readonly #keys: NodeKeys;
   readonly #lanes: Lanes;
   /** Undefined: its executors are no processes. */
   #warnOfLimits: (() => void) | undefined;
@@ -106,8 +109,9 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     this.#registry = options.embedding?.metrics ?? new Registry();
     this.#clock = clock;
     this.#entropy = entropy;
-    this.#transport = transport ?? wsTransport({ clock, entropy, tls: options.tls });
     this.log = options.log ?? plainLog(toErrorStream());
+    this.#keys = new NodeKeys(options, this.log);
+    this.#transport = transport ?? wsTransport({ clock, entropy, tls: options.tls, keyring: this.#keys.keyring });
     this.#lanes = new Lanes(options.lanes);
     this.#limits = new Limits(options.limits, options.lanes);
     this.#watch = new LaneWatch({
@@ -121,6 +125,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     });
     this.#registry.observed('muster_node_ready', () => Number(this.#health.ready));
     this.#registry.observed('muster_node_reload_failed', () => Number(this.#reloadFailure !== undefined));
+    this.#registry.observed('muster_certificate_expiry_timestamp_seconds', () => this.#keys.ends);
     observeProcess(this.#registry);
     this.constants = tableOf(options.constants);
     this.identity = newIdentity('worker', options.id, entropy);
@@ -128,7 +133,9 @@ export class NodeTree<Extensions extends readonly Extension[]> {
 
   /** The parts of a node with these options, in order. */
   static plan(options: BaseNodeOptions): readonly string[] {
-    return new NodeTree(options, { extend: () => [] }).#children().map(({ id }) => id);
+    return new NodeTree({ ...options, secret: new Uint8Array(32) }, { extend: () => [] })
+      .#children()
+      .map(({ id }) => id);
   }
 
   which(): readonly ChildInfo[] {
@@ -158,6 +165,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
 
   /** @throws ClusterError `unavailable` if the jobs module cannot be loaded; then the old module stays in use */
   async reload(): Promise<void> {
+    this.#keys.reload();
     const { exits } = this.agent.jobs;
     const before = this.executors.jobsRelease;
     exits.reloads += 1;
@@ -261,9 +269,11 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   get #health(): Health {
+    const trouble = (): string | undefined =>
+      this.executors.trouble === undefined ? this.#keys.trouble : 'No executor can be started.';
     return healthOf({
       phase: this.#phase,
-      trouble: this.#up && this.executors.trouble !== undefined ? 'No executor can be started.' : undefined,
+      trouble: this.#up ? trouble() : undefined,
       allLanesDown: this.#watch.isAllDown,
       warnings: this.#up ? this.extensions.flatMap(({ warnings = [] }) => warnings) : [],
     });
@@ -275,13 +285,13 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   async #startExecutors(): Promise<Running> {
-    const { seams = {}, embedding, jobs, id, dataDir, secret } = this.#options;
+    const { seams = {}, embedding, jobs, id, dataDir } = this.#options;
     const warn = this.#options.pool?.warn ?? ((line: string) => this.log.write('warn', line));
     const { lease } = this.constants;
     const pool = {
       ...this.#options.pool,
       make: this.#limits.defaultMake,
-      secrets: [Buffer.from(secretBytes(secret)).toString()],
+      secrets: this.#keys.secrets,
       warn,
       jobs,
       node: id,
@@ -349,7 +359,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   #startObjects(): { stop(): unknown } {
-    const { objectBudget: budget, secret } = this.#options;
+    const { objectBudget: budget } = this.#options;
     const address = (): string => publicAddress(this.listener.address, this.#options.advertise);
     const objects = new Objects({
       identity: this.identity,
@@ -361,7 +371,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       entropy: this.#entropy,
       constants: this.constants,
       transport: this.#transport,
-      secret: secretBytes(secret),
+      secret: this.#keys.keyring.first,
       ...(budget !== undefined && { budget }),
     });
     channel('muster:objects').publish(objects); // A chaos lab lists them.
@@ -408,6 +418,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
         jobs,
         log: this.log,
         metrics: this.#registry,
+        keyring: this.#keys.keyring,
         entropy: this.#entropy,
       });
       jobs.extensions.push(...this.extensions);
@@ -424,11 +435,11 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   async #listen(): Promise<{ stop(): unknown }> {
-    const { listen, advertise, secret } = this.#options;
+    const { listen, advertise } = this.#options;
     const refusals = new Refusals(this.#clock, this.log);
     const options = {
       identity: this.identity,
-      secret: secretBytes(secret),
+      secret: this.#keys.keyring.first,
       ...(advertise && { advertise }),
       accept: (link: Link) => this.agent.accept(link),
       refused: (refusal: Refusal) => refusals.add(refusal),
@@ -438,7 +449,8 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       throw ofOption('listen', error);
     });
     this.listener = listener;
-    return { stop: () => listener.close() };
+    const unfollow = this.#keys.follow(listener, this.#clock);
+    return { stop: () => (unfollow(), listener.close()) };
   }
 
   /** Services that cannot dial this node. */

@@ -1,6 +1,6 @@
 import { resolve, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { looksLikeRoleKey } from '@muster/rexi';
+import { looksLikeRoleKey, secretsIn } from '@muster/rexi';
 
 /** Which variables of the node's environment its jobs see. */
 export interface EnvironmentRules {
@@ -69,7 +69,8 @@ export function environmentOfJobs(
   directory: string,
   { names, secrets = [] }: EnvironmentRules = {},
 ): NodeJS.ProcessEnv {
-  const isSecret = (value: string): boolean => secrets.includes(value.trim()) || looksLikeRoleKey(value);
+  const isSecret = (value: string): boolean =>
+    secretsIn(value).some((one) => secrets.includes(one)) || looksLikeRoleKey(value);
   const seen: NodeJS.ProcessEnv = {};
   for (const [name, value = ''] of Object.entries(ofNode))
     if (name === always || (names === undefined ? !isSecret(value) : names.some((one) => isSameVariable(one, name))))

@@ -65,8 +65,8 @@ export class QueueExtension implements Extension {
 
   async #load(): Promise<void> {
     const [{ QueueRunner }, { logs }] = await Promise.all([import('./queue-runner.ts'), this.#actors.load()]);
-    const { jobs, log } = this.#node;
-    const around = { clock: jobs.clock, constants: jobs.constants, log, logs, gate: this.#gate };
+    const { jobs, log, keyring } = this.#node;
+    const around = { clock: jobs.clock, constants: jobs.constants, log, logs, keyring, gate: this.#gate };
     if (!this.#isLeaving) this.#runner = new QueueRunner(this.#options, { ...around, address: () => this.#address });
   }
 

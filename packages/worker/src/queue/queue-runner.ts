@@ -6,6 +6,7 @@ import type {
   Clock,
   Constants,
   FromRunner,
+  Keyring,
   NodeFacts,
   QueueQuestion,
   QueueTrouble,
@@ -28,7 +29,7 @@ import { Respawner } from '../supervisor/respawner.ts';
 import { FormerQueues } from './former-queues.ts';
 import type { QueueGate } from './queue-gate.ts';
 import type { StorageOptions } from '../actor/options.ts';
-import { type BaseNodeOptions, type RunnerChild, secretBytes } from '../node/options.ts';
+import type { BaseNodeOptions, RunnerChild } from '../node/options.ts';
 import { temporaryWarnings, vanishing } from '../node/temporary.ts';
 
 export type RunnerOptions = BaseNodeOptions & StorageOptions;
@@ -40,6 +41,7 @@ interface Around {
   readonly constants: Constants;
   readonly log: Log;
   readonly logs: ActorLogs;
+  readonly keyring: Keyring;
   readonly gate: QueueGate;
   readonly address: () => string;
 }
@@ -105,6 +107,7 @@ export class QueueRunner {
   #troubles: readonly QueueTrouble[] = [];
   /** By queue: the trouble that is in the log. */
   readonly #told: Map<string, QueueTrouble> = new Map();
+  #refusal: string | undefined;
   #isLeaving = false;
   /** Whether actors need the runner, and it has what it needs. */
   #wakes = false;
@@ -113,6 +116,7 @@ export class QueueRunner {
   constructor(options: RunnerOptions, around: Around) {
     this.#options = options;
     this.#around = around;
+    around.keyring.watch(() => this.tell({ do: 'secrets', secrets: around.keyring.encoded }));
     // Only a node with peers can have had queues.
     const mayHaveHad = options.peers !== undefined && !(options.embedding && options.isTemporary);
     this.#former = mayHaveHad ? new FormerQueues(around.logs, around.log) : undefined;
@@ -135,7 +139,9 @@ export class QueueRunner {
   /** For everybody who can reach the node's health, so it names nothing. */
   get warnings(): string[] {
     const lasting = this.#currentTroubles().filter(({ ms }) => ms >= quietMs);
-    return [...new Set(lasting.map((trouble) => wordsFor(trouble).warning))];
+    const refused =
+      this.#refusal === undefined ? [] : ['A peer has another secret, or a certificate is not accepted; see the log.'];
+    return [...new Set(lasting.map((trouble) => wordsFor(trouble).warning)), ...refused];
   }
 
   get facts(): Pick<NodeFacts, 'queues' | 'formerQueues'> {
@@ -269,19 +275,11 @@ export class QueueRunner {
 
   #spawn(): RunnerProcess {
     const child = this.#options.embedding?.startRunner() ?? forkRunner();
-    const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
+    const { id: node, advertise = [], dataDir, peers = [] } = this.#options;
     const own = { node, address: this.#around.address(), advertise, dataDir: resolve(dataDir), tls: this.#tls };
-    const key = Buffer.from(secretBytes(secret)).toString('base64');
-    send(child, {
-      do: 'begin',
-      setup: {
-        ...own,
-        secret: key,
-        hasGate: true,
-        wakes: this.#options.hasService !== true,
-        constants: this.#around.constants,
-      },
-    });
+    const [{ constants, keyring }, wakes] = [this.#around, this.#options.hasService !== true];
+    send(child, { do: 'begin', setup: { ...own, secret: keyring.encoded[0] ?? '', hasGate: true, wakes, constants } });
+    send(child, { do: 'secrets', secrets: keyring.encoded });
     send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs, messages: this.#messages });
     Promise.resolve(peers).then(
       (known) => send(child, { do: 'peers', peers: known === 'none' ? [] : known }),
@@ -328,10 +326,13 @@ export class QueueRunner {
     log.write('warn', 'the runner of the queues has ended, and starts again', { why });
   }
 
-  #heard({ troubles, known, renamed }: Extract<FromRunner, { is: 'alive' }>): void {
+  #heard({ troubles, known, renamed, refusal }: Extract<FromRunner, { is: 'alive' }>): void {
     if (known !== undefined) this.#former?.tell(known);
     if (!this.#isLeaving) this.#former?.note(new Map(renamed));
     const { log } = this.#around;
+    if (refusal && refusal !== this.#refusal)
+      log.write('error', 'a peer and this node do not accept each other, so it takes over no queue', { why: refusal });
+    this.#refusal = refusal;
     this.#down = undefined;
     this.#troubles = troubles;
     for (const [queue, told] of this.#told) {

@@ -1,6 +1,6 @@
 import { messageOf, warnOfUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
-import { looksLikeRoleKey, temporaryDataMark } from '@muster/rexi';
+import { Keyring, temporaryDataMark } from '@muster/rexi';
 import { mkdir, rmdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,11 +8,9 @@ import { logKinds } from '../actor/log-code.ts';
 import { checkLimits } from '../contract/limits.ts';
 import { checkReuse } from '../contract/reuse.ts';
 import { flawOf } from '../node/labels.ts';
-import { bad, secretBytes } from '../node/options.ts';
+import { bad } from '../node/options.ts';
 import type { NodeOptions } from './extensions.ts';
 import { vanishing } from '../node/temporary.ts';
-
-const minSecret = 16;
 
 /**
  * Checks the options without touching a file.
@@ -35,11 +33,7 @@ export function checkOptions(options: NodeOptions): void {
     throw bad('logs', `There is no kind of log store ${JSON.stringify(kind)}; there are ${logKinds.join(', ')}.`);
   if (!/^[A-Za-z0-9._-]{1,64}$/.test(id))
     throw bad('id', `Invalid node id "${id}"; use 1 to 64 characters of A-Z a-z 0-9 . _ -`);
-  const secret = secretBytes(options.secret);
-  if (looksLikeRoleKey(Buffer.from(secret).toString('latin1')))
-    throw bad('secret', 'This is the key of a role; a node needs the secret of the cluster.');
-  if (secret.length < minSecret)
-    throw bad('secret', `The cluster secret must have at least ${minSecret} bytes; got ${secret.length}.`);
+  Keyring.of(options);
   checkReuse(options.pool ?? {}, 'pool of startNode');
   if (options.limits !== undefined) checkLimits(options.limits, 'The node');
   for (const [name, { limits }] of Object.entries(options.lanes ?? {}))
@@ -87,6 +81,7 @@ const names = [
   ...(['id', 'jobs', 'secret', 'listen', 'advertise', 'dial', 'peers', 'tls', 'runnerTls', 'plaintext'] as const),
   ...(['dataDir', 'snapshots', 'logs', 'objectBudget', 'lanes', 'limits', 'inline', 'polling', 'pool'] as const),
   ...([
+    'secretFile',
     'snapshotsInLogs',
     'labels',
     'health',

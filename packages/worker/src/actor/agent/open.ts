@@ -1,10 +1,10 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
 import { wallClock } from '@muster/base';
-import type { Entropy } from '@muster/rexi';
+import { secretBytes, type Entropy } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import { join } from 'node:path';
 import type { Log } from '../../log/log.ts';
-import { type BaseNodeOptions, ofOption, secretBytes } from '../../node/options.ts';
+import { type BaseNodeOptions, ofOption } from '../../node/options.ts';
 import type { StorageOptions } from '../options.ts';
 import type { ActorsHost, ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';

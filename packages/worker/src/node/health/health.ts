@@ -4,7 +4,7 @@ export type Phase = 'starting' | 'serving' | 'draining';
 /** The state of a node's parts. */
 export interface HealthFacts {
   readonly phase: Phase;
-  /** Why no executor can be started. Undefined: no problem is known. */
+  /** Why it cannot work. Undefined: no problem is known. */
   readonly trouble?: string | undefined;
   /** Whether there are lanes and all of them are down. */
   readonly allLanesDown?: boolean | undefined;

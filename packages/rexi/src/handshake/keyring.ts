@@ -1,0 +1,141 @@
+import { badOptions, orUndefined, shown, systemClock, warn, type ClusterError } from '@muster/base';
+import { readSecretFile } from '@muster/base/files';
+import { descriptorIn, isPipe } from '@muster/base/os';
+import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Credential } from '../seams.ts';
+import { followFiles } from './follow-files.ts';
+import { looksLikeRoleKey } from './role-key.ts';
+
+const minSecret = 16;
+/** Milliseconds between two looks at a file. */
+const interval = 1_000;
+
+type SecretSource = Readonly<{ secret?: string | Uint8Array | undefined; secretFile?: string | undefined }>;
+
+/** The secrets in a text. One secret may have several lines, so the second begins with a mark. */
+export function secretsIn(text: string): string[] {
+  return text.split(/^also:/m).map((one) => one.trim());
+}
+
+/** Checks one secret. White space around a string, such as the end of a file, is no part of it. @throws ClusterError `bad_options` */
+export function secretBytes(secret: string | Uint8Array | undefined): Uint8Array {
+  const bad = (text: string): ClusterError => badOptions(text, { detail: 'secret' });
+  const bytes = typeof secret === 'string' ? Buffer.from(secret.trim()) : secret;
+  if (!(bytes instanceof Uint8Array))
+    throw bad(`secret must be the secret of the cluster's nodes, as a string or bytes; got ${shown(secret)}.`);
+  if (looksLikeRoleKey(Buffer.from(bytes).toString('latin1')))
+    throw bad('This is the key of a role, for operators; nodes and services need the secret of the cluster.');
+  if (bytes.length >= minSecret) return bytes;
+  throw bad(`The cluster secret must have at least ${minSecret} bytes; got ${bytes.length}.`);
+}
+
+export const warnOfSecrets = (why: Error): void => warn(`The secrets stay. ${why.message}`, { code: 'MUSTER_SECRET' });
+
+/**
+ * The secrets that a process has now: one, or two while the cluster changes from one to the other. Both open links and page tokens; new ones
+ * are made with the first. An operator may have role keys in their place. @internal
+ */
+export class Keyring<Key extends Credential = Uint8Array> {
+  #all: readonly Key[];
+  /** What the file has, if that has nothing in common with `all`. It would end every link, so it waits for a peer that has it. */
+  #pending: readonly Key[] = [];
+  #read: (() => readonly Key[]) | undefined;
+  readonly #listeners: Set<() => void> = new Set();
+
+  constructor(all: readonly Key[]) {
+    this.#all = all;
+  }
+
+  /** Begins with `secret`, or else with the file. `parse` checks one secret. @throws ClusterError `bad_options` */
+  static of<Key extends Credential = Uint8Array>(source: SecretSource, parse?: (one: string) => Key): Keyring<Key> {
+    const { secret, secretFile: file } = source;
+    const keysIn = (given: typeof secret): Key[] => {
+      const parts = secretsIn(String(given instanceof Uint8Array ? Buffer.from(given) : given));
+      if (parts.length > 2) throw badOptions(`There may be two secrets at most; got ${parts.length}.`);
+      return (parts.length > 1 ? parts : [given]).map((one) => (parse ?? secretBytes)(one as string) as Key);
+    };
+    const keyring = new Keyring(keysIn(secret ?? (file && readSecretFile(file))));
+    // These give their text only once.
+    if (!file || file === '-' || isPipe(file) || descriptorIn(file) !== undefined) return keyring;
+    const path = resolve(file);
+    keyring.#read = () => keysIn(readSecretFile(path));
+    return keyring;
+  }
+
+  get all(): readonly Key[] {
+    return this.#all;
+  }
+
+  get first(): Key {
+    return this.#all[0] as Key;
+  }
+
+  /** Its secrets in base64, for the keyring of another process. */
+  get encoded(): string[] {
+    return this.#all.map((secret) => Buffer.from(secret as Uint8Array).toString('base64'));
+  }
+
+  has(key: Key): boolean {
+    return this.#all.some((one) => isDeepStrictEqual(one, key));
+  }
+
+  set(all: readonly Key[]): void {
+    this.#pending = [];
+    if (isDeepStrictEqual(all, this.#all)) return;
+    this.#all = all;
+    for (const changed of this.#listeners) changed();
+  }
+
+  /** Calls `changed` after each change, until the returned function is called. */
+  watch(changed: () => void): () => void {
+    this.#listeners.add(changed);
+    return () => void this.#listeners.delete(changed);
+  }
+
+  /** Uses what the file has now. @throws ClusterError `bad_options`; then nothing changes */
+  reload(): void {
+    this.set(this.#inFile());
+  }
+
+  /** Follows the file until the returned function is called. `complain` hears once of each reason why it cannot. */
+  follow(complain?: (error: Error) => void): () => void {
+    return this.#read ? followFiles(systemClock, interval, () => this.#look(), complain) : () => undefined;
+  }
+
+  /** For a listener: the key with which a client has proved itself, or else the first. */
+  find(isProved: (key: Key) => boolean): Key {
+    if (this.#pending.some(isProved)) this.set(this.#pending);
+    return this.#all.slice(1).find(isProved) ?? this.first;
+  }
+
+  /** For a client: dials with each key in turn, while the listener says that it has another. */
+  async attempt<T>(dial: (key: Key) => Promise<T>, tried: readonly Key[] = [], key: Key = this.first): Promise<T> {
+    try {
+      const reached = await dial(key);
+      this.find((one) => isDeepStrictEqual(one, key));
+      return reached;
+    } catch (error) {
+      if ((error as ClusterError).detail !== 'proof') throw error;
+      orUndefined(() => this.#look());
+      const refused = new Keyring([...tried, key]);
+      const next = [...this.#all, ...this.#pending].find((one) => !refused.has(one));
+      if (next === undefined) throw error;
+      return this.attempt(dial, refused.all, next);
+    }
+  }
+
+  /** @throws ClusterError `bad_options` if the file is not used */
+  #look(): void {
+    this.#pending = this.#inFile();
+    if (this.#pending.some((key) => this.has(key))) return this.set(this.#pending);
+    throw badOptions('The file has none of the secrets in use, so it waits for a reload, or a peer that has it.');
+  }
+
+  #inFile(): readonly Key[] {
+    const found = this.#read?.() ?? this.#all;
+    const lines = found.flatMap((key) => (key instanceof Buffer && !this.has(key) ? key.toString().split('\n') : []));
+    if (!lines.some((line) => this.has(Buffer.from(line.trim()) as never))) return found;
+    throw badOptions('The file has another line beside the secret in use. Begin a second secret with "also:".');
+  }
+}

@@ -1,0 +1,76 @@
+import { wallClock } from '@muster/base';
+import { certificateEnds, Keyring, type Clock, type Listener, type Timer } from '@muster/rexi';
+import type { Log } from '../log/log.ts';
+import type { BaseNodeOptions } from './options.ts';
+
+const day = 86_400_000;
+
+/** The secrets and certificates of a node, and what it says about them. */
+export class NodeKeys {
+  readonly keyring: Keyring;
+  /** Every secret that it has had, to keep them from jobs. */
+  readonly secrets: string[] = [];
+  readonly #options: BaseNodeOptions;
+  readonly #log: Log;
+  #listener: Listener | undefined;
+  /** Once it may have links, which outlive their certificates, nothing must take it off the lists of services. */
+  #wasValid = false;
+
+  constructor(options: BaseNodeOptions, log: Log) {
+    this.#options = options;
+    this.#log = log;
+    this.keyring = Keyring.of(options);
+    const hide = (): void => {
+      this.secrets.push(...this.keyring.all.map((secret) => Buffer.from(secret).toString()));
+      log.withhold?.(this.secrets);
+    };
+    hide();
+    this.keyring.watch(hide);
+    this.keyring.watch(() => log.write('info', 'the secrets have changed', { count: this.keyring.all.length }));
+  }
+
+  get ends(): ReturnType<typeof certificateEnds> {
+    const [own, runner] = [this.#listener?.certificates?.(), this.#options.runnerTls];
+    return [...certificateEnds(own), ...certificateEnds(own && runner && { ...own, ...runner }, 'runner')];
+  }
+
+  /** Why the node is not ready. */
+  get trouble(): string | undefined {
+    this.#wasValid ||= this.ends.every(([, end]) => end * 1_000 > wallClock());
+    return this.#wasValid ? undefined : 'A certificate has expired.';
+  }
+
+  /** Follows the file of the secret, and warns daily in a certificate's last week, until the returned function is called. */
+  follow(listener: Listener, clock: Clock): () => void {
+    this.#listener = listener;
+    let timer: Timer | undefined;
+    const look = (): void => {
+      const [level, ends] = [this.trouble ? 'error' : 'warn', this.ends] as const;
+      const lefts = ends.map(([certificate, end]) => {
+        // oxlint-disable-next-line no-restricted-globals -- it prints a date
+        const [left, until] = [end * 1_000 - wallClock(), new Date(end * 1_000).toISOString()];
+        if (left > 7 * day) return left - 7 * day;
+        const state = left > 0 ? 'ends soon' : 'has expired';
+        this.#log.write(level, `a certificate ${state}: renew it`, { certificate, until });
+        return day;
+      });
+      if (ends.length > 0) timer = clock.after(Math.min(day, ...lefts), look);
+    };
+    look();
+    const unfollow = this.keyring.follow((error) => this.#keep(error));
+    return () => (timer?.cancel(), unfollow());
+  }
+
+  /** A file that cannot be used fails no reload: it may have been removed after the start. */
+  reload(): void {
+    try {
+      this.keyring.reload();
+    } catch (error) {
+      this.#keep(error as Error);
+    }
+  }
+
+  #keep({ message: why }: Error): void {
+    this.#log.write('warn', 'the secrets stay as they are', { why });
+  }
+}
