@@ -506,7 +506,7 @@ export class ChaosLab {
     const { args = [], constants = {}, jobs } = { ...this.#options, ...launch };
     const settings = Object.entries(constants).flatMap(([name, value]) => ['--set', `${name}=${value}`]);
     const host = this.#hosts.get(id);
-    const address = `ws://${host ?? '127.0.0.1'}:${proxy.target}`;
+    const address = `${args.includes('--tls-ca') ? 'wss' : 'ws'}://${host ?? '127.0.0.1'}:${proxy.target}`;
     const listen = proxy.target === 0 && host === undefined ? [] : ['--listen', address];
     const plain = host === undefined ? [] : ['--plaintext'];
     const peers = host === undefined && !args.includes('--peers') ? ['--peers', this.addresses.join()] : [];

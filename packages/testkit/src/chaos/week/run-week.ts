@@ -55,8 +55,10 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
   try {
     const url = await database.create();
     if (scenario.week === 'postgres') site.store = site.describe(url);
+    if (scenario.week === 'lmdb' && week.from === undefined) await site.useTls();
     await site.start('n1', 'n2');
-    const dial = () => connect({ nodes: nodesFromFile(site.listFile), secret: lab.secret });
+    const keys = { secretFile: lab.secretFile, ...site.tlsOf('coordinator') };
+    const dial = () => connect({ nodes: nodesFromFile(site.listFile), ...keys });
     service = new Service(await Promise.all([dial(), dial(), dial()]), lab.dir, judgeOf);
     // An earlier build has no one-way messages.
     await service.open(Object.keys(uses).filter((name) => name !== 'transfers' || week.from === undefined));

@@ -1,6 +1,7 @@
-import { defaults } from '@muster/rexi';
+import { replaceUnflushed } from '@muster/base/files';
+import { defaults, type TlsOptions } from '@muster/rexi';
 import { execFile } from 'node:child_process';
-import { copyFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -18,7 +19,7 @@ interface Release {
   readonly command: string;
 }
 
-/** The nodes of the week, as their operator handles them. They get no option but their peers and their store. */
+/** The nodes of the week, as their operator handles them. They get no option but their peers, their store and certificates. */
 export class Site {
   readonly lab: ChaosLab;
   /** The file from which nodes, the service and commands learn the nodes. */
@@ -31,6 +32,7 @@ export class Site {
   listed: readonly string[] = [];
   /** Nodes of an earlier build. Each counts until its successor is ready, since it may have left its logs on its disk. */
   readonly #earlier: Set<string> = new Set();
+  #hasTls = false;
 
   /** `from`: a built checkout of Muster for the first release. */
   constructor(lab: ChaosLab, from: string | undefined) {
@@ -48,8 +50,7 @@ export class Site {
   /** Not through the proxies: they share the process of the service, whose pauses would then hold up every lease. */
   list(ids: readonly string[]): void {
     this.listed = ids;
-    writeFileSync(`${this.listFile}.new`, ids.map((id) => `${this.lab.node(id).address}\n`).join(''));
-    renameSync(`${this.listFile}.new`, this.listFile);
+    replaceUnflushed(this.listFile, ids.map((id) => `${this.lab.node(id).address}\n`).join(''), 0o600);
   }
 
   async start(...ids: readonly string[]): Promise<void> {
@@ -59,7 +60,7 @@ export class Site {
     // An earlier build can neither give nor take a snapshot, so its users have always had to share them.
     if (this.first.command !== this.second.command) args.push('--snapshots', join(lab.dir, 'snapshots'));
     else if (store !== undefined) args.push('--snapshots-in-logs');
-    for (const id of ids) lab.launches.set(id, { ...this.release, args });
+    for (const id of ids) lab.launches.set(id, { ...this.release, args: [...args, ...this.#tlsFlags(id)] });
     await Promise.all(ids.map((id) => (lab.nodes.has(id) ? lab.restartAgent(id) : lab.addNode(id))));
     for (const id of ids)
       if (this.release.command === this.second.command) this.#earlier.delete(id);
@@ -89,13 +90,48 @@ export class Site {
     return file;
   }
 
-  /** Runs `muster actors`, on the nodes unless the words name a store. */
-  async actors(...words: readonly string[]): Promise<void> {
-    const { timeline, secretFile, env } = this.lab;
+  async useTls(): Promise<void> {
+    writeFileSync(join(this.lab.dir, 'trusted.pem'), await this.certify('certs'));
+    this.#hasTls = true;
+  }
+
+  /** Makes everybody's certificates in a folder of the lab, and returns that of their new authority. */
+  async certify(folder: string): Promise<string> {
+    const nodes = ['n1', 'n2', 'n3'].flatMap((id) => [`--node=${id}=127.0.0.1`, `--coordinator=${id}`]);
+    const others = ['coordinator', 'operator', 'observer'].map((role) => `--${role}=coordinator`);
+    await this.#run('certs', join(this.lab.dir, folder), ...nodes, ...others);
+    return readFileSync(join(this.lab.dir, folder, 'ca.pem'), 'utf8');
+  }
+
+  tlsOf(id: string): { tls?: Omit<TlsOptions, 'pins'> } {
+    const [ca, own] = [join(this.lab.dir, 'trusted.pem'), join(this.lab.dir, 'certs', id)];
+    return this.#hasTls ? { tls: { ca, cert: `${own}.pem`, key: `${own}.key` } } : {};
+  }
+
+  #tlsFlags(id: string): string[] {
+    return Object.entries(this.tlsOf(id).tls ?? {}).flatMap(([name, file]) => [`--tls-${name}`, file]);
+  }
+
+  /** Replaces a file that all nodes read, and reloads them. */
+  async reloadWith(file: string, text: string, ...flags: readonly string[]): Promise<void> {
+    replaceUnflushed(file, text, 0o600);
+    await this.muster('reload', '--all', ...flags);
+  }
+
+  /** Runs a command, on the nodes unless the words name a store. */
+  muster(...words: readonly string[]): Promise<void> {
+    const nodes = [
+      `--nodes=file:${this.listFile}`,
+      `--secret=${this.lab.secretFile}`,
+      ...this.#tlsFlags('coordinator'),
+    ];
+    return this.#run(...words, ...(words.includes('--logs') ? [] : nodes));
+  }
+
+  async #run(...words: readonly string[]): Promise<void> {
     const command = join(dirname(createRequire(import.meta.url).resolve('muster')), 'bin/muster.js');
-    const nodes = words.includes('--logs') ? [] : ['--nodes', `file:${this.listFile}`, '--secret', secretFile];
-    timeline.note('lab', 'note', `muster actors ${words.join(' ')}`);
-    await promisify(execFile)(process.execPath, [command, 'actors', ...words, ...nodes], { env, timeout: 120_000 });
+    this.lab.timeline.note('lab', 'note', `muster ${words.join(' ')}`);
+    await promisify(execFile)(process.execPath, [command, ...words], { env: this.lab.env, timeout: 120_000 });
   }
 
   #install(number: number, from: string | undefined): Release {

@@ -1,4 +1,7 @@
-import { cpSync, renameSync, rmSync, statSync } from 'node:fs';
+import { replaceUnflushed } from '@muster/base/files';
+import { connect } from '@muster/coordinator';
+import { deepStrictEqual, rejects } from 'node:assert';
+import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Random } from '../../simulation/random.ts';
@@ -31,12 +34,51 @@ export const steps: Readonly<Record<string, Step>> = {
   'roll-back': { run: ({ site }) => site.roll(site.first) },
   upgrade: { fits: (site) => site.hasEarlierBuild, run: ({ site }) => site.roll(site.second) },
 
+  /** Other jobs without a restart, and back. */
+  release: {
+    fits: (site) => !site.hasEarlierBuild,
+    async run({ site, service }) {
+      const before = readFileSync(site.release.jobs, 'utf8');
+      for (const text of [`${before}export async function added() {}\n`, before]) {
+        await site.reloadWith(site.release.jobs, text, '--rolling', '--watch=3000');
+        const nodes = service.clusters.flatMap((cluster) => cluster.nodes());
+        deepStrictEqual(new Set(nodes.map(({ release }) => release)).size, 1);
+        for (const { jobs } of nodes) deepStrictEqual(jobs.includes('added'), text !== before);
+      }
+    },
+  },
+
+  secret: {
+    fits: (site) => !site.hasEarlierBuild,
+    async run({ site, site: { lab } }) {
+      const [old, next] = [lab.secret, `${lab.secret}-next`];
+      for (const text of [`${old}\nalso: ${next}`, `${next}\nalso: ${old}`, next]) {
+        replaceUnflushed(lab.secretFile, text, 0o600);
+        await pause(5_000); // Everybody follows the file, without a reload.
+      }
+      const nodes = site.listed.map((id) => lab.node(id).address);
+      await rejects(connect({ nodes, secret: old, ...site.tlsOf('coordinator') }), { code: 'unauthorized' });
+    },
+  },
+
+  /** From another authority, so the last reload only reaches nodes that show the new ones. */
+  certificates: {
+    fits: (site) => 'tls' in site.tlsOf('coordinator'),
+    async run({ site, site: { lab } }) {
+      const [trusted, authority] = [join(lab.dir, 'trusted.pem'), await site.certify('renewed')];
+      await site.reloadWith(trusted, readFileSync(trusted, 'utf8') + authority);
+      cpSync(join(lab.dir, 'renewed'), join(lab.dir, 'certs'), { recursive: true });
+      await site.muster('reload', '--all');
+      await site.reloadWith(trusted, authority);
+    },
+  },
+
   grow: {
     async run({ site }) {
       await site.start('n3');
       // A node gets actors when it is a minute old.
       await pause(65_000);
-      await site.actors('rebalance');
+      await site.muster('actors', 'rebalance');
     },
   },
 
@@ -69,7 +111,7 @@ export const steps: Readonly<Record<string, Step>> = {
         await user.close();
       });
       tell(`refused by name: ${refused.join(', ')}`);
-      await site.actors('give-up', id);
+      await site.muster('actors', 'give-up', id);
       await service.open(refused);
     },
   },
@@ -96,7 +138,7 @@ export const steps: Readonly<Record<string, Step>> = {
       // Callers meet the old copies before anybody has decided.
       await pause(5_000);
       await service.each((user) => user.isRefused(`accept ${id}`));
-      await site.actors('accept', id);
+      await site.muster('actors', 'accept', id);
     },
   },
 
@@ -125,11 +167,11 @@ export const steps: Readonly<Record<string, Step>> = {
     async run({ site, url }) {
       const backup = join(site.lab.dir, 'backup.jsonl');
       await Promise.all(site.listed.map((id) => site.drain(id)));
-      await site.actors('export', backup, '--logs', site.describe(url));
-      await site.actors('import', backup, '--logs', site.describe(url, 'restored'));
+      await site.muster('actors', 'export', backup, '--logs', site.describe(url));
+      await site.muster('actors', 'import', backup, '--logs', site.describe(url, 'restored'));
       site.store = site.describe(url, 'restored');
       await site.start(...site.listed);
-      await site.actors('accept', ...site.listed);
+      await site.muster('actors', 'accept', ...site.listed);
     },
   },
 };
