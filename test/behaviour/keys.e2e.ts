@@ -57,7 +57,7 @@ describe('A change of the secret', () => {
       const rows = service.merge<{ id: number }>(
         'posts',
         { count: 100 },
-        {  by: 'id', direction: 'desc', limit: 1, startAfter },
+        { by: 'id', direction: 'desc', limit: 1, startAfter },
       );
       await rows.toArray();
       return rows.pageToken();
@@ -164,6 +164,9 @@ describe.skipIf(lacks('redis-server'))('A node with another secret than its peer
     await until('the queue runs', async () => (await actorsAt(owner)) === 1);
     let other = await start(1, when === 'from its start' ? next : lab.secret);
     if (when === 'after a reload') {
+      await using observer = operate({ nodes: [owner.address, other.address], secret: lab.secret });
+      const sessions = async () => (await observer.sessions()).answers.flatMap(({ value }) => value.sessions);
+      await until('both runners reach both nodes', async () => (await sessions()).length === 4);
       const both = await lab.cluster([owner.address, other.address]);
       await queued(both);
       await both.close();
@@ -173,6 +176,9 @@ describe.skipIf(lacks('redis-server'))('A node with another secret than its peer
     }
     await untilSaid(other, 'do not accept each other');
     await untilSaid(other, 'a queue cannot be reached');
+    // What waited for the owner is free to go elsewhere when that session is over.
+    await using observer = operate({ nodes: [owner.address], secret: lab.secret });
+    await until('the owner is alone', async () => (await observer.sessions()).answers[0]?.value.sessions.length === 1);
     expect(await (await ask(other, 'readyz')).text()).toContain('another secret');
     expect([await actorsAt(owner), await actorsAt(other)]).toEqual([1, 0]);
     expect(await queued(await lab.cluster([owner.address]))).toBe('done');

@@ -143,8 +143,9 @@ describe('Real processes', () => {
   });
 
   it('show all that the catalogue promises', () => {
-    // Present only after something has happened, or with a source of node lists or a queue.
-    const rare = /_crashes|_lost_total$|^muster_(actor|cleanup_oldest|discovery|queue)|parts_missing|held_seconds/;
+    // Present only after something has happened, or with TLS, a source of node lists or a queue.
+    const rare =
+      /_crashes|_lost_total$|^muster_(actor|certificate|cleanup_oldest|discovery|queue)|parts_missing|held_seconds/;
     const all = new Set([...seen.values()].flat());
     const missing = Object.entries(catalogue).filter(([name, { of }]) => of !== 'shared' && !all.has(name));
     expect(missing.map(([name]) => name).filter((name) => !rare.test(name))).toEqual([]);

@@ -2,7 +2,7 @@
 import { expectPassed, os, readGiven } from '@muster/base/os';
 import { messageOf, warn } from '../warn.ts';
 import { chmodSync, statSync, type Stats } from 'node:fs';
-import { ClusterError } from '../cluster-error.ts';
+import { badOptions, ClusterError } from '../cluster-error.ts';
 
 /**
  * Who can read a file or enter a directory:
@@ -53,15 +53,16 @@ export function readSecretFile(path: string): string {
   try {
     expectPassed(path);
     const found = statSync(path);
-    if (found.isDirectory()) throw bad(`"${path}" is a directory; name a file.`);
+    if (found.isDirectory()) throw badOptions(`"${path}" is a directory; name a file.`);
     const privacy = privacyOf(path, found);
     const mode = `mode ${(found.mode & 0o777).toString(8).padStart(4, '0')}`;
-    if (privacy === 'open') throw bad(`All users can read the secret in ${path} (${mode}); run: chmod 600 ${path}`);
+    if (privacy === 'open')
+      throw badOptions(`All users can read the secret in ${path} (${mode}); run: chmod 600 ${path}`);
     if (privacy !== 'private') warnOfOthers(path, `Not only its owner can read the secret in ${path} (${mode}).`);
     return readGiven(path);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    throw bad(`The file "${path}" cannot be read: ${messageOf(error)}`, error);
+    throw badOptions(`The file "${path}" cannot be read: ${messageOf(error)}`, { cause: error });
   }
 }
 
@@ -78,8 +79,4 @@ export function warnOnce(path: string, text: string, code: string = 'MUSTER_PRIV
 export function warnOfOthers(path: string, text: string): void {
   const outside = `${path} is outside your user profile, so other users may be able to read and change it. Move it there, or check it with icacls.`;
   warnOnce(path, os.files.isSheltered(path) === undefined ? text : outside);
-}
-
-function bad(message: string, cause?: unknown): ClusterError {
-  return new ClusterError('bad_options', message, cause === undefined ? {} : { cause });
 }

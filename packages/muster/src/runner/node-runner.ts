@@ -50,6 +50,8 @@ export class NodeRunner {
   /** Why it has not begun. */
   #doubt: string | undefined = 'The peers are not known yet.';
   #refusals: ReadonlyMap<string, string> = new Map();
+  /** Aborted while a peer refuses: messages that wait for it would go on to another node, and start their queue there. */
+  #accepted = new AbortController();
   #isUp = false;
   #isClosed = false;
   /** Since when it cannot start jobs, if it cannot. */
@@ -248,6 +250,8 @@ export class NodeRunner {
     const { cluster, errands } = this.#link;
     const nodes = cluster.nodes();
     this.#refusals = refusalsOf(nodes, this.#refusals);
+    if (this.refusal) this.#accepted.abort();
+    else if (this.#accepted.signal.aborted) this.#accepted = new AbortController();
     const wasUp = this.#isUp;
     this.#allowFor(errands.bound);
     this.#isRedialling &&= nodes.some(isUnheard);
@@ -290,7 +294,8 @@ export class NodeRunner {
       call: async (handler, message, timeout) => {
         if (this.refusal) await this.#expectInReach(queue);
         if (this.#isRedialling) throw new Error('The peers have not answered yet.');
-        const answer = await untraced(() => actor.call(handler, message, { timeout }));
+        const options = this.refusal ? { timeout } : { timeout, signal: this.#accepted.signal };
+        const answer = await untraced(() => actor.call(handler, message, options));
         return (handler === workHandler ? noteInbox(answer) : answer) as never;
       },
       run: (start, args, events) =>

@@ -135,10 +135,8 @@ function parse<T>(option: string, what: string, read: () => T): T {
 
 function checkPin(pin: string): void {
   if (/^sha256\/[A-Za-z0-9+/]{43}=$/.test(pin)) return;
-  throw bad(
-    'tlsPin',
-    `${JSON.stringify(pin)} is no pin; one is "sha256/" and 44 characters, as muster certs prints them.`,
-  );
+  const text = `${JSON.stringify(pin)} is no pin; one is "sha256/" and 44 characters, as muster certs prints them.`;
+  throw bad('tlsPin', text);
 }
 
 function bad(option: string, message: string, cause?: unknown): ClusterError {
