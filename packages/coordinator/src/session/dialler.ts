@@ -1,19 +1,17 @@
 import type { Clock, Entropy, Timer } from '@muster/base';
 import { ClusterError } from '@muster/base';
-import type { Constants, Identity, Link } from '@muster/rexi';
+import type { Constants, DialOptions, Link } from '@muster/rexi';
 import { backoff, chance, lateAttempts } from '@muster/rexi';
 import type { Dials } from '../limits/dials.ts';
 import { urgency } from '../limits/dials.ts';
 
-export interface DiallerOptions {
+export interface DiallerOptions extends Pick<DialOptions, 'identity' | 'secret'> {
   /** Dialled in turn, at least one. They may change. */
   readonly addresses: readonly string[];
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly constants: Constants;
   readonly dials: Dials;
-  readonly identity: Identity;
-  readonly secret: Uint8Array;
   /** The node's id once it is known. Any other node is rejected. */
   readonly id: () => string | undefined;
   /** Whether there is a session that waits for another link. */

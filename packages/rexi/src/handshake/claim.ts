@@ -5,11 +5,7 @@ import { isId, keyBytes } from './identity.ts';
 import { nonceBytes, type Transcript } from './transcript.ts';
 
 /** The listener's identity and nonce: `WWW-Authenticate`. */
-export interface Challenge {
-  readonly serverId: string;
-  readonly serverIncarnation: string;
-  readonly serverNonce: Uint8Array;
-}
+export type Challenge = Pick<Transcript, 'serverId' | 'serverIncarnation' | 'serverNonce'>;
 
 /** The client's identity and evidence: `Authorization`. */
 export interface Claim {

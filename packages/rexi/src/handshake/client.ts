@@ -115,13 +115,8 @@ const listenerFlaws: Readonly<Record<CertificateFlaw | 'certified-name', string>
   'certified-name': 'a certificate for other host names: dial one of them, or create one that includes this name',
 };
 
-function verify(
-  address: string,
-  about: Transcript,
-  { secret, build }: ClientOptions,
-  keys: Keys,
-  answer: HandshakeAnswer,
-): Peer {
+function verify(address: string, about: Transcript, own: ClientOptions, keys: Keys, answer: HandshakeAnswer): Peer {
+  const { secret, build } = own;
   if (answer.status !== 101) throw refusalOf(address, answer);
   const shown = readEvidence(answer.proof ?? '');
   const wrong = shown === undefined ? 'proof' : flaw('server', about, secret, shown, keys);

@@ -88,9 +88,7 @@ export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
   };
 }
 
-interface WaitingSocket extends WaitingConnection {
-  readonly socket: Socket;
-}
+type WaitingSocket = WaitingConnection & { readonly socket: Socket };
 
 class NodeEntrance {
   readonly #options: AcceptOptions;

@@ -1,19 +1,17 @@
 import type { Socket } from 'node:net';
 import { ClusterError, onAbort } from '@muster/base';
 import { Keyring } from '../handshake/keyring.ts';
-import type { Clock, Credential, Entropy, ServiceDialOptions, Timer } from '../seams.ts';
-import { openTcp, type Reached } from '../transport/open-tcp.ts';
+import type { Credential, ServiceDialOptions, Timer } from '../seams.ts';
+import { openTcp } from '../transport/open-tcp.ts';
+import type { WsTools } from '../transport/ws-dial.ts';
 import { probeAfter } from './accept-nodes.ts';
 import { hereLine, readGreeting, readLines, readRefusal, useLine, waitLine, writeAnswer } from './greeting.ts';
 import { Pace } from './pace.ts';
 
-export interface WaitingLineOptions extends ServiceDialOptions {
-  readonly clock: Clock;
-  readonly entropy: Entropy;
-  readonly reached: Reached;
+export interface WaitingLineOptions
+  extends ServiceDialOptions, Pick<WsTools, 'clock' | 'entropy' | 'reached' | 'keyring'> {
   readonly id: string;
   readonly secret: Uint8Array;
-  readonly keyring?: Keyring<Credential> | undefined;
   /** Whether this node has certificates. */
   readonly secure: boolean;
   /** Timeout for the connection and its greeting, in ms. */

@@ -5,7 +5,7 @@ import { ClusterError } from '@muster/base';
 import { expectPassed, pipeText } from '@muster/base/os';
 import { readSecretFile } from '@muster/base/files';
 import { certificateFlaw, certifiedRole, ownerOf, type Certificate } from '../handshake/certificate.ts';
-import type { Role } from '../seams.ts';
+import type { Party } from '../seams.ts';
 
 /**
  * What a side of TLS links shows and wants to see. Each of the first three is the path of a file with PEM text, or that
@@ -37,10 +37,7 @@ export interface TlsMaterial {
 }
 
 /** Who shows a certificate. */
-export interface Holder {
-  readonly id: string;
-  readonly role: Role;
-}
+export type Holder = Pick<Party, 'id' | 'role'>;
 
 /** Reads the certificates of one side, and again when it is asked to. */
 export class TlsSource {

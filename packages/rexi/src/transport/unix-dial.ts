@@ -9,17 +9,12 @@ import type { DialOptions, Link } from '../seams.ts';
 import { race } from './dial-race.ts';
 import { dialFailed } from './failure.ts';
 import { SocketReads } from './socket-reads.ts';
-import { UnixLink } from './unix-link.ts';
+import { UnixLink, type UnixLinkOptions } from './unix-link.ts';
 import type { WsTools } from './ws-dial.ts';
 import { answerOf, headersOf, maxHeaderSize } from './ws-options.ts';
 
 /** A listener's answer and its socket. */
-interface Answered {
-  readonly answer: HandshakeAnswer;
-  readonly socket: Socket;
-  readonly reads: SocketReads;
-  readonly head: Buffer;
-}
+type Answered = Required<Pick<UnixLinkOptions, 'socket' | 'reads' | 'head'>> & { readonly answer: HandshakeAnswer };
 
 /** Dials a name of this machine. After the normal handshake, frames use the simple form of unix sockets. */
 export function unixDial(address: string, name: string, options: DialOptions, tools: WsTools): Promise<Link> {

@@ -9,22 +9,18 @@ import { FrameBuffers } from './fast/frame-buffers.ts';
 import { readBeforeWs } from './fast/read-before-ws.ts';
 import { ReadTurn } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
+import type { UnixLinkOptions } from './unix-link.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
 import { wsDefaults } from './ws-limits.ts';
 import { writeAtOnce } from './fast/write-at-once.ts';
 import { WsReader } from './fast/ws-reader.ts';
 
-export interface WsLinkOptions {
+export interface WsLinkOptions extends Pick<UnixLinkOptions, 'peer' | 'proofs' | 'clock' | 'closing'> {
   readonly ws: WebSocket;
   /** The socket for frames. */
   readonly socket: Socket;
   /** The underlying TCP connection, because TLS cannot be reset. Default `socket`. */
   readonly tcp?: Socket;
-  readonly peer: Peer;
-  readonly proofs?: LinkProofs;
-  readonly clock: Clock;
-  /** How long to wait for the peer's answer to a close, in ms. After that, the socket is reset. */
-  readonly closing: number;
   /** Whether this side has dialled. Then its frames need a mask. */
   readonly dialled: boolean;
   /** Reads the socket for handlers that borrow frames. Absent: `ws` does it for all. */
