@@ -268,11 +268,13 @@ describe('The state of Cluster.start', slow, () => {
     const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', 'move', folder];
     const move = (to: string): string => String(execFileSync(process.execPath, [...command, to], { stdio: 'pipe' }));
     await project.run(count);
+    const early = await project.run('', { options: { database: { url, schema: 'early' } } });
+    expect(early.errors).toContain('muster actors move');
     expect(() => move(project.path('other'))).toThrow('only to a server');
     expect(move(file)).toMatch(/1 snapshot\.\n.*2 actors/);
     expect(move(file)).toContain('0 snapshots');
-    const { output, errors } = await project.run(count, { options: { database: url } });
-    expect([output, errors]).toEqual(['42 2 2 2\n', expect.stringContaining('muster actors move')]);
+    expect(await project.run(count, { options: { database: url } })).toEqual(printed('42 2 2 2\n'));
+    expect((await project.run(count)).errors).toContain('was moved to a database');
   });
 
   it('is outside a build folder that has a package.json, and apart for each package of a workspace', async () => {

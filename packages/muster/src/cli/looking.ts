@@ -35,7 +35,7 @@ const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from st
 export const secretFlag = { secret: option('FILE', secretHelp) };
 
 /** The flags of every command that reaches nodes. `subject`: what its certificate must say. */
-function reachFlags(subject: string, usualNodes = "this project's muster dev or Cluster.local") {
+function reachFlags(subject: string, usualNodes = "this project's muster dev or service") {
   return {
     ...group('Nodes', {
       nodes: option(
@@ -125,7 +125,7 @@ function nodeList(args: Reach): string {
   return needed(
     args,
     'nodes',
-    '; name them, set MUSTER_NODES, or start muster dev in this folder (or a service with Cluster.local)',
+    '; name them, set MUSTER_NODES, or start muster dev in this folder (or a service with Cluster.start or Cluster.local)',
   );
 }
 

@@ -13,12 +13,12 @@ export interface Format<Row> {
 }
 
 export interface NdjsonOptions<Row> {
-  /** A row as one line of text. Default `JSON.stringify`. */
+  /** A row as one line of text. Default: JSON, with a bigint as a number, or as a string if a client would round it. */
   readonly stringify?: (row: Row) => string;
 }
 
 export interface SseOptions<Row> {
-  /** A row as text. Default `JSON.stringify`. */
+  /** A row as text. Default: JSON, with a bigint as a number, or as a string if a client would round it. */
   readonly stringify?: (row: Row) => string;
   /** The name of the event for each row. Default: none; browsers call that `message`. */
   readonly event?: string;
@@ -61,8 +61,15 @@ export function sse<Row>({ stringify = json, event, id, heartbeat = 15_000 }: Ss
 }
 
 function json(value: unknown): string {
-  return JSON.stringify(value) ?? 'null';
+  try {
+    return JSON.stringify(value) ?? 'null';
+  } catch {
+    // A replacer would slow down all other rows.
+    return JSON.stringify(value, (_, item: unknown) => (typeof item === 'bigint' ? exactly(item) : item));
+  }
 }
+
+const exactly = (n: bigint): number | string => (Number.isSafeInteger(Number(n)) ? Number(n) : String(n));
 
 /** A line break would begin a field that nobody meant. */
 function oneLine(what: string, text: string | number): string {

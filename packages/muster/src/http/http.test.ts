@@ -264,6 +264,13 @@ describe('Rows as server-sent events', () => {
     await expect.poll(() => rows.isEnded).toBe(true);
   });
 
+  it('have bigints as numbers, or as strings where a number would be rounded', async () => {
+    async function* counts() {
+      yield { count: 3n, ids: [2n ** 53n + 1n] };
+    }
+    expect(await (await sseResponse(counts())).text()).toContain('{"count":3,"ids":["9007199254740993"]}');
+  });
+
   it('take no id that would begin a field of its own, and give text of many lines as that', async () => {
     const forged = answered(new Counted({ most: 1 }), (to, rows) => sendSse(to, rows, { id: () => '1\ndata: no' }));
     expect(await forged).toMatchObject({ status: 500, error: { code: 'bad_options' } });

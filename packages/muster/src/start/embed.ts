@@ -13,7 +13,7 @@ import type { Constants, Link, Transport } from '@muster/rexi';
 import { constants as tableOf, graceAtEnd, logLevels } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool, removeTree } from '@muster/worker';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { announcement, announcementFile, announceShards, temporaryDirectory } from '../local/announcement.ts';
 import { hasSourceMap, moduleOf } from '../local/jobs-module.ts';
@@ -28,7 +28,15 @@ import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
 import { beforeFatalSignal } from './signals.ts';
 import type { StartOptions } from './start-cluster.ts';
 import type { State } from './state.ts';
-import { databaseState, defaultFolder, folderState, nodeId, statefulKinds, temporaryState } from './state.ts';
+import {
+  databaseState,
+  defaultFolder,
+  folderState,
+  holdsState,
+  nodeId,
+  statefulKinds,
+  temporaryState,
+} from './state.ts';
 
 type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 
@@ -126,12 +134,9 @@ class EmbeddedNode {
       : absolute(String(options.dataDir ?? orUndefined(() => defaultFolder(module)) ?? dir));
     const own = join(dir, nodeId);
     if (database !== undefined) this.#state = await databaseState(own, database);
-    if (
-      database !== undefined &&
-      [join(nodeId, 'log-store'), 'snapshots'].some((name) => existsSync(join(folder, name)))
-    )
+    if (database !== undefined && holdsState(folder))
       this.#warn(
-        `the state in ${folder} is not used beside a database; bring it there with "muster actors move ${folder} postgres.json" if you need it, and then remove "snapshots" and "n1/log-store" in it`,
+        `the state in ${folder} is not in the database; bring it into an empty one with "muster actors move ${folder} postgres.json", or remove it`,
       );
     const pool = await this.#startPool(join(folder, nodeId), database !== undefined);
     const { jobs } = (this.#executors = pool.executors);

@@ -1,10 +1,10 @@
-import { checkOptions, ClusterError, orUndefined } from '@muster/base';
+import { badOptions, checkOptions, ClusterError, orUndefined } from '@muster/base';
 import type { JobEntry, NodeOptions } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
-import { realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { sourceProjectOf } from '../local/announcement.ts';
-import { keptDirectory, sharedSnapshots } from '../local/kept-directory.ts';
+import { keptDirectory, movedFile, sharedSnapshots } from '../local/kept-directory.ts';
 import type { StartOptions } from './start-cluster.ts';
 
 /** The name of the node, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
@@ -31,6 +31,11 @@ export function statefulKinds(jobs: ReadonlyMap<string, JobEntry>): NonNullable<
   );
 }
 
+export function holdsState(folder: string): boolean {
+  const has = (...path: string[]): boolean => existsSync(join(folder, ...path));
+  return (has(nodeId, 'log-store') || has('snapshots')) && !has(movedFile);
+}
+
 export function temporaryState(dataDir: string): State {
   return { options: { dataDir, logs: { kind: 'memory' }, isTemporary: true } };
 }
@@ -52,6 +57,8 @@ interface FolderOptions {
 
 /** @throws ClusterError `bad_options` without the driver, and if the folder cannot be written or is in use */
 export async function folderState(folder: string, { jobs, drainMs, lock }: FolderOptions): Promise<State> {
+  if (existsSync(join(folder, movedFile)))
+    throw badOptions(`The state in ${folder} was moved to a database. Set database to its URL, or another dataDir.`);
   const durable = statefulKinds(jobs).find(({ rules }) => rules.durable);
   if (durable) await (await import('@muster/backends/lmdb')).loadClient(`state of "${durable.kind}"`);
   const dataDir = join(folder, nodeId);

@@ -4,9 +4,9 @@ import { many } from '@muster/base/text';
 import type { LogStore } from '@muster/log';
 import { LogError, openLogs } from '@muster/log';
 import { isStoreFile, readStoreFile } from '@muster/store';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { nodesIn, sharedSnapshots } from '../../local/kept-directory.ts';
+import { movedFile, nodesIn, sharedSnapshots } from '../../local/kept-directory.ts';
 import type { Action } from './action.ts';
 
 export const move: Action = {
@@ -25,8 +25,10 @@ export const move: Action = {
       if (services.length > 0 && target.store.reach !== 'network')
         throw badUsage(`The dataDir of a service can move only to a server, such as PostgreSQL; ${to} is none.`);
       const count = await moveLogs(places.slice(0, -1), target);
-      for (const folder of services)
+      for (const folder of services) {
         terminal.out(`Moved ${many(await moveSnapshots(await sharedSnapshots(folder), target.store), 'snapshot')}.\n`);
+        writeFileSync(join(folder, movedFile), '');
+      }
       const next = services.length > 0 ? 'Start the service with that database' : `Start the nodes with --logs ${to}`;
       terminal.out(`Moved the logs of ${many(count, 'actor')}. ${next}.\n`);
       return 0;

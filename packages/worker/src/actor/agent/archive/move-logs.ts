@@ -192,6 +192,6 @@ function logsOf({ store }: Place): GivenLogs {
 }
 
 function differ(actor: string, one: Place, other: Place): ClusterError {
-  const text = `${one.label} and ${other.label} have different logs of actor ${actor}. Nothing was moved. Remove the one that does not count.`;
+  const text = `${one.label} and ${other.label} have different logs of actor ${actor}. Nothing was moved. Remove the one that does not count. If that is in the target, move to an empty store instead, such as a new schema.`;
   return new ClusterError('unavailable', text);
 }
