@@ -12,6 +12,8 @@ interface Bug extends Omit<TillSweep, 'stopAt'> {
   readonly says: RegExp;
   /** A step, a fault or a job. It only saves time: without it, the whole sweep runs up to its first failure. */
   readonly only?: string;
+  /** The sweep still passes this bug, so its test is skipped. */
+  readonly isMissed?: boolean;
 }
 
 const bugs: readonly Bug[] = [
@@ -21,6 +23,12 @@ const bugs: readonly Bug[] = [
   { bug: 'detached-child', only: 'kill', says: /process \d+ of service \(sleep 321\)/ },
   { bug: 'not-idempotent', only: 'kill-job,kill-node', says: /@transfer: .*Twice in ledger/s },
   { bug: 'script-keeps-lock', isScript: true, only: 'kill', says: /\/kill.*EEXIST/s },
+  { bug: 'ignores-client', only: 'client-leaves', says: /@transfer: .*went on after its client had left/s },
+  { bug: 'leaves-receipt', only: 'client-leaves', says: /client-leaves.*receipt-/s },
+  { bug: 'unhandled-rejection', only: 'client-leaves', says: /client-leaves.*has ended with exit code 1/s },
+  { bug: 'claims-before-charging', only: '@charge', says: /@charge: .*Never charged/s, isMissed: true },
+  { bug: 'job-keeps-lock', only: '@charge', says: /@charge: .*EEXIST/s, isMissed: true },
+  { bug: 'closes-cluster-first', only: 'sigterm', says: /sigterm: .*GET \/sell.*503/s },
 ];
 
 /** Each seed has another kind of cluster, unless a row names one. */
@@ -47,7 +55,8 @@ describe.concurrent.each(ways)('With the seed $seed and $cluster, muster chaos',
     expect(output).toMatch(/mid-job:\S+@transfer +passed/);
   });
 
-  it.for(bugs)('names the bug $bug', async ({ says, only, flags = [], ...row }, { expect }) => {
+  it.for(bugs)('names the bug $bug', async ({ says, only, flags = [], isMissed = false, ...row }, { expect, skip }) => {
+    skip(isMissed, 'the sweep does not find it yet');
     const all = [...usual, ...impatient, ...(only === undefined ? [] : ['--only', only]), ...flags];
     const { code, output, errors } = await sweep({ cluster, ...row, flags: all, stopAt: /Repeat it: / });
     expect(output + errors).toMatch(/no-fault +passed.* failed \(/s);
