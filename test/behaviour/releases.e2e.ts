@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { blocksOf, root } from '../harness/pages.ts';
-import { lacksRelease, releasedBuild } from '../harness/released-build.ts';
+import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -40,6 +40,7 @@ function deploy(id: string, release: string): void {
       if (release === 'broken') throw new Error('broken on purpose');
       export const fail = async () => { throw new Error('on purpose'); };
       export const which = async () => (release === 'bad' ? fail() : release);
+      export const crash = async () => (release === 'bad' ? process.exit(1) : release);
       export async function* rows() { yield release; }
       export const failAt = async (id, { node }) => (node === id ? fail() : release);
       export const children = (options, { cluster }) => cluster.map('which', Array(12).fill(0), options).toArray();
@@ -125,6 +126,22 @@ describe('the release of a node', () => {
     expect(new Set([first, second, third, undefined]).size).toBe(4);
   });
 
+  it('cannot keep its name in a reload that changes its code', async () => {
+    await run('v1', 'v1', 'v1');
+    deploy('a', 'v2');
+    write('a', { 'muster-release.txt': 'v1' });
+    expect(await muster('reload', 'a')).toMatch(/^1 .*still says v1/);
+    expect(await cluster.call('which', 0, { node: 'a' })).toBe('v1');
+  });
+
+  it('is not blamed for the crashes of the one before it', async () => {
+    const crash = (): Promise<unknown> => cluster.call('crash', 0, { node: 'c' });
+    await run('v1', 'v1', 'bad');
+    await expect.poll(async () => (await failureOf(crash())).code, { timeout: 60_000 }).toBe('poisoned');
+    await run('v1', 'v1', 'v1');
+    expect(await crash()).toBe('v1');
+  });
+
   it('shows in commands, errors, metrics and the dashboard, as do mixed releases and a failed reload until they are mended', async () => {
     await run('v2', 'v1', 'v1');
     const metrics = async (): Promise<string> =>
@@ -187,7 +204,8 @@ describe('a request among mixed releases', () => {
 
   it.skipIf(lacksRelease('b74c8e5'))('avoids a node that knows no releases', async () => {
     deploy('old', 'old');
-    const command = (await releasedBuild('b74c8e5')).worker;
+    const names = 'base backends own-actor rexi metrics store log queue worker'.split(' ');
+    const command = join(await releasedPackages('b74c8e5', names), 'worker/dist/bin/muster-worker.js');
     const old = await lab.node('old', { jobs: join(lab.dir, 'old/jobs.mjs'), command });
     const both = await lab.cluster([old.address, nodes[0]?.address ?? '']);
     expect(await both.scatter('which', 0, { parts: [1, 2, 3], release: 'same' }).toArray()).toEqual(['v2', 'v2', 'v2']);

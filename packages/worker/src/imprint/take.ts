@@ -45,7 +45,7 @@ export interface TakeOptions {
 }
 
 /**
- * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later. Returns its release.
+ * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later. Returns its name and digest.
  * @throws Error if that is not possible.
  */
 export async function takeImprint({ dir, entry, since, named }: TakeOptions): Promise<string> {
@@ -100,7 +100,7 @@ export async function takeImprint({ dir, entry, since, named }: TakeOptions): Pr
     const namespace = (await import(url).catch(() => undefined)) as object | undefined;
     if (namespace !== undefined) names[path] = Object.keys(namespace).filter((name) => name !== 'default');
   }
-  const release = named ?? digestOf(main, sources);
+  const release = `${named ?? ''} ${digestOf(main, sources)}`.trim();
   const imprint: Imprint = { entry, release, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
   return release;

@@ -181,6 +181,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     const release = this.executors.jobsRelease;
     this.#reloadFailure = undefined;
     exits.regressions.reloaded(release === before);
+    if (release !== before) this.agent.jobs.limiter.forgive();
     await this.#addLanes();
     await this.#prepare().catch((error: unknown) =>
       this.log.write('error', 'a part of the jobs module does not work until the node restarts', {

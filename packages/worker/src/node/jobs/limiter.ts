@@ -16,7 +16,7 @@ export class Limiter {
   readonly #jobs: JobsContext;
   readonly #end: EndJob;
   readonly #sampler: Sampler;
-  readonly #poison: Poison = new Poison();
+  #poison: Poison = new Poison();
   /** Executors that were killed because one of several jobs exceeded a limit. */
   readonly #blamed: WeakSet<Executor> = new WeakSet();
 
@@ -30,6 +30,11 @@ export class Limiter {
   /** The start options that the job's executor needs. Undefined: the default ones. */
   makeFor({ limits }: Job): Make | undefined {
     return limits.heap === undefined && limits.files === undefined ? undefined : makeOf(limits);
+  }
+
+  /** The jobs have other code now. */
+  forgive(): void {
+    this.#poison = new Poison();
   }
 
   /** Why the job is refused now. */

@@ -24,6 +24,8 @@ export class Regressions {
   get found(): NodeFacts['regressions'] {
     if (this.#before === undefined) return [];
     return [...this.#since].flatMap(([job, { failed, runs }]) => {
+      // Beside successes, one or two failures are usually bad input.
+      if (failed < Math.min(3, runs)) return [];
       const before = this.#before?.get(job);
       const share = before === undefined ? 0 : before.failed / before.runs;
       return failed > runs * (share + 0.05) + 3 * Math.sqrt(runs * share * (1 - share)) ? { job, failed, runs } : [];
