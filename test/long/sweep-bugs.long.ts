@@ -1,4 +1,5 @@
 // fixtures/till/README.md says how to add a bug.
+import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import { exec } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,8 +13,6 @@ interface Bug extends Omit<TillSweep, 'stopAt'> {
   readonly says: RegExp;
   /** A step, a fault or a job. It only saves time: without it, the whole sweep runs up to its first failure. */
   readonly only?: string;
-  /** The sweep still passes this bug, so its test is skipped. */
-  readonly isMissed?: boolean;
 }
 
 const bugs: readonly Bug[] = [
@@ -26,9 +25,12 @@ const bugs: readonly Bug[] = [
   { bug: 'ignores-client', only: 'client-leaves', says: /@transfer: .*went on after its client had left/s },
   { bug: 'leaves-receipt', only: 'client-leaves', says: /client-leaves.*receipt-/s },
   { bug: 'unhandled-rejection', only: 'client-leaves', says: /client-leaves.*has ended with exit code 1/s },
-  { bug: 'claims-before-charging', only: '@charge', says: /@charge: .*Never charged/s, isMissed: true },
-  { bug: 'job-keeps-lock', only: '@charge', says: /@charge: .*EEXIST/s, isMissed: true },
+  { bug: 'claims-before-charging', only: '@charge', says: /@charge: .*Never charged/s },
+  { bug: 'job-keeps-lock', only: '@charge', says: /@charge: .*EEXIST/s },
   { bug: 'closes-cluster-first', only: 'sigterm', says: /sigterm: .*GET \/sell.*503/s },
+  { bug: 'drops-short-requests', only: 'sigterm', says: /sigterm: .*GET \/sell: cut off/s },
+  { bug: 'answers-400', only: 'sigterm', says: /sigterm: .*GET \/sell: 400/s },
+  { bug: 'waits-for-lock', only: 'kill-node/mid-job@charge', says: /@charge: .*does not finish any more/s },
 ];
 
 /** Each seed has another kind of cluster, unless a row names one. */
@@ -55,8 +57,7 @@ describe.concurrent.each(ways)('With the seed $seed and $cluster, muster chaos',
     expect(output).toMatch(/mid-job:\S+@transfer +passed/);
   });
 
-  it.for(bugs)('names the bug $bug', async ({ says, only, flags = [], isMissed = false, ...row }, { expect, skip }) => {
-    skip(isMissed, 'the sweep does not find it yet');
+  it.for(bugs)('names the bug $bug', async ({ says, only, flags = [], ...row }, { expect }) => {
     const all = [...usual, ...impatient, ...(only === undefined ? [] : ['--only', only]), ...flags];
     const { code, output, errors } = await sweep({ cluster, ...row, flags: all, stopAt: /Repeat it: / });
     expect(output + errors).toMatch(/no-fault +passed.* failed \(/s);
@@ -70,6 +71,27 @@ describe.concurrent('muster chaos', () => {
     const { code, output, errors } = await sweep({ cluster: 'local', isScript: true, flags: ['--strict'] });
     expect([errors, code]).toEqual(['', 0]);
     expect(output).toMatch(/mid-job:\d+ms\/kill +passed.*sigterm +passed.*local-nodes +passed/s);
+  });
+
+  it.skipIf(lacksPostgres())(
+    'names a double charge of a job that comes through an inbox',
+    async ({ expect, onTestFinished }) => {
+      const server = await startPostgres();
+      onTestFinished(() => server.stop());
+      const flags = [...impatient, '--only', 'before-last-ack@charge', '--reset', `echo ${server.url} > data/database`];
+      const { errors } = await sweep({ bug: 'charges-twice-by-inbox', flags });
+      expect(errors).toMatch(/kill-node@charge: .*Twice in charges/s);
+    },
+  );
+
+  it('fails with --strict if no fault has hit a chosen job', async ({ expect }) => {
+    const { errors } = await sweep({ flags: ['--strict', '--only', 'leaks,kill-node@chrage'] });
+    expect(errors).toContain('All trials of @chrage were skipped');
+  });
+
+  it('repeats no job whose repetition at its end is skipped', async ({ expect }) => {
+    const flags = ['--only', 'leaks,kill-job', '--skip', 'before-last-ack/kill-node@transfer'];
+    expect(await sweep({ bug: 'not-idempotent', flags })).toMatchObject({ code: 0 });
   });
 
   it('goes on after wrong data, and prints a command that repeats the failure', async ({ expect }) => {

@@ -17,7 +17,7 @@ export const chaos = command({
     check: option('COMMAND', 'fails if your data is wrong; runs after each trial, when the service is up again'),
     reset: option('COMMAND', 'restores your data while the service is down: at first, and after each failed trial'),
     fault: repeated('NAME=COMMAND', 'a fault of your own, such as a restart of your database', nonEmptyText),
-    strict: toggle('fails if SIGTERM or an orderly change of the nodes makes a request fail'),
+    strict: toggle('fails if an orderly fault breaks a request, a job no longer finishes, or no fault hits a job'),
     seed: option('N', 'chooses the moments at which running jobs are hit (default 1)', whole(0)),
     for: option('TIME', 'tries further moments until so much time has passed, such as 10m', timeSpan),
     only: option('A,B', 'runs only these trials: STEP/FAULT@JOB, or some of these parts', commaList),

@@ -23,10 +23,20 @@ process.on('message', (word) => word === 'objects' && process.send?.({ objects: 
 
 let trap: Trap | undefined;
 process.on('message', (word) => typeof word === 'object' && ({ trap } = word as { trap?: Trap }));
+/** By reference: ends the halt of a job. */
+const resumes = new Map<unknown, () => void>();
 subscribe('muster:history', (line) => {
-  const { event, job, ref } = line as Line;
-  if (event !== 'start' || job !== trap?.job || !trap?.callers.some((one) => String(ref).startsWith(one))) return;
-  signalAll(trap.pids, 'SIGSTOP');
+  const { event, job, ref, pid } = line as Line;
+  if (event === 'gone') resumes.get(ref)?.();
+  if (event !== 'start' || trap === undefined || job !== trap.job) return;
+  if ('ms' in trap) {
+    if (!pid || pid === process.pid) return;
+    const halt = setTimeout(signalAll, trap.ms, [Number(pid)], 'SIGSTOP');
+    resumes.set(ref, () => (resumes.delete(ref), clearTimeout(halt), signalAll([Number(pid)], 'SIGCONT')));
+    // The fault may hit another run of the job.
+    setTimeout(() => resumes.get(ref)?.(), trap.ms + 1_000).unref();
+  } else if (trap.callers.some((one) => String(ref).startsWith(one))) signalAll(trap.pids, 'SIGSTOP');
+  else return;
   trap = undefined;
 });
 

@@ -32,12 +32,10 @@ export interface Line {
   readonly [fact: string]: unknown;
 }
 
-/** When one of the `callers` starts the `job`, the node sends SIGSTOP to the `pids`, once. From outside, that would be too late for a short job. */
-export interface Trap {
-  readonly job: string;
-  readonly callers: readonly string[];
-  readonly pids: readonly number[];
-}
+/** When the job next starts, its node halts it after `ms`, or halts `pids` if one of `callers` has cast it. The lab would be too late. */
+export type Trap = { readonly job: string } & (
+  { readonly ms: number } | { readonly callers: readonly string[]; readonly pids: readonly number[] }
+);
 
 export interface NodeProcessOptions {
   readonly id: string;

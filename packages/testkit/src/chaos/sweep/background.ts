@@ -12,6 +12,9 @@ const soon = 5_000;
 /** A runner that is halted for much longer loses its lease, in ms. */
 const longestHalt = 1_500;
 
+/** A job may be meant to end with its crash, as with one attempt. */
+const isOfMuster = (error?: { readonly name: string }): boolean => /^(Cluster|Queue)Error$/.test(error?.name ?? '');
+
 /** Waits until no job runs, is due or is still to be repeated, except `endless` ones. Resolves with the names of all that remain. */
 export async function settle(
   deployment: Deployment,
@@ -28,12 +31,14 @@ export async function settle(
     signal?.throwIfAborted();
     const looked = now();
     const open: string[] = [];
+    deployment.unfinished.clear();
     for (const queue of queues)
       // In the order of a job's life, so that none slips between two lists.
-      for (const state of ['delayed', 'waiting', 'running', 'delayed', 'waiting'] as const)
+      for (const state of ['delayed', 'waiting', 'running', 'delayed', 'waiting', 'failed'] as const)
         for await (const { id, job, runAt, error } of queue.list({ state })) {
           const isBackingOff = state === 'delayed' && error !== undefined && !hurried.has(id);
-          if (isBackingOff || runAt < now() + soon) open.push(job);
+          if (isBackingOff || (state !== 'failed' && runAt < now() + soon)) open.push(job);
+          else deployment.unfinished.set(id, { job, thrown: isOfMuster(error) ? undefined : error?.message });
           if (isBackingOff) await queue.runNow(id).finally(() => hurried.add(id));
         }
     open.push(...runsSince(deployment, 0).flatMap(({ job, to }) => (to > looked ? job : [])));

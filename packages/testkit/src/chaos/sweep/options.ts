@@ -16,7 +16,7 @@ export interface SweepOptions {
   readonly reset?: Action;
   /** Faults of your own by name, such as a restart of your database. Each is tried wherever the service is killed, and ends when it is over. */
   readonly faults?: Readonly<Record<string, Action>>;
-  /** A request that fails during SIGTERM or an orderly change of the nodes fails its trial. Default: it is a warning. */
+  /** Fails if an orderly fault breaks a request, a job no longer finishes, or no fault hits a job. Default: these are warnings. */
   readonly strict?: boolean;
   /** Chooses the moments of the step `mid-job`. Default 1. */
   readonly seed?: number;

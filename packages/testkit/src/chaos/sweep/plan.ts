@@ -31,7 +31,7 @@ const faults = {
 export const plainTrials = {
   'no-fault': 'The load runs without a fault.',
   leaks: 'The load runs again and again without a fault.',
-  'local-nodes': 'The service is killed while it has the real nodes of Cluster.local.',
+  'local-nodes': 'The service is killed while it has its real nodes. This looks only for leftovers.',
 } as const;
 
 export type PlainTrial = keyof typeof plainTrials;
@@ -39,6 +39,9 @@ export type Step = keyof typeof steps;
 
 /** These faults are part of an ordinary day, and should cost no request. */
 export const orderly: readonly string[] = ['sigterm', 'reload', 'rolling-restart', 'remove-node', 'add-node'];
+
+/** These faults end a job at once, so it can be halted at their exact moment. */
+export const crashes: readonly string[] = ['kill-node', 'kill-job'];
 
 /** One fault at one step. Without `job`, it meets the first job that gets there, or the longest if it has to be running. */
 export interface Trial {
@@ -99,18 +102,25 @@ export function matches(trial: Trial, pattern: Partial<Trial>): boolean {
   return (['step', 'fault', 'job', 'ms'] as const).every((part) => (pattern[part] ?? trial[part]) === trial[part]);
 }
 
-/** Evenly spread moments. They meet each third of a job that takes over 0.2 s, and each second of one that takes up to 20 s. */
-function momentsOf(length: number, random: Random): number[] {
-  const count = Math.min(25, Math.max(Math.ceil(length / 800), Math.min(3, Math.ceil((length - 20) / 90))));
+/** Evenly spread moments. They meet each third of a job that takes over twice `grain`, and each second of one that takes up to 20 s. */
+function momentsOf(length: number, grain: number, random: Random): number[] {
+  const count = Math.min(25, Math.max(Math.ceil(length / 800), Math.min(3, Math.ceil(length / grain))));
   const offset = random.next();
-  return length < 20 ? [] : Array.from({ length: count }, (_, at) => Math.floor(((at + offset) * length) / count));
+  return length < Math.min(20, grain)
+    ? []
+    : Array.from({ length: count }, (_, at) => Math.floor(((at + offset) * length) / count));
 }
 
 /** The trials at `mid-job`. `chosen` replaces the default faults. */
 function timedPlan({ jobs, queued, lengths, span, own, crash, seed }: Scope, chosen?: readonly string[]): Trial[] {
   const spread = (job: string | undefined, length: number, usual: readonly string[]): Trial[] =>
     (chosen ?? [...usual, ...own]).flatMap((fault) =>
-      momentsOf(length, new Random(`${seed}/${fault}@${job}`)).map((ms) => ({ step: 'mid-job', fault, job, ms })),
+      momentsOf(length, crashes.includes(fault) ? 5 : 100, new Random(`${seed}/${fault}@${job}`)).map((ms) => ({
+        step: 'mid-job',
+        fault,
+        job,
+        ms,
+      })),
     );
   const lengthOf = (job: string): number => lengths.get(job) ?? 0;
   // A load that repeats its jobs, or works between them, has moments that belong to no first run of a job.

@@ -11,6 +11,8 @@ require('node:diagnostics_channel').subscribe('http.server.request.start', ({ re
   const note = (status) => fs.writeSync(log, JSON.stringify({ ...facts, status }) + '\\n');
   note();
   response.once('finish', () => socket.destroyed || note(response.statusCode));
+  const hasClientLeft = () => response.headersSent && (socket.readableEnded || socket.errored?.syscall);
+  response.once('close', () => hasClientLeft() && note(response.statusCode));
 });`;
 
 /** A file that the service preloads. It notes each HTTP request, since a load may take any answer for a success. */
@@ -28,12 +30,14 @@ export class Probe {
     utimesSync(this.file, new Date(), new Date());
   }
 
-  /** What has failed of the requests that arrived in this period. Undefined: none arrived. */
-  failures(from: number, to: number = Infinity): string[] | undefined {
+  /** What has failed of the requests that arrived in this period, without the ids in their paths. Undefined: none arrived. */
+  failures(from: number, to: number, least: 400 | 500): string[] | undefined {
     const lines = readFileSync(`${this.file}.log`, 'utf8').split('\n').slice(0, -1);
     const notes = lines.map((line) => JSON.parse(line) as { id: number; at: number; what: string; status?: number });
     const latest = new Map(notes.filter(({ at }) => at >= from - 1 && at <= to).map((note) => [note.id, note]));
-    const failed = [...latest.values()].filter(({ status = Infinity }) => status >= 500);
-    return latest.size > 0 ? failed.map(({ what, status }) => `${what}: ${status ?? 'cut off'}`) : undefined;
+    const failed = [...latest.values()].filter(({ status = Infinity }) => status >= least);
+    return latest.size > 0
+      ? failed.map(({ what, status }) => `${what.replaceAll(/\/[^/]*\d[^/]*/g, '/*')}: ${status ?? 'cut off'}`)
+      : undefined;
   }
 }

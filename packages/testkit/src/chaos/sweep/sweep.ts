@@ -19,8 +19,19 @@ import { sweepPage, type TrialReport } from '../report/page.ts';
 import { storySince } from '../runs/story.ts';
 import { Deployment } from './deployment.ts';
 import { checkSweep, repetitionOf, type ScriptOptions } from './options.ts';
-import { matches, nameOf, patternOf, plainTrials, planOf, sentenceOf, type PlainTrial, type Trial } from './plan.ts';
+import {
+  crashes,
+  matches,
+  nameOf,
+  patternOf,
+  plainTrials,
+  planOf,
+  sentenceOf,
+  type PlainTrial,
+  type Trial,
+} from './plan.ts';
 import { lastWordsOf } from './task.ts';
+import { isMessage } from './traffic.ts';
 import { tooLate, TrialRun, type Baseline } from './trial-run.ts';
 
 /** The trials of a sweep that has passed, by name. */
@@ -74,6 +85,8 @@ class Sweep {
   readonly #chosen: readonly Partial<Trial>[];
   readonly #unwanted: readonly Partial<Trial>[];
   readonly #warnings: Set<string> = new Set();
+  /** By job, and by fault of the user: whether any of its trials has shown something. */
+  readonly #wasTested: Map<string, boolean> = new Map();
   #baseline: Baseline = { jobs: [], queued: [], lengths: new Map(), span: 0, endless: [], failing: [] };
   #mustReset = false;
   /** The trials that have left it to the next one to show that the service recovers. */
@@ -87,7 +100,11 @@ class Sweep {
     this.#options = options;
     this.#own = Object.keys(faults);
     this.#chosen = only.length > 0 ? patternsOf(only) : [{}];
-    this.#unwanted = patternsOf(skip);
+    // A job that is excused from being repeated at its end must not be repeated at other moments.
+    const once = patternsOf(skip).filter(
+      ({ step, fault = 'kill-node' }) => step === 'before-last-ack' && fault === 'kill-node',
+    );
+    this.#unwanted = [...patternsOf(skip), ...once.flatMap(({ job }) => crashes.map((fault) => ({ fault, job })))];
   }
 
   async runAll(): Promise<void> {
@@ -115,6 +132,13 @@ class Sweep {
     );
     if (missed.length === this.reports.length - 1 && only.join() !== 'no-fault')
       throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
+    for (const { job } of this.#deployment.unfinished.values())
+      if (!this.#baseline.queued.includes(job))
+        this.#warnings.add(`Warning: the job ${job} was not tested, since it is delayed.`);
+    const untested = [...this.#wasTested].flatMap(([name, was]) => (was ? [] : name)).join(', ');
+    const text = `All trials of ${untested} were skipped. Change the load or the name, or use --skip.`;
+    if (untested !== '' && this.#options.strict) throw new ChaosError(text);
+    if (untested !== '') this.#warnings.add(`Warning: ${text}`);
   }
 
   /** @throws ChaosError unless the sweep has passed */
@@ -164,6 +188,9 @@ class Sweep {
       : await this.#decide(trial, scenario, says, !isPlain && this.#isFollowed(trial, next));
     this.reports.push(report);
     const { verdict, took, note } = report;
+    const { job = '', fault = '' } = isPlain || obstacle ? {} : trial;
+    for (const name of [job && !isMessage({ job }) && `@${job}`, this.#own.includes(fault) && fault])
+      if (name) this.#wasTested.set(name, verdict !== 'skipped' || this.#wasTested.get(name) === true);
     const outcome = verdict === 'skipped' ? `: ${note}` : ` (${duration(took)})${note && `; ${note}`}`;
     this.#tell(`${place.padStart(5)}  ${scenario.padEnd(36)} ${verdict}${outcome}`);
     if (verdict === 'failed') this.#tell(explanationOf(report).replaceAll(/^/gm, '       '));
@@ -197,11 +224,13 @@ class Sweep {
     const began = now();
     const isMissed = ({ skipped }: TrialRun): boolean => skipped !== undefined && only?.includes(name) === true;
     const isOpen = (run: TrialRun): boolean =>
-      !signal?.aborted && run.findings.length === 0 && (run.suspicions.length > 0 || isMissed(run));
+      !signal?.aborted &&
+      run.findings.length + (strict ? run.warnings.size : 0) === 0 &&
+      (run.suspicions.length > 0 || isMissed(run));
     let run = await this.#attempt(trial, 1, isFollowed);
     for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) run = await this.#attempt(trial, nth, isFollowed);
-    const { met, skipped, failedRequests, hasDropped } = run;
-    const findings = [...run.findings, ...run.suspicions];
+    const { met, skipped, failedRequests, warnings } = run;
+    const findings = [...run.findings, ...run.suspicions, ...(strict ? warnings : [])];
     if (findings.length === 0 && isMissed(run) && met === undefined)
       findings.push(`The load does not reach this step. Its jobs are: ${this.#baseline.jobs.join(', ')}.`);
     this.#baseline = run.baseline;
@@ -215,9 +244,14 @@ class Sweep {
       .filter((text) => !findings.some((finding) => finding.includes(text)))
       .map((text) => `The service has printed: ${text}`);
     const details = [...findings, ...requests, ...this.#errorsSince(began), ...printed];
-    const isWarning = hasDropped && !strict;
-    if (isWarning) this.#warnings.add(`Warning: ${name} would fail with --strict. ${requests[0]}`);
-    const lost = requests.length > 0 ? many(failedRequests.length, 'failed request') : '';
+    if (details.join().includes('npm install lmdb'))
+      details.push('A sweep needs lmdb even with database, where it stores nothing.');
+    const isWarning = warnings.size > 0 && !strict;
+    if (isWarning)
+      this.#warnings.add(
+        `Warning: ${name} would fail with --strict. ${[...warnings, ...requests.slice(0, 1)].join(' ')}`,
+      );
+    const lost = requests.length > 0 ? many(failedRequests.length, 'failed request') : [...warnings].join(' ');
     return {
       scenario: name,
       says: `${sentence}${met ? ` The job was ${met.job} on ${met.node}.` : ''}`,

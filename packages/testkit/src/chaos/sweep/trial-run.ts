@@ -12,7 +12,7 @@ import { endOfSession, type Deployment } from './deployment.ts';
 import { runsSince, workloadOf, type JobRun } from './job-runs.ts';
 import type { ScriptOptions } from './options.ts';
 import { addNode, reload, removeNode, rollingRestart, terminate } from './ordinary-day.ts';
-import { orderly, type Trial, type Workload } from './plan.ts';
+import { crashes, orderly, type Trial, type Workload } from './plan.ts';
 import type { Action, Task } from './task.ts';
 import { isMessage, isOfService, type CastJob } from './traffic.ts';
 
@@ -33,6 +33,8 @@ const times = {
   betweenLoads: 2_500,
   /** After which a service has read the list of nodes again. */
   listRead: 5_500,
+  /** For a queue to read its inbox, on which a killed node may still have a lease. */
+  inbox: 5_000,
   /** For which a queue may wait for a lost node, by default. */
   queueLease: 20_000,
 };
@@ -43,7 +45,7 @@ export const tooLate = 'the job had already ended';
 export interface Baseline extends Workload {
   /** Jobs that are always running or due. */
   readonly endless: readonly string[];
-  /** Requests that fail on purpose. */
+  /** Requests and queued jobs that fail on purpose. */
   readonly failing: readonly string[];
 }
 
@@ -52,11 +54,12 @@ export class TrialRun {
   readonly findings: string[] = [];
   /** What a busy machine, or a cache that fills, may also explain. It counts only if each attempt finds some. */
   readonly suspicions: string[] = [];
+  /** What a correct service may do on purpose. It fails the trial only with `strict`. */
+  readonly warnings: Set<string> = new Set();
   /** Why this attempt shows nothing. */
   skipped: string | undefined;
-  /** The requests that the fault has cost, and whether it should have cost none. */
+  /** The requests that the fault has cost. */
   failedRequests: readonly string[] = [];
-  hasDropped = false;
   /** Why the check fails, while there is still time for it to pass. */
   doubt: string | undefined;
   /** What the verdict could not look at on this system. */
@@ -84,14 +87,18 @@ export class TrialRun {
     await this.#serve();
     const hasStarted = (): boolean =>
       lab.agents.some(({ history }) => history.some(({ event }) => ['start', 'actor-up'].includes(event)));
-    if (traffic.jobs.size === 0 || !(await deployment.happens(hasStarted, times.cleanUp)))
+    const { begun } = this.#load;
+    const hasQueued = (): boolean => runsSince(deployment, begun).some(({ isQueued }) => isQueued);
+    // No list shows the jobs of an inbox.
+    if (traffic.queues.size > 0 && (await deployment.happens(hasQueued, times.inbox))) await pause(times.hold);
+    if ((traffic.jobs.size === 0 && !hasQueued()) || !(await deployment.happens(hasStarted, times.cleanUp)))
       throw new ChaosError(
         'No job has started. Each run of the load must start one, through connect() without nodes, Cluster.start or Cluster.local. A script may need --reset for that.',
       );
-    const { begun } = this.#load;
     const endless = await settle(deployment, timeout, this.baseline.endless);
     const workload = workloadOf(runsSince(deployment, begun), [...traffic.jobs.values()]);
-    this.baseline = { ...workload, endless, failing: probe.failures(begun) ?? [] };
+    const failing = [...deployment.unfinished.values()].flatMap(({ job, thrown }) => (thrown ? job : []));
+    this.baseline = { ...workload, endless, failing: [...failing, ...(probe.failures(begun, Infinity, 400) ?? [])] };
     this.#keepFiles();
     if (await this.#judge()) await this.#check();
   }
@@ -182,14 +189,17 @@ export class TrialRun {
     const isQueued = job !== undefined && queued.includes(job);
     if (step === 'before-last-ack' && fault === 'kill-node' && isQueued)
       return killWithResult(deployment, { job, length: lengths.get(job) ?? 0 }, () =>
-        this.#serveUntilRun((runs) => runs.find((run) => run.job === job && run.isQueued)),
+        this.#serveUntilRun(job, (runs) => runs.find((run) => run.job === job && run.isQueued)),
       );
     if (step === 'mid-job') {
       const isDue = (run: JobRun | undefined): boolean => run !== undefined && now() >= run.from + ms;
-      const met = await this.#serveUntilRun((runs) => {
+      const nodes = job !== undefined && crashes.includes(fault) ? [...deployment.lab.nodes.values()] : [];
+      for (const node of nodes) node.setTrap({ job: String(job), ms });
+      const met = await this.#serveUntilRun(job, (runs) => {
         if (job !== undefined) return runs.find((run) => run.job === job && run.to === Infinity && isDue(run));
         return isDue(runs[0]) && !this.#load.isOver ? runs.at(-1) : undefined;
       });
+      for (const node of nodes) node.setTrap(undefined);
       traffic.halt();
       return met;
     }
@@ -210,12 +220,17 @@ export class TrialRun {
   }
 
   /** Runs the load until `pick` chooses one of its jobs, or they all have ended. */
-  async #serveUntilRun(pick: (runs: JobRun[]) => JobRun | undefined): Promise<JobRun | undefined> {
+  async #serveUntilRun(
+    job: string | undefined,
+    pick: (runs: JobRun[]) => JobRun | undefined,
+  ): Promise<JobRun | undefined> {
     const deployment = this.#deployment;
     let met: JobRun | undefined;
     const isMet = (): boolean => (met ??= pick(runsSince(deployment, this.#load.begun))) !== undefined;
     deployment.traffic.haltAt(undefined);
     await this.#serve(isMet);
+    const hasBegun = (): boolean => runsSince(deployment, this.#load.begun).some((run) => run.job === job);
+    if (this.baseline.queued.includes(job ?? '')) await deployment.happens(hasBegun, times.inbox);
     if (isMet()) return met;
     const rest = deployment.begin(({ signal }) =>
       settle(deployment, deployment.timeout, this.baseline.endless, signal),
@@ -231,14 +246,14 @@ export class TrialRun {
     if (loads.some(({ wasStopped }) => wasStopped)) return;
     const ofLoads = loads.flatMap(({ failure }) => failure ?? []);
     // After SIGTERM, a service may turn new requests away, since another copy would take them.
-    const seen = probe.failures(since, fault === 'sigterm' ? this.blow : Infinity);
+    const seen = probe.failures(since, fault === 'sigterm' ? this.blow : Infinity, ofLoads.length > 0 ? 400 : 500);
     const ofService = seen?.filter((failure) => !this.baseline.failing.includes(failure)) ?? [];
     this.failedRequests = ofService.length > 0 ? ofService : ofLoads;
     const hasAnswered = seen !== undefined && ofService.length === 0 && this.met?.end !== 'killed';
     const isExcused =
       fault === 'sigterm' ? isScript || hasAnswered : fault === 'rolling-restart' && listed.length === 1;
-    this.hasDropped = orderly.includes(fault) && this.failedRequests.length > 0 && !isExcused;
-    if (this.hasDropped && this.#options.strict) this.findings.push('An orderly step must not make requests fail.');
+    if (orderly.includes(fault) && this.failedRequests.length > 0 && !isExcused)
+      this.warnings.add('An orderly step must not make requests fail.');
   }
 
   async #cause(fault: string, met: CastJob): Promise<void> {
@@ -252,8 +267,8 @@ export class TrialRun {
       case 'client-leaves':
         return this.#leave(met);
       case 'sigterm':
-        deployment.traffic.release();
-        return terminate(deployment);
+        // The answer of a short job would arrive before the service has acted on the signal.
+        return this.#holding(times.hold / 2, terminate(deployment));
       case 'kill-node':
         return this.#killNode(node);
       case 'kill-job': {
@@ -284,10 +299,17 @@ export class TrialRun {
     deployment.lab.timeline.note('lab', 'fault', name);
     const task = deployment.begin(this.#options.faults?.[name] as Action, true);
     // Even if the service crashes, the fault must get to its end, or a database would stay down.
-    const release = setTimeout(() => deployment.traffic.release(), times.hold);
-    await until(`the fault ${name} ends`, () => task.isOver, deployment.timeout).finally(() => clearTimeout(release));
-    deployment.traffic.release();
+    await this.#holding(
+      times.hold,
+      until(`the fault ${name} ends`, () => task.isOver, deployment.timeout),
+    );
     if (task.failure !== undefined) throw new ChaosError(`The fault has failed: ${task.failure}`);
+  }
+
+  /** Keeps the traffic halted for the first `ms` of a fault. */
+  async #holding(ms: number, fault: Promise<unknown>): Promise<void> {
+    await Promise.race([fault, pause(ms)]).finally(() => this.#deployment.traffic.release());
+    await fault;
   }
 
   async #loseService(fault: 'kill' | 'kill-both' | 'cut-off'): Promise<void> {
@@ -415,10 +437,15 @@ export class TrialRun {
     const deployment = this.#deployment;
     const { timeout } = deployment;
     const { check } = this.#options;
-    const { endless, queued } = this.baseline;
+    const { endless, queued, failing } = this.baseline;
+    const known = new Set(deployment.unfinished.keys());
     const open = await settle(deployment, times.queueLease + timeout, endless);
     const late = open.find((job) => !endless.includes(job) || (job === this.met?.job && queued.includes(job)));
     if (late !== undefined && this.met !== undefined) this.skipped = `the job ${late} has not finished in time`;
+    if (late !== undefined && !endless.includes(late)) this.warnings.add(`The job ${late} does not finish any more.`);
+    for (const [id, { job, thrown }] of deployment.unfinished)
+      if (thrown && !known.has(id) && !failing.includes(job))
+        this.warnings.add(`The job ${job} keeps failing: ${thrown}`);
     if (check === undefined) return true;
     for (const deadline = now() + patience; ; await pause(times.betweenAttempts)) {
       this.doubt = await deployment.finish('check', deployment.begin(check));
