@@ -254,7 +254,7 @@ function ends(check: Check): void {
     const putting = Promise.all(Array.from({ length: 8 }, (_, n) => connector.put(pattern(n * 1000))));
     await connector.close();
     assert.equal(new Set(await putting).size, 8);
-    if (connector.capabilities.reach === 'instance') connector.forget();
+    if (connector.capabilities.reach === 'instance') connector.objects.clear(); // They ended with it.
   });
 }
 

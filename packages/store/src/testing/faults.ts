@@ -1,5 +1,6 @@
 /* oxlint-disable no-restricted-globals -- time passes here as it does for users */
 import assert from 'node:assert/strict';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Fault } from '@muster/base/testing';
 import type { Connector } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -38,7 +39,7 @@ export async function survives(connector: Owned, fault: Fault, lasts: number, pa
   const late = Date.now() + patience;
   while ((await attempt(() => connector.put(pattern(10)))) === undefined) {
     assert.ok(Date.now() < late, `it does not work again within ${patience} ms`);
-    await pause();
+    await pause(5);
   }
   for (const [key, bytes] of connector.objects) {
     assert.ok(
@@ -58,7 +59,7 @@ async function work(connector: Owned, before: readonly string[], first: number, 
       assert.ok(same(await connector.get(key), connector.objects.get(key) ?? bytes), 'a wrong object was returned');
       return key;
     });
-    if (put === undefined || got === undefined) await pause();
+    if (put === undefined || got === undefined) await pause(5);
   }
 }
 
@@ -70,8 +71,4 @@ async function attempt(call: () => Promise<string>): Promise<string | undefined>
     if (error instanceof StoreError && codes.has(error.code)) return undefined;
     throw error;
   }
-}
-
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 5));
 }

@@ -19,11 +19,6 @@ export class Owned {
     return key;
   }
 
-  /** Its objects ended with the connector. */
-  forget(): void {
-    this.objects.clear();
-  }
-
   async put(bytes: Uint8Array, options?: PutOptions): Promise<string> {
     return this.own(await this.inner.put(bytes, options), bytes);
   }

@@ -12,7 +12,7 @@ export function broadcastChecks(check: Check): void {
     const subscription = await subscriber.subscribe(topic);
     await publisher.publish(topic, messages(1, 100), { producer });
     await publisher.publish(topic, messages(101, 102), { producer });
-    assert.deepEqual(bytesOf(await take(subscription, 102)), bytesOf(asDelivered(1, 102)));
+    assert.deepEqual(bytesOf(await take(subscription, 102)), bytesOf(messages(1, 102)));
   });
   check('delivers every byte as it was', async ({ publisher, subscriber }, topic) => {
     const subscription = await subscriber.subscribe(topic);
@@ -53,8 +53,4 @@ export function broadcastChecks(check: Check): void {
       await reader.close();
     }
   });
-}
-
-function asDelivered(first: number, last: number): { bytes: Uint8Array; position: string; attempt: number }[] {
-  return messages(first, last).map(({ bytes }) => ({ bytes, position: '', attempt: 1 }));
 }

@@ -29,10 +29,7 @@ export function durableChecks(check: Check): void {
     await acknowledge(subscription, first);
     const rest = await take(subscription, 5);
     await publishing;
-    assert.deepEqual(
-      bytesOf([...first, ...rest]),
-      bytesOf(messages(1, 15).map((each) => ({ ...each, position: '', attempt: 1 }))),
-    );
+    assert.deepEqual(bytesOf([...first, ...rest]), bytesOf(messages(1, 15)));
     await acknowledge(subscription, rest);
     assert.equal(await subscription.behind?.(), 0);
   });

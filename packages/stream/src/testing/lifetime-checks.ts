@@ -5,7 +5,7 @@ import { StreamProducer } from '../producer/stream-producer.ts';
 import type { Check } from './messages.ts';
 import type { Delivery } from '../events.ts';
 import { encodeFrame, keysIn } from '../frame.ts';
-import { acknowledge, durable, messages, take } from './messages.ts';
+import { acknowledge, bytesOf, durable, messages, take } from './messages.ts';
 
 const producer = 'one';
 
@@ -48,10 +48,7 @@ export function lifetimeChecks(check: Check): void {
       assert.ok(first);
       await acknowledge(reader, [first]);
       const left = await reader.close();
-      assert.deepEqual(
-        left.map(({ bytes }) => bytes[0]),
-        [2, 3],
-      );
+      assert.deepEqual(bytesOf(left), [2, 3]);
     },
   );
   check('removes a group with what only it would have read', async ({ publisher, subscriber }, topic) => {
@@ -62,10 +59,7 @@ export function lifetimeChecks(check: Check): void {
     assert.ok(first);
     await acknowledge(one, [first]);
     const left = await two.close({ removeGroup: true });
-    assert.deepEqual(
-      left.map(({ bytes }) => bytes[0]),
-      [1],
-    );
+    assert.deepEqual(bytesOf(left), [1]);
     assert.deepEqual(await acknowledge(one, await take(one, 2)), [2, 3]);
   });
   check('has a reader remove the object of a draft whose event never came, and no other', async (system, topic) => {

@@ -19,8 +19,8 @@ export function messages(first: number, last: number, hasObject = false): Messag
   });
 }
 
-export function bytesOf(deliveries: readonly Delivery[]): number[] {
-  return deliveries.map(({ bytes }) => bytes[0] ?? -1);
+export function bytesOf(all: readonly Pick<Message, 'bytes'>[]): number[] {
+  return all.map(({ bytes }) => bytes[0] ?? -1);
 }
 
 /** Reads until there are so many. */

@@ -16,7 +16,7 @@ import { lacking } from '../chaos/runs/needs.ts';
 import { scenarios, skipped } from '../chaos/runs/table.ts';
 import { workerIn } from '../chaos/week/site.ts';
 import { steps } from '../chaos/week/steps.ts';
-import { orRefuse, wholeNumber } from './wrong-use.ts';
+import { orRefuse, say, wholeNumber } from './command.ts';
 
 const command = {
   about: 'muster-chaos: runs random faults against real processes on this machine, and checks what is left.',
@@ -56,9 +56,6 @@ const given = await orRefuse('muster-chaos', () => readFlags(process.argv.slice(
 // Mounts, frozen groups and cut cables would otherwise remain.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.once(signal, () => void closeLabs().then(() => process.exit(1)));
-// The reader has closed the pipe.
-process.stdout.on('error', () => process.exit(1));
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function chosen(text: string | undefined): readonly Scenario[] {
   if (text === undefined) return scenarios;

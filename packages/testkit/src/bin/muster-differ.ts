@@ -5,7 +5,7 @@ import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { Differ } from '../differ/differ.ts';
 import type { Program } from '../differ/program.ts';
 import { toldDifference, toldFailedSeed } from '../differ/story.ts';
-import { orRefuse, wholeNumber } from './wrong-use.ts';
+import { orRefuse, say, wholeNumber } from './command.ts';
 
 const command = {
   about: 'muster-differ: runs random programs on a cluster and in plain JavaScript, and compares the results.',
@@ -31,8 +31,6 @@ const given = await orRefuse('muster-differ', () => readFlags(process.argv.slice
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.once(signal, () => void closeLabs().then(() => process.exit(1)));
-process.stdout.on('error', () => process.exit(1)); // The reader has closed the pipe.
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function programOf(text: string): Program {
   try {

@@ -15,7 +15,7 @@ import { Tally } from '../seeds/tally.ts';
 import { tryVariant } from '../variants/try-variant.ts';
 import { untold, variants } from '../variants/variants.ts';
 import type { Mode } from '../simulate.ts';
-import { orRefuse, wholeNumber } from './wrong-use.ts';
+import { orRefuse, say, wholeNumber } from './command.ts';
 
 const command = {
   about: 'muster-sim: simulates clusters with random faults.',
@@ -45,10 +45,6 @@ const command = {
 };
 
 const given = await orRefuse('muster-sim', () => readFlags(process.argv.slice(2), command.flags, { takesWords: true }));
-
-// The reader has closed the pipe.
-process.stdout.on('error', () => process.exit(1));
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function kindsOf(text: string, name: string): readonly FaultKind[] {
   const kinds = text.split(',').filter(Boolean);
@@ -120,13 +116,8 @@ async function one(seed: number): Promise<boolean> {
   const order = orderOf(seed, mode ?? 'safety');
   const own = await replay(order);
   const keep = given.keep === 'none' ? [] : given.keep?.split(',').map(Number);
-  const result =
-    keep === undefined
-      ? own
-      : await replay(
-          order,
-          own.faults.filter((_, i) => keep.includes(i)),
-        );
+  const kept = keep && own.faults.filter((_, i) => keep.includes(i));
+  const result = kept === undefined ? own : await replay(order, kept);
   for (const fault of result.faults) say(JSON.stringify(fault));
   for (const { rule, at, what } of result.violations) say(`${rule} at ${at.toFixed(1)} ms: ${what}`);
   say(

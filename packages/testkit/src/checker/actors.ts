@@ -1,3 +1,4 @@
+import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import type { Chronicle } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
@@ -15,7 +16,6 @@ const settles = 100;
 export function oneActorPerName(chronicle: Chronicle): Finding[] {
   const alive = new Map<string, unknown>();
   return chronicle.among('actor-begun', 'actor-gone').flatMap((event) => {
-    if (event.event !== 'actor-begun' && event.event !== 'actor-gone') return [];
     const actor = actorOf(event);
     const other = alive.get(actor);
     if (event.event === 'actor-begun') alive.set(actor, event['task']);
@@ -26,9 +26,6 @@ export function oneActorPerName(chronicle: Chronicle): Finding[] {
     ];
   });
 }
-
-/** Time in ms after a fault in which the cluster may still disagree about its nodes, and run an actor on two of them. */
-const echo = 20_000;
 
 /** Without faults, the cluster runs one instance of each actor. It starts on a node only after it has left the old one. */
 export function oneActorInTheCluster(chronicle: Chronicle): Finding[] {

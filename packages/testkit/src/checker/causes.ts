@@ -1,12 +1,10 @@
 import type { ErrorCode } from '@muster/rexi';
 import { codes } from '@muster/rexi';
+import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import type { Chronicle, JobStory } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
-
-/** Maximum time in ms for which a fault has effects after its end: leases, write deadlines, backoffs. */
-const echo = 20_000;
 
 /** Codes that neither simulated jobs nor faults can cause. */
 const never: ReadonlySet<string> = new Set<ErrorCode>([

@@ -171,6 +171,7 @@ export class Chronicle {
         this.#lives.set(String(event.incarnation), Number(event['life']));
         this.#homes.set(String(event.incarnation), event.on);
         return;
+      case 'closed':
       case 'coordinator-gone':
         return this.#silenced(Number(event['life']), at);
       case 'fenced': {
@@ -178,8 +179,6 @@ export class Chronicle {
         if (guardian !== undefined && !this.silent.has(guardian.incarnation)) this.silent.set(guardian.incarnation, at);
         return;
       }
-      case 'closed':
-        return this.#silenced(Number(event['life']), at);
       default:
     }
   }

@@ -1,21 +1,16 @@
 import { surelyDeadAfter } from '@muster/rexi';
+import { calmBefore, slack } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import { drift } from '../simulation/drift.ts';
 import type { Chronicle, JobStory } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** Time in ms for the end of simulated processes, messages and timers. */
-const slack = 600;
-
 /** Time in ms until a guardian has exited after its coordinator, if it reaches every node. */
 const leaves = 2_000;
 
 /** Time in ms until the end of a process is seen. Another one may seem to start before that. */
 const seen = 100;
-
-/** Time in ms without faults before an event, if a bound only holds without faults. */
-const calmBefore = 20_000;
 
 /** No job outlives its coordinator and its guardian by more than one lease and K. This is Muster's main promise. */
 export function noOrphans(chronicle: Chronicle): Finding[] {
@@ -206,8 +201,7 @@ export function nothingLeft(chronicle: Chronicle): Finding[] {
     ].filter((one) => one !== false);
     return what.length === 0 ? [] : [{ at: msOf(event), what: `${event.node} has ${what.join('; ')}.` }];
   });
-  const guardians =
-    chronicle.named('guardian-up').length > 0 ? chronicle.guardians.filter(({ gone }) => gone === undefined) : [];
+  const guardians = chronicle.guardians.filter(({ gone }) => gone === undefined);
   const isComplete = chronicle.named('left').length > 0;
   const still = guardians.map(({ incarnation, number }) => ({
     at: chronicle.end,

@@ -1,11 +1,10 @@
+import { echo } from './bounds.ts';
 import type { Chronicle } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** Time in ms after which a slow reader has read again, and a waiting job has got its slot again. */
 const patience = 20_000;
-/** Maximum time in ms for which a fault has effects after its end. */
-const echo = 20_000;
 
 /** The rows of a stream. */
 interface Stream {

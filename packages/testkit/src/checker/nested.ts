@@ -1,13 +1,8 @@
 import { surelyDeadAfter } from '@muster/rexi';
+import { calmBefore, slack } from './bounds.ts';
 import { drift } from '../simulation/drift.ts';
 import type { Chronicle, JobStory } from './chronicle.ts';
 import type { Finding } from './violation.ts';
-
-/** Time in ms for messages and timers. */
-const slack = 600;
-
-/** Time in ms without faults before an event, if a bound only holds without faults. */
-const calmBefore = 20_000;
 
 /**
  * No child outlives its parent. Without faults, the coordinator kills the child as soon as it learns of the parent's end. If a

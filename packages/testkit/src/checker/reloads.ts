@@ -1,12 +1,10 @@
+import { echo } from './bounds.ts';
 import type { Chronicle } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** Time in ms until a coordinator has learned about reloaded jobs. The message may wait behind rows, and take several frames. */
 const settles = 5_000;
-
-/** Time in ms after a fault in which a node may still be unreachable. */
-const echo = 20_000;
 
 /** The job that reloads add and remove. */
 const job = 'seasonal';

@@ -41,7 +41,6 @@ export function rowsArePrefix(chronicle: Chronicle): Finding[] {
   return follow(chronicle, (request, event) => {
     const { next, asked } = request;
     if (event.event === 'answered') return incomplete(request, event);
-    if (event.event !== 'row') return undefined;
     const ref = event.ref ?? '';
     const n = Number(event['n']);
     const due = next.get(ref) ?? 0;

@@ -78,12 +78,8 @@ function* smallerLists(list: readonly Tree[]): Generator<Tree> {
 }
 
 /** Reduces a program as long as it still fails. */
-export async function reduceProgram(
-  program: Program,
-  fails: (program: Program) => Promise<boolean>,
-  runs: number = most,
-): Promise<Program> {
-  let left = runs;
+export async function reduceProgram(program: Program, fails: (program: Program) => Promise<boolean>): Promise<Program> {
+  let left = most;
   let smallest = program;
   for (let found = true; found && left > 0;) {
     found = false;

@@ -51,7 +51,6 @@ function draw(random: Random, kind: FaultKind, at: number, nodes: readonly strin
   const ms = Math.round(random.pick([30, 700, 3_000, 5_500, 9_000, 14_000]) * random.between(0.7, 1.3));
   switch (kind) {
     case 'kill-coordinator':
-      return { at, kind, down: down + 100, ...frames };
     case 'kill-rival':
       return { at, kind, down: down + 100, ...frames };
     case 'kill-guardian':
@@ -61,6 +60,8 @@ function draw(random: Random, kind: FaultKind, at: number, nodes: readonly strin
     case 'kill-agent':
       return { at, kind, node, down, ...frames };
     case 'kill-reaper':
+    case 'reload':
+    case 'store-lost':
       return { at, kind, node };
     case 'kill-executor':
       return { at, kind, node, which };
@@ -72,15 +73,12 @@ function draw(random: Random, kind: FaultKind, at: number, nodes: readonly strin
     case 'stall-when-down':
       return { at, kind, ms: random.chance(0.25) ? 40_000 : ms, first };
     case 'stop-guardian':
-      return { at, kind, ms };
     case 'stop-coordinator-machine':
       return { at, kind, ms };
     case 'stop-agent':
       return { at, kind, node, ms, first };
     case 'drain':
       return { at, kind, node, ms: 1_000 + ms / 4 };
-    case 'reload':
-      return { at, kind, node };
     case 'reset':
       return { at, kind, which, bytes: random.int(random.pick([10, 400, 4_000])), direction };
     case 'half-open':
@@ -89,8 +87,6 @@ function draw(random: Random, kind: FaultKind, at: number, nodes: readonly strin
       return { at, kind, which, direction, ms };
     case 'clog':
       return { at, kind, node, direction: random.pick(['to', 'from']), ms };
-    case 'partition':
-      return { at, kind, node, ms };
     case 'cut-off':
       // Usually long enough to lose a session, which takes a little more than a lease.
       return {
@@ -115,12 +111,11 @@ function draw(random: Random, kind: FaultKind, at: number, nodes: readonly strin
       return { at, kind, machine: random.pick(['c1', node]), by: jump(random) };
     case 'operate':
       return { at, kind, node, which, role: random.pick(['operator', 'observer']) };
+    case 'partition':
     case 'store-failing':
     case 'store-full':
     case 'store-slow':
       return { at, kind, node, ms };
-    case 'store-lost':
-      return { at, kind, node };
   }
 }
 

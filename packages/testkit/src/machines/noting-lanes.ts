@@ -1,8 +1,7 @@
-import type { Lanes as RealLanes } from '@muster/worker';
 import { Lanes } from '@muster/worker';
 
-type LanePlace = Parameters<RealLanes['enter']>[0];
-type Slots = ReturnType<RealLanes['enter']>;
+type LanePlace = Parameters<Lanes['enter']>[0];
+type Slots = ReturnType<Lanes['enter']>;
 
 /** Lanes that record who waits for a slot and who gets one. */
 export class NotingLanes extends Lanes {

@@ -3,7 +3,7 @@ import type { Script, Step } from '@muster/worker/testing';
 import { asksFor, rulesOf } from '@muster/worker/testing';
 import type { SimCoordinator } from '../machines/sim-coordinator.ts';
 import { Caller } from './request.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 export interface Transfer {
   readonly id: string;
@@ -66,7 +66,7 @@ const timeout = 10_000;
 
 /** Random transfers between durable accounts: one account records the debit, and calls the other. */
 export function bank(life: Life): void {
-  const { coordinator, random, open, note } = life;
+  const { coordinator, random, note } = life;
   const caller = new Caller(coordinator.process, note);
   const ask = (): void => {
     const request = life.next();
@@ -78,13 +78,7 @@ export function bank(life: Life): void {
       return ref;
     });
   };
-  const goOn = (): void => {
-    coordinator.process.clock.after(random.exponential(every), () => {
-      if (!open() || coordinator.closed) return;
-      ask();
-      goOn();
-    });
-  };
+  const goOn = (): void => repeat(life, every, ask);
   void coordinator.cluster.whenUp(1).then(goOn, goOn);
 }
 

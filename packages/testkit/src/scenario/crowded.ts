@@ -2,7 +2,7 @@ import type { Script } from '@muster/worker/testing';
 import { rulesOf } from '@muster/worker/testing';
 import type { Listeners } from './request.ts';
 import { Caller } from './request.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 const rules = rulesOf('note', { idleMs: 10_000 }, { keeps: true });
 
@@ -30,20 +30,18 @@ const actorsPerNode = 40;
 const every = 40;
 
 /** More actors than executors, and jobs that need some. The callers listen to what happens to their requests. */
-export function crowded({ coordinator, nodes, note, random, next, open }: Life): void {
+export function crowded(life: Life): void {
+  const { coordinator, nodes, note, random, next } = life;
   const { cluster, process } = coordinator;
   const caller = new Caller(process, note);
   const ask = (job: string, call: (listeners: Listeners) => Promise<unknown>): void => {
     void caller.listen({ request: next(), kind: job, job, parts: 1, count: 1, expected: ['complete'] }, call);
   };
-  const goOn = (): void => {
-    process.clock.after(random.exponential(every), () => {
-      if (!open() || coordinator.closed) return;
+  const goOn = (): void =>
+    repeat(life, every, () => {
       const key = String(random.int(actorsPerNode * nodes.length));
       if (random.chance(0.7)) ask('note.read', (listeners) => cluster.actor('note', key).call('read', key, listeners));
       else ask('telling', (listeners) => cluster.call('telling', undefined, listeners));
-      goOn();
     });
-  };
   void cluster.whenUp(1).then(goOn, goOn);
 }

@@ -2,7 +2,7 @@ import { ValueCodec } from '@muster/rexi';
 import type { Script } from '@muster/worker/testing';
 import { rulesOf } from '@muster/worker/testing';
 import { Caller } from './request.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 const codec = new ValueCodec();
 const rules = rulesOf('ledger', { durable: true, idleMs: 3_000, restart: { maxRestarts: 20, withinMs: 1_000 } });
@@ -29,19 +29,16 @@ const every = 300;
 
 /** Calls a few durable actors. Coordinators that see different nodes start them in several places. */
 export function durable(life: Life): void {
-  const { coordinator, random, open } = life;
+  const { coordinator, random } = life;
   const caller = new Caller(coordinator.process, life.note);
   const ask = (): void => {
     const actor = coordinator.cluster.actor('ledger', random.pick(keys));
     const asked = { request: life.next(), kind: 'add', job: 'ledger.add', parts: 1, count: 1, expected };
     void caller.call(asked, () => actor.call('add', random.pick([0, 1, 50])));
   };
-  const goOn = (): void => {
-    coordinator.process.clock.after(random.exponential(every), () => {
-      if (!open() || coordinator.closed) return;
+  const goOn = (): void =>
+    repeat(life, every, () => {
       for (let left = random.pick([1, 2, 6]); left > 0; left -= 1) ask();
-      goOn();
     });
-  };
   void coordinator.cluster.whenUp(1).then(goOn, goOn);
 }

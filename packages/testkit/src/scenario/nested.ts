@@ -1,6 +1,6 @@
 import { Caller } from './request.ts';
 import type { Family } from './nested-jobs.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 const kinds = { parent: 5, careless: 3, doomed: 1, left: 2 };
 type Kind = keyof typeof kinds;
@@ -17,7 +17,7 @@ const most = 8;
 
 /** Requests jobs that request other jobs, which wait for them or end before them in all possible ways. */
 export function nested(life: Life): void {
-  const { coordinator, random, open, mixed } = life;
+  const { coordinator, random, mixed } = life;
   const { clock } = coordinator.process;
   const caller = new Caller(coordinator.process, life.note);
   let under = 0;
@@ -40,12 +40,7 @@ export function nested(life: Life): void {
     await caller.call(asked, () => coordinator.cluster.call(job, args, { signal: stop.signal }));
     under -= 1;
   };
-  const goOn = (): void => {
-    clock.after(random.exponential(400), () => {
-      if (!open() || coordinator.closed) return;
-      if (under < most) void ask(random.weighed(kinds));
-      goOn();
-    });
-  };
-  goOn();
+  repeat(life, 400, () => {
+    if (under < most) void ask(random.weighed(kinds));
+  });
 }

@@ -2,7 +2,7 @@ import type { ObjectRef } from '@muster/worker/testing';
 import { contentOf } from './object-jobs.ts';
 import { Caller } from './request.ts';
 import { stored } from './stored.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 /** An object that a life of the coordinator knows. */
 export interface KnownObject {
@@ -37,12 +37,7 @@ class Objects {
   }
 
   goOn(): void {
-    const { coordinator, random, open } = this.#life;
-    coordinator.process.clock.after(random.exponential(400), () => {
-      if (!open() || coordinator.closed) return;
-      void this.#one(random.weighed(kinds));
-      this.goOn();
-    });
+    repeat(this.#life, 400, () => void this.#one(this.#life.random.weighed(kinds)));
   }
 
   async #one(kind: Kind): Promise<void> {

@@ -4,7 +4,7 @@ import type { SimRow } from './sim-row.ts';
 import type { Asked } from './request.ts';
 import { Caller } from './request.ts';
 import { answerOf, argsOf, sixteenth, sixteenths } from './shard-jobs.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 const kinds = { cover: 4, quorum: 2, hedged: 3, alone: 2, reshard: 1 };
 
@@ -29,11 +29,8 @@ class Sharded {
   }
 
   goOn(): void {
-    const { coordinator, random, open } = this.#life;
-    coordinator.process.clock.after(random.exponential(350), () => {
-      if (!open() || coordinator.closed) return;
-      if (this.#open < most) void this.#one(random.weighed(kinds));
-      this.goOn();
+    repeat(this.#life, 350, () => {
+      if (this.#open < most) void this.#one(this.#life.random.weighed(kinds));
     });
   }
 

@@ -1,6 +1,6 @@
 import type { Facts } from '../history/history.ts';
 import { contentOf } from './object-jobs.ts';
-import type { Life } from './workload.ts';
+import { repeat, type Life } from './workload.ts';
 
 const kinds = { put: 3, get: 5, drop: 1 };
 
@@ -12,58 +12,41 @@ const timeout = 500;
 
 /** Puts, gets and drops values in a store beside the cluster. Later lives of the process read them too. */
 export function stored(life: Life): void {
-  new Stored(life).goOn();
+  repeat(life, 800, () => void use(life, life.random.weighed(kinds)));
 }
 
-class Stored {
-  readonly #life: Life;
-
-  constructor(life: Life) {
-    this.#life = life;
-  }
-
-  goOn(): void {
-    const { coordinator, random, open } = this.#life;
-    coordinator.process.clock.after(random.exponential(800), () => {
-      if (!open() || coordinator.closed) return;
-      void this.#one(random.weighed(kinds));
-      this.goOn();
+async function use(life: Life, what: keyof typeof kinds): Promise<void> {
+  const { random, keys, store } = life;
+  if (what === 'put') return put(life);
+  const key = keys.length === 0 ? undefined : random.pick(keys);
+  if (key === undefined) return;
+  if (what === 'get') {
+    return told(life, what, key, async () => {
+      const content = String(await store.get(key, { timeout }));
+      return { size: content.length, whole: content === contentOf(content.split('/')[0] ?? '', content.length) };
     });
   }
+  life.note('stored-drop', { key });
+  return told(life, what, key, async () => (await store.drop(key), {}));
+}
 
-  async #one(what: keyof typeof kinds): Promise<void> {
-    const { random, keys, store } = this.#life;
-    if (what === 'put') return this.#put();
-    const key = keys.length === 0 ? undefined : random.pick(keys);
-    if (key === undefined) return;
-    if (what === 'get') {
-      return this.#told(what, key, async () => {
-        const content = String(await store.get(key, { timeout }));
-        return { size: content.length, whole: content === contentOf(content.split('/')[0] ?? '', content.length) };
-      });
-    }
-    this.#life.note('stored-drop', { key });
-    return this.#told(what, key, async () => (await store.drop(key), {}));
-  }
+async function put(life: Life): Promise<void> {
+  const { random, keys, store, next } = life;
+  const size = random.pick([1, 900, 70_000]);
+  return told(life, 'put', undefined, async () => {
+    const { key } = await store.put(contentOf(`value ${next()}`, size));
+    keys.push(key);
+    if (keys.length > most) keys.shift();
+    return { key, size };
+  });
+}
 
-  async #put(): Promise<void> {
-    const { random, keys, store, next } = this.#life;
-    const size = random.pick([1, 900, 70_000]);
-    return this.#told('put', undefined, async () => {
-      const { key } = await store.put(contentOf(`value ${next()}`, size));
-      keys.push(key);
-      if (keys.length > most) keys.shift();
-      return { key, size };
-    });
-  }
-
-  async #told(what: string, key: string | undefined, ask: () => Promise<Facts>): Promise<void> {
-    const began = this.#life.coordinator.process.now;
-    try {
-      this.#life.note('stored-told', { what, key, began, ...(await ask()) });
-    } catch (error) {
-      const code = (error as { code?: unknown }).code;
-      this.#life.note('stored-told', { what, key, began, refused: typeof code === 'string' ? code : String(error) });
-    }
+async function told(life: Life, what: string, key: string | undefined, ask: () => Promise<Facts>): Promise<void> {
+  const began = life.coordinator.process.now;
+  try {
+    life.note('stored-told', { what, key, began, ...(await ask()) });
+  } catch (error) {
+    const code = (error as { code?: unknown }).code;
+    life.note('stored-told', { what, key, began, refused: typeof code === 'string' ? code : String(error) });
   }
 }

@@ -27,6 +27,16 @@ export interface Life {
   readonly mixed: boolean;
 }
 
+/** Calls `act` at random times, on average `every` ms apart, as long as callers start requests. */
+export function repeat(life: Life, every: number, act: () => void): void {
+  const { coordinator, random, open } = life;
+  coordinator.process.clock.after(random.exponential(every), () => {
+    if (!open() || coordinator.closed) return;
+    act();
+    repeat(life, every, act);
+  });
+}
+
 /** Maximum number of open requests in one life of the process. */
 const most = 16;
 
@@ -139,11 +149,8 @@ class Workload {
   }
 
   goOn(): void {
-    const { coordinator, random, open } = this.#life;
-    coordinator.process.clock.after(random.exponential(this.#every), () => {
-      if (!open() || coordinator.closed) return;
+    repeat(this.#life, this.#every, () => {
       if (this.#open < most) void this.#one();
-      this.goOn();
     });
   }
 

@@ -14,49 +14,26 @@ const most = 80;
 /** Removes faults from a schedule, first halves and then single ones, as long as the same rule is violated. */
 export async function shrink(order: SeedOrder, rule: string): Promise<Shrunk> {
   const { faults } = await replay(order);
-  const schedule = new Schedule(order, rule, faults);
-  for (let size = faults.length; size > 1;) {
-    size = Math.ceil(size / 2);
-    await schedule.leaveOut(size);
-  }
-  while (await schedule.leaveOut(1));
-  return { kept: schedule.kept, faults: schedule.pick(schedule.kept) };
-}
-
-/** A schedule that violates a rule and gets shorter. */
-class Schedule {
-  kept: readonly number[];
-  readonly #order: SeedOrder;
-  readonly #rule: string;
-  readonly #faults: readonly Fault[];
-  #runs = 0;
-
-  constructor(order: SeedOrder, rule: string, faults: readonly Fault[]) {
-    this.#order = order;
-    this.#rule = rule;
-    this.#faults = faults;
-    this.kept = faults.map((_, i) => i);
-  }
-
-  pick(kept: readonly number[]): Fault[] {
-    return kept.map((i) => this.#faults[i] as Fault);
-  }
+  const pick = (some: readonly number[]): Fault[] => some.map((i) => faults[i] as Fault);
+  let kept = faults.map((_, i) => i);
+  let runs = 0;
 
   /** Removes this number of consecutive faults wherever possible. Returns whether anything was removed. */
-  async leaveOut(size: number): Promise<boolean> {
-    const before = this.kept.length;
-    for (let at = 0; at < this.kept.length;) {
-      const without = [...this.kept.slice(0, at), ...this.kept.slice(at + size)];
-      if (await this.#breaks(without)) this.kept = without;
+  const leaveOut = async (size: number): Promise<boolean> => {
+    const before = kept.length;
+    for (let at = 0; at < kept.length && runs < most; runs += 1) {
+      const without = kept.toSpliced(at, size);
+      const { violations } = await replay(order, pick(without));
+      if (violations.some((violation) => violation.rule === rule)) kept = without;
       else at += size;
     }
-    return this.kept.length < before && this.#runs < most;
-  }
+    return kept.length < before;
+  };
 
-  async #breaks(some: readonly number[]): Promise<boolean> {
-    if (this.#runs >= most) return false;
-    this.#runs += 1;
-    const { violations } = await replay(this.#order, this.pick(some));
-    return violations.some(({ rule }) => rule === this.#rule);
+  for (let size = faults.length; size > 1;) {
+    size = Math.ceil(size / 2);
+    await leaveOut(size);
   }
+  while (await leaveOut(1));
+  return { kept, faults: pick(kept) };
 }

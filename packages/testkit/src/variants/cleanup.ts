@@ -19,6 +19,7 @@ const loss: readonly FaultKind[] = ['half-open', 'partition', 'clog', 'hold', 'r
 
 /** Small blocks of counters, because a guardian that kills single jobs must name each counter. */
 const few = { constants: { block: 2 } } as const;
+const orphanByJob = { ...orphan, ...few } as const;
 const jobs = (): (() => void) => guardiansKillJobByJob();
 const jobsOnce = (): (() => void) => guardiansKillJobByJob({ saysOnce: true });
 const releasedFirst = (): (() => void) => guardiansKillJobByJob({ killsOnRelease: false });
@@ -27,8 +28,7 @@ const releasedFirst = (): (() => void) => guardiansKillJobByJob({ killsOnRelease
 export const variantsOfCleanup: readonly Variant[] = [
   {
     name: 'CRASH_COORD',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: crash,
     ending: 'kill',
@@ -36,8 +36,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD KILLFIRST DRAIN TOMB',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: crash,
     ending: 'kill',
@@ -45,8 +44,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD REGFIRST REGACK KILLFIRST DRAIN',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: crash,
     ending: 'kill',
@@ -54,8 +52,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD REGFIRST REGACK KILLFIRST DRAIN TOMB',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'holds',
     faults: crash,
     ending: 'kill',
@@ -63,8 +60,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD REGFIRST REGACK TOMB',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: [],
     ending: 'exit',
@@ -72,8 +68,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD REGFIRST REGACK TOMB KILLFIRST',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: [],
     ending: 'exit',
@@ -81,8 +76,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD REGFIRST REGACK KILLFIRST DRAIN TOMB FORGET_ANY',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: crash,
     ending: 'kill',
@@ -90,8 +84,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD LOSS REGFIRST REGACK KILLFIRST DRAIN TOMB',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: ['kill-coordinator', 'partition'],
     ending: 'kill',
@@ -99,8 +92,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD CRASH_CLEANER REGFIRST REGACK KILLFIRST DRAIN TOMB',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: crashes,
     ending: 'kill',
@@ -108,8 +100,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_MACHINE REGFIRST REGACK KILLFIRST DRAIN TOMB',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'fails',
     faults: machine,
     ending: 'lose',
@@ -117,8 +108,7 @@ export const variantsOfCleanup: readonly Variant[] = [
   },
   {
     name: 'CRASH_COORD CRASH_CLEANER CRASH_MACHINE LOSS REGFIRST REGACK KILLFIRST DRAIN TOMB LEASE',
-    ...orphan,
-    ...few,
+    ...orphanByJob,
     outcome: 'holds',
     faults: [...machine, ...crashes, ...loss],
     ending: 'lose',

@@ -38,16 +38,12 @@ export function guardiansAreNotNumbered(): () => void {
 export function endOfLeaseFences(): () => void {
   return override(Sessions.prototype, 'expire', function (real, now) {
     const effects = real(now);
-    const lost = effects.flatMap((effect) => (effect.do === 'end' ? [effect] : [])).filter(isLost);
+    const lost = effects.flatMap((effect) => (effect.do === 'end' && effect.code === 'lease_lost' ? [effect] : []));
     return [...effects, ...lost.flatMap(({ session }) => this.fence(session.incarnation, noLink, now))];
   });
 }
 
 const noLink = -1;
-
-function isLost({ code }: { readonly code: string }): boolean {
-  return code === 'lease_lost';
-}
 
 /** A session moves to the link whose request arrives last, even if that link is older. */
 export function newestLinkIsTheLastHeard(): () => void {

@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { freePort, start } from '@muster/base/testing';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
@@ -6,11 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 export function hasLmdb(): boolean {
-  try {
-    return createRequire(import.meta.url).resolve('lmdb') !== '';
-  } catch {
-    return false;
-  }
+  return orUndefined(() => createRequire(import.meta.url).resolve('lmdb')) !== undefined;
 }
 
 export function hasLogServer(kind: 'redis' | 'nats'): boolean {

@@ -1,4 +1,5 @@
 // A coordinator in its own process, controlled by its lab. It ends with the lab.
+import { orUndefined } from '@muster/base';
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
 import { connect, ScatterError } from '@muster/coordinator';
 import { now } from '../process/child.ts';
@@ -14,17 +15,8 @@ let open = 0;
 
 /** Answers, with the current incarnation and open requests. They decide which jobs are orphans. */
 function answer(id: number, rest: Pick<CommandReply, 'value' | 'error'> = {}): void {
-  incarnation = current();
+  incarnation = orUndefined(() => cluster?.incarnation) ?? incarnation; // A closed cluster throws.
   process.send?.({ id, ...rest, open, incarnation } satisfies CommandReply);
-}
-
-/** The last incarnation, also after the cluster was closed. */
-function current(): string {
-  try {
-    return cluster?.incarnation ?? incarnation;
-  } catch {
-    return incarnation;
-  }
 }
 
 /** Counts a request while it runs. */

@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -119,11 +120,7 @@ export class Cgroup {
   }
 
   #try(file: string): string | undefined {
-    try {
-      return readFileSync(join(this.#dir, file), 'latin1').trim();
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => readFileSync(join(this.#dir, file), 'latin1').trim());
   }
 }
 

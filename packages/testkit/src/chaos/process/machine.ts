@@ -110,11 +110,7 @@ export function lockLimitOf(pid: number): string | undefined {
 
 /** Number of open files, sockets and pipes. Undefined: the process is gone, or belongs to someone else. */
 export function descriptorsOf(pid: number): number | undefined {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).length;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readdirSync(`/proc/${pid}/fd`).length);
 }
 
 /** An environment variable of a process. Undefined: it is not set, or the process is gone. */
@@ -155,13 +151,8 @@ export function isListening(pid: number): boolean {
 
 /** All files below a directory. */
 export function filesBelow(dir: string): string[] {
-  try {
-    return readdirSync(dir, { recursive: true, withFileTypes: true }).flatMap((entry) =>
-      entry.isDirectory() ? [] : [join(entry.parentPath, entry.name)],
-    );
-  } catch {
-    return [];
-  }
+  const entries = orUndefined(() => readdirSync(dir, { recursive: true, withFileTypes: true })) ?? [];
+  return entries.flatMap((entry) => (entry.isDirectory() ? [] : [join(entry.parentPath, entry.name)]));
 }
 
 /** Modification time of a file in ms since the epoch. Undefined: it does not exist. */

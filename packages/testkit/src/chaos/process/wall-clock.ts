@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -23,11 +24,7 @@ function below(dir: string): string[] {
 }
 
 function names(dir: string): string[] {
-  try {
-    return readdirSync(dir);
-  } catch {
-    return [];
-  }
+  return orUndefined(() => readdirSync(dir)) ?? [];
 }
 
 /** The environment for processes that see the wall clock in `file`. Their monotonic clock stays the kernel's. */

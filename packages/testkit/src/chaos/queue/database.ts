@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { freePort, giveToPostgres, postgresProgram as find, start, type TestServer } from '@muster/base/testing';
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -11,11 +12,8 @@ import { until } from '../process/wait.ts';
 const patience = 120_000;
 
 export function hasPostgres(): boolean {
-  try {
-    return createRequire(import.meta.url).resolve('pg') !== '' && spawnSync(find('postgres'), ['-V']).status === 0;
-  } catch {
-    return false;
-  }
+  const driver = orUndefined(() => createRequire(import.meta.url).resolve('pg'));
+  return driver !== undefined && spawnSync(find('postgres'), ['-V']).status === 0;
 }
 
 /** A PostgreSQL on loopback that may be killed. */

@@ -3,7 +3,7 @@ import type { Random } from '../../simulation/random.ts';
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import type { NodeProcess } from '../lab/node-process.ts';
 import { now } from '../process/child.ts';
-import { childrenOf, isAlive } from '../process/machine.ts';
+import { childrenOf, isAlive, signalAll } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
 import type { Proxy } from '../proxy/proxy.ts';
 import type { QueueStrike, QueueVictim } from '../runs/scenario.ts';
@@ -58,8 +58,8 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
       patience,
     );
     // All are stopped first, so that none sees the others die.
-    signal(pids, 'SIGSTOP');
-    const finish = (): void => signal(pids, how === 'stop' ? 'SIGCONT' : 'SIGKILL');
+    signalAll(pids.filter(isAlive), 'SIGSTOP');
+    const finish = (): void => signalAll(pids.filter(isAlive), how === 'stop' ? 'SIGCONT' : 'SIGKILL');
     process.once('exit', finish);
     if (how === 'stop') await pause(ms);
     process.off('exit', finish);
@@ -125,13 +125,4 @@ function pidsOf(whom: string, node: NodeProcess, queue: number, { works, random,
 
 function treeOf(pid: number): number[] {
   return [pid, ...childrenOf(pid).flatMap((child) => treeOf(child.pid))];
-}
-
-function signal(pids: readonly number[], name: NodeJS.Signals): void {
-  for (const pid of pids)
-    try {
-      if (isAlive(pid)) process.kill(pid, name);
-    } catch {
-      // It has ended meanwhile.
-    }
 }

@@ -115,10 +115,7 @@ async function callsEnd({ lab, scenario }: ChaosRun): Promise<Broken[]> {
   await lab.coordinator.tell('stopLoad');
   const since = now();
   const answered = async (): Promise<boolean> => (await add(lab)) && now() - since <= again;
-  const isLate = await until('a call is answered again', answered, again).then(
-    () => false,
-    () => true,
-  );
+  const isLate = !(await until('a call is answered again', answered, again).catch(() => false));
   await until('all calls have ended', async () => (await lab.coordinator.loaded()).open === 0, 25_000);
   const { failed, refusedWithin, answered: all } = await lab.coordinator.loaded();
   const [wrong, unheard] = [

@@ -13,7 +13,7 @@ import { Others } from '../process/foreign.ts';
 import { Actor } from './actor.ts';
 import { evidenceOf } from './evidence.ts';
 import { checkEvidence } from './history.ts';
-import { Descriptors } from './descriptors.ts';
+import { countDescriptors } from './descriptors.ts';
 import { broken, judge, type Broken } from './judge.ts';
 import type { Story } from './story.ts';
 import { storyOf } from './story.ts';
@@ -120,14 +120,14 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   let hurt = false;
   try {
     mkdirSync(beat);
-    const descriptors = new Descriptors(lab);
+    const leakedDescriptors = countDescriptors(lab);
     watch.begin();
     await load(run);
     await pause(random.between(0, 300)); // The fault comes at a random time.
     hurt = true;
     await actor.act();
     violations.push(...(await judge(run, watch, actor)));
-    violations.push(...(await descriptors.different()).map(broken));
+    violations.push(...(await leakedDescriptors()).map(broken));
   } catch (error) {
     // Before the first fault, the only possible reason is a slow machine: `connect` has a limit of one second here.
     violations.push({ what: sentence(error), late: !hurt || error instanceof LateError });

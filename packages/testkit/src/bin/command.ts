@@ -1,8 +1,11 @@
-/* oxlint-disable no-restricted-globals, no-console -- a command's own process: its error stream and its exit status */
+/* oxlint-disable no-restricted-globals, no-console -- a command's own process: its output and its exit status */
 import { ClusterError, isInteger } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
 
 const hint = ' (see --help)';
+
+process.stdout.on('error', () => process.exit(1)); // The reader has closed the pipe.
+export const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /** @throws ClusterError `bad_options` for anything but a non-negative integer. */
 export function wholeNumber(text: string, name: string): number {
