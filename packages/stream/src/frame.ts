@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, orUndefined } from '@muster/base';
 
 /*
  * A message of an event system. Where messages are broadcast, one carries all events that left together; where they are stored, each
@@ -124,20 +124,12 @@ function decode(frame: Buffer): Frame {
 
 /** A message that this build cannot read counts as one. */
 export function countIn(bytes: Uint8Array): number {
-  try {
-    return decodeFrame(bytes).events.length;
-  } catch {
-    return 1;
-  }
+  return orUndefined(() => decodeFrame(bytes).events.length) ?? 1;
 }
 
 /** The keys of the objects that a message names. None if this build cannot read it. */
 export function keysIn(bytes: Uint8Array): string[] {
-  try {
-    return keysOf(decodeFrame(bytes).events);
-  } catch {
-    return [];
-  }
+  return orUndefined(() => keysOf(decodeFrame(bytes).events)) ?? [];
 }
 
 export function keysOf(events: readonly PackedEvent[]): string[] {

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { connect, isIP, type Socket } from 'node:net';
 import { resolve as fullPath } from 'node:path';
 import type * as Transport from '@nats-io/transport-node';
-import { systemEntropy, type Clock } from '@muster/base';
+import { orUndefined, systemEntropy, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { innermost, reasonOf } from '../reason.ts';
 import { failureOf } from './errors.ts';
@@ -209,9 +209,5 @@ async function keysOf({ credentialsFile, nkey, transport }: DialOptions): Promis
 
 /** A `%` that begins no escape stands for itself. */
 function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return orUndefined(() => decodeURIComponent(text)) ?? text;
 }

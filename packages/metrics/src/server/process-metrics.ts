@@ -1,3 +1,4 @@
+import { orUndefined } from '@muster/base';
 import { readdirSync, readFileSync } from 'node:fs';
 import type { IntervalHistogram } from 'node:perf_hooks';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -30,18 +31,11 @@ export function observeProcess(registry: Registry): void {
 
 /** Undefined: there is no /proc, or no descriptor is free to read it. */
 function openFiles(): number | undefined {
-  try {
-    return readdirSync('/proc/self/fd').length - 1; // One is that of the directory itself.
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readdirSync('/proc/self/fd').length - 1); // One is that of the directory itself.
 }
 
 function maxFiles(): number | undefined {
-  try {
-    const [, most] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? [];
-    return most === undefined ? undefined : Number(most);
-  } catch {
-    return undefined;
-  }
+  const limits = orUndefined(() => readFileSync('/proc/self/limits', 'utf8')) ?? '';
+  const [, most] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
+  return most === undefined ? undefined : Number(most);
 }

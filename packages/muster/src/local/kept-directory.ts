@@ -1,4 +1,4 @@
-import { badOptions, ClusterError } from '@muster/base';
+import { badOptions, ClusterError, orUndefined } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -75,11 +75,7 @@ async function whenLeft(dir: string, drainMs: number): Promise<void> {
 
 /** See `markEndIn`. */
 function isEnding(dir: string, pid: number): boolean {
-  try {
-    return readFileSync(join(dir, 'ending'), 'utf8') === String(pid);
-  } catch {
-    return false;
-  }
+  return orUndefined(() => readFileSync(join(dir, 'ending'), 'utf8')) === String(pid);
 }
 
 /** The number of the last node that has logs in the directory. */

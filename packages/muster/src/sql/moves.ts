@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join, sep } from 'node:path';
-import { badOptions, ClusterError } from '@muster/base';
+import { badOptions, ClusterError, orUndefined } from '@muster/base';
 import { job, type Job, type JobContext } from '@muster/worker/jobs';
 import { type Connections, replicaOf } from './connections.ts';
 import type { Driver, Replica } from './driver.ts';
@@ -99,11 +99,7 @@ async function countRows(connections: Connections, ctx: JobContext): Promise<str
 
 /** The user's function may know only the replicas that exist. */
 function nameOrNone(driver: Driver, replica: Replica): string | undefined {
-  try {
-    return driver.nameOf(replica);
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => driver.nameOf(replica));
 }
 
 async function digestOf(file: string): Promise<string> {

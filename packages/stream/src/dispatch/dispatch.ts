@@ -12,6 +12,7 @@ import {
   JobError,
   messageOf,
   MusterError,
+  orUndefined,
   pause,
   shown,
   systemClock,
@@ -395,11 +396,7 @@ class Dispatch<T, Args, Result> {
 
 /** What equals its copy hides no work, at any depth. */
 function isPlainData(result: unknown): boolean {
-  try {
-    return isDeepStrictEqual(result, deserialize(serialize(result)));
-  } catch {
-    return false;
-  }
+  return orUndefined(() => isDeepStrictEqual(result, deserialize(serialize(result)))) ?? false;
 }
 
 /** Neither `onResult` nor `readToEnd` will get this result, so its error may have no listener. */

@@ -3,6 +3,7 @@ import {
   backoffDelay,
   ClusterError,
   messageOf,
+  orUndefined,
   pause,
   shown,
   systemClock,
@@ -269,11 +270,7 @@ export class StreamProducer implements AsyncDisposable {
 
   /** 0 for a value that cannot travel, of which `aggregate` may still make one that can. */
   #sizeOf(value: unknown): number {
-    try {
-      return this.#unresolved.find(() => this.#codec.encode(value)).result.length;
-    } catch {
-      return 0;
-    }
+    return orUndefined(() => this.#unresolved.find(() => this.#codec.encode(value)).result.length) ?? 0;
   }
 
   #storeOf(topic: string): Store | undefined {

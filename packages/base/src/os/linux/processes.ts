@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { orUndefined } from '../../values.ts';
 import type { Processes, ProcessTree, ProcessView } from '../processes.ts';
 import { childrenOfThreads, Forks } from './forks.ts';
 import {
@@ -79,9 +80,5 @@ function marked(variable: string, ending: string): ProcessTree[] {
 }
 
 function readOr(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readFileSync(path, 'latin1'));
 }

@@ -30,11 +30,7 @@ export class UsageMeter {
 
   /** Undefined: the process is gone, or cannot be measured now. */
   read(): TreeUsage | undefined {
-    try {
-      return this.#read();
-    } catch {
-      return undefined; // There is no free descriptor. The next call may succeed.
-    }
+    return orUndefined(() => this.#read()); // Without a free descriptor it fails. The next call may succeed.
   }
 
   times(): ProcessorTimes | undefined {

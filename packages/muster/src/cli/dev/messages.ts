@@ -1,4 +1,5 @@
 /** How errors are shown to somebody who writes jobs: with file and line, in a form that editors and terminals can open. */
+import { orUndefined } from '@muster/base';
 import { isOfQueue } from '@muster/rexi';
 import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,11 +27,7 @@ export function loadError(error: unknown, files: ReadonlySet<string>): string {
 /** Replaces URLs of files by short paths. They may contain parentheses and apostrophes. */
 function withPaths(line: string): string {
   return line.replaceAll(/file:\/\/(?:\S+?(?=:\d)|\S*[^\s()'",])/g, (url) => {
-    try {
-      return shortPath(fileURLToPath(url));
-    } catch {
-      return url;
-    }
+    return orUndefined(() => shortPath(fileURLToPath(url))) ?? url;
   });
 }
 

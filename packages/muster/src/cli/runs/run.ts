@@ -1,4 +1,4 @@
-import { messageOf, MusterError } from '@muster/base';
+import { messageOf, MusterError, orUndefined } from '@muster/base';
 import {
   badUsage,
   badValue,
@@ -151,11 +151,7 @@ export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun 
 
 /** A program may have given its run any words. */
 export function commandOf({ command = [] }: Pick<ListedRun, 'command'> = {}): Arguments {
-  try {
-    return readFlags(command, flags, { takesWords: true });
-  } catch {
-    return readFlags([], flags);
-  }
+  return orUndefined(() => readFlags(command, flags, { takesWords: true })) ?? readFlags([], flags);
 }
 
 /** A command that only corrects a run leaves it what it was started with. Otherwise `resume` would find all of it changed. */
