@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { Cluster, ClusterError, connect } from 'muster';
 import { fromRequest, sendNdjson } from 'muster/http';
@@ -6,7 +5,7 @@ import { fromRequest, sendNdjson } from 'muster/http';
 // NODES lists the nodes of your machines. Without it, two nodes start here and search the samples.
 const { NODES, SECRET = 'secret', PORT = '8080' } = process.env;
 const cluster = NODES
-  ? await connect({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') })
+  ? await connect({ nodes: NODES.split(','), secretFile: SECRET })
   : await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), directory: '.', nodes: 2 });
 
 const server = createServer(async (req, res) => {

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join, parse } from 'node:path';
 import { Cluster, connect, progressBar } from 'muster';
@@ -8,7 +7,7 @@ const [from = 'photos', to = 'thumbnails'] = process.argv.slice(2);
 // NODES lists the nodes of your machines. Without it, the jobs run on this one.
 const { NODES, SECRET = 'secret' } = process.env;
 const cluster = NODES
-  ? await connect({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') })
+  ? await connect({ nodes: NODES.split(','), secretFile: SECRET })
   : await Cluster.start(new URL('jobs.js', import.meta.url));
 
 const names = (await readdir(from)).filter((name) => /\.(jpe?g|png|webp)$/i.test(name)).sort();

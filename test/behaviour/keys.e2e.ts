@@ -7,7 +7,7 @@ import { objectServer, serverConnector } from '@muster/store/server';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { muster } from '../harness/command.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
 import { Lab } from '../harness/lab.ts';
@@ -28,6 +28,11 @@ function write(name: string, text: string): string {
   return join(lab.dir, name);
 }
 
+const musterWith = (env: NodeJS.ProcessEnv, ...args: string[]) =>
+  execFileSync(process.execPath, [join(root, 'packages/muster/dist/bin/muster.js'), ...args], {
+    env,
+    encoding: 'utf8',
+  });
 const logOf = (node: Worker): string => node.errors + JSON.stringify(node.history);
 const untilSaid = (node: Worker, text: string, times = 1) =>
   until(`${node.id} says "${text}"`, () => logOf(node).split(text).length > times, 30_000);
@@ -64,26 +69,30 @@ describe('A change of the secret', () => {
     };
     const guide = readFileSync(join(root, 'docs/guides/change-the-secret.md'), 'utf8');
     const step = async (number: number) => {
-      execFileSync('sh', ['-ec', `umask 077${guide.split(/```(?:sh)?/)[2 * number - 1]}`], { cwd: lab.dir });
+      execFileSync('sh', ['-ec', `umask 022${guide.split(/```(?:sh)?/)[2 * number - 1]}`], { cwd: lab.dir });
       for (const node of nodes) await untilSaid(node, 'the secrets have changed', number);
       expect(await queued(cluster)).toBe('done');
     };
     const oldToken = await page(cluster);
     await stayer.nodes();
 
+    const shown = async () => (await muster('nodes', '--nodes', addresses.join(), '--secret', lab.secretFile)).output;
+
     await step(1);
+    expect(await shown()).toMatch(/n0 has two secrets: (\w{8}, also \w{8})[^]*n1 has two secrets: \1/);
     await page(stale, await page(cluster));
     await step(2);
     await until('new tokens use the new secret', async () => (await page(cluster)) !== oldToken);
     const newToken = await page(cluster);
     await page(cluster, oldToken);
-    write('key', (await muster('key', '--role', 'observer', '--secret', lab.secretFile)).output);
+    write('key', musterWith({ MUSTER_SECRET_FILE: lab.secretFile }, 'key', '--role', 'observer'));
     expect((await leaver.nodes()).failures).toEqual([]);
     await step(3);
 
     await until('the old token has ended', async () => !(await works(page(cluster, oldToken))));
     await page(cluster, newToken);
     expect(changes).toEqual([]);
+    expect(await shown()).not.toContain('secret');
     expect((await stayer.nodes()).failures).toEqual([]);
     expect((await leaver.nodes()).failures).toMatchObject([{ error: refused }, { error: refused }]);
     await until('the old service is out', () => stale.nodes().every(({ trouble }) => trouble?.code === refused.code));
@@ -122,10 +131,24 @@ describe('A change of the secret', () => {
       await untilSaid(node, 'was reloaded', at + 1);
       expect(await cluster.call('echo', 1)).toBe(1);
     }
-    expect(logOf(node)).toMatch(/cannot be read[^]*at least 16 bytes/);
+    expect(logOf(node)).toContain('at least 16 bytes');
+    expect(logOf(node)).not.toContain('cannot be read');
     expect(await cluster.call('sees')).toBeUndefined();
     await works(cluster.call('fails', next));
     await untilSaid(node, '[withheld]');
+  });
+
+  it('names the file that a node or a service cannot use', async () => {
+    const node = await lab.node('a');
+    const cluster = await lab.cluster([node.address], { secretFile: write('of-service', lab.secret) });
+    rmSync(lab.secretFile);
+    const { output } = await muster('nodes', '--nodes', node.address, '--secret', write('own', lab.secret));
+    expect(output).toMatch(/a does not use its secret file.*cannot be read/);
+    write('of-service', 'short');
+    write('secret', next);
+    node.signal('SIGHUP');
+    await until('the service is out', () => cluster.nodes()[0]?.trouble?.code === refused.code);
+    await expect(cluster.call('echo', 1)).rejects.toThrow(/secret file.*at least 16 bytes/);
   });
 
   it('leaves a call to an object server waiting, and ends that of a client with the old secret', async () => {
@@ -146,45 +169,60 @@ describe('A change of the secret', () => {
 });
 
 describe.skipIf(lacks('redis-server'))('A node with another secret than its peer', () => {
-  it.each(['from its start', 'after a reload'])('says so %s, and leaves the queue with its owner', async (when) => {
-    const redis = await startRedis();
-    onTestFinished(() => redis.stop());
-    const logs = write('logs.json', JSON.stringify({ kind: 'redis', url: redis.url }));
-    const [jobs, peers] = [moduleWith(lab, { work: {} }), await peerArgs(2)];
-    const start = (at: number, secret: string) =>
-      lab.node(`n${at}`, {
-        jobs,
-        args: [...(peers[at] ?? []), '--logs', logs, '--health-port=0', '--secret', write(`n${at}`, secret)],
-      });
-    const actorsAt = async ({ address }: Worker) => {
-      await using observer = operate({ nodes: [address], secret: `${lab.secret}\nalso: ${next}` });
-      return (await observer.actors()).answers[0]?.value.actors.length;
-    };
-    let owner = await start(0, lab.secret);
-    await until('the queue runs', async () => (await actorsAt(owner)) === 1);
-    let other = await start(1, when === 'from its start' ? next : lab.secret);
-    if (when === 'after a reload') {
-      await using observer = operate({ nodes: [owner.address, other.address], secret: lab.secret });
-      const sessions = async () => (await observer.sessions()).answers.flatMap(({ value }) => value.sessions);
-      await until('both runners reach both nodes', async () => (await sessions()).length === 4);
-      const both = await lab.cluster([owner.address, other.address]);
-      await queued(both);
-      await both.close();
-      if ((await actorsAt(other)) === 1) [owner, other] = [other, owner];
-      write(other.id, next);
-      other.signal('SIGHUP');
-    }
-    await untilSaid(other, 'do not accept each other');
-    await untilSaid(other, 'a queue cannot be reached');
-    // What waited for the owner is free to go elsewhere when that session is over.
-    await using observer = operate({ nodes: [owner.address], secret: lab.secret });
-    await until('the owner is alone', async () => (await observer.sessions()).answers[0]?.value.sessions.length === 1);
-    expect(await (await ask(other, 'readyz')).text()).toContain('another secret');
-    expect([await actorsAt(owner), await actorsAt(other)]).toEqual([1, 0]);
-    expect(await queued(await lab.cluster([owner.address]))).toBe('done');
-    write(other.id, lab.secret);
-    await untilSaid(other, 'a queue is reached again');
-  });
+  it.each(['from its start', 'after a reload'])(
+    'says so %s, and neither takes nor keeps the queue from the larger side',
+    async (when) => {
+      const redis = await startRedis();
+      onTestFinished(() => redis.stop());
+      const logs = write('logs.json', JSON.stringify({ kind: 'redis', url: redis.url }));
+      const [jobs, peers] = [moduleWith(lab, { work: {} }), await peerArgs(2)];
+      const start = (at: number, secret: string) =>
+        lab.node(`n${at}`, {
+          jobs,
+          args: [...(peers[at] ?? []), '--logs', logs, '--health-port=0', '--secret', write(`n${at}`, secret)],
+        });
+      const actorsAt = async ({ address }: Worker) => {
+        await using observer = operate({ nodes: [address], secret: `${lab.secret}\nalso: ${next}` });
+        return (await observer.actors()).answers[0]?.value.actors.length;
+      };
+      let owner = await start(0, lab.secret);
+      await until('the queue runs', async () => (await actorsAt(owner)) === 1);
+      let other = await start(1, when === 'from its start' ? next : lab.secret);
+      if (when === 'after a reload') {
+        await using observer = operate({ nodes: [owner.address, other.address], secret: lab.secret });
+        const sessions = async () => (await observer.sessions()).answers.flatMap(({ value }) => value.sessions);
+        await until('both runners reach both nodes', async () => (await sessions()).length === 4);
+        const both = await lab.cluster([owner.address, other.address]);
+        await queued(both);
+        await both.close();
+        if ((await actorsAt(other)) === 1) [owner, other] = [other, owner];
+        write(other.id, next);
+        other.signal('SIGHUP');
+      }
+      await untilSaid(other, 'do not accept each other');
+      await untilSaid(other, 'a queue cannot be reached');
+      // What waited for the owner is free to go elsewhere when that session is over.
+      await using observer = operate({ nodes: [owner.address], secret: lab.secret });
+      await until(
+        'the owner is alone',
+        async () => (await observer.sessions()).answers[0]?.value.sessions.length === 1,
+      );
+      expect(await (await ask(other, 'readyz')).text()).toContain('another secret');
+      expect([await actorsAt(owner), await actorsAt(other)]).toEqual([1, 0]);
+      const service = await lab.cluster([owner.address]);
+      const forgotten = await lab.cluster([other.address], { secret: next });
+      expect(await queued(service)).toBe('done');
+      await expect(forgotten.queue('work', { timeout: 1_000 }).add('echo', 1)).rejects.toThrow('shares no secret');
+      await forgotten.close();
+
+      owner.signal('SIGTERM');
+      await until('the owner has ended', () => owner.ending !== undefined, 30_000);
+      await until('the other has taken over', async () => (await actorsAt(other)) === 1, 30_000);
+      owner = await start(Number(owner.id.slice(1)), lab.secret);
+      await until('the queue is back, though no service sends', async () => (await actorsAt(owner)) === 1, 30_000);
+      expect(await queued(service)).toBe('done');
+    },
+  );
 });
 
 it('A node is not ready with an expired certificate, but keeps its links when a later one ends', async () => {
@@ -211,11 +249,15 @@ it('A node is not ready with an expired certificate, but keeps its links when a 
     expect((await ask(node, 'readyz')).status).toBe(200);
   };
   await renew(day, 1);
+  await untilSaid(node, 'a certificate ends soon', 3);
+  const warn = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => warn.mockRestore());
   const cluster = await lab.cluster([node.address], { tls: { ca, ...own } });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('ends soon (own,'), { code: 'MUSTER_CERTIFICATE' });
   expect(cluster.metrics().families.find(({ name }) => name === metric)?.samples).toHaveLength(2);
   const tls = { MUSTER_TLS_CA: ca, MUSTER_TLS_CERT: write('own', own.cert), MUSTER_TLS_KEY: write('own.key', own.key) };
   const env = { ...tls, MUSTER_NODES: node.address, MUSTER_SECRET_FILE: lab.secretFile };
-  execFileSync(process.execPath, [join(root, 'packages/muster/dist/bin/muster.js'), 'ps'], { env });
+  musterWith(env, 'ps');
   await renew(-1_000, 2);
   expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
 });

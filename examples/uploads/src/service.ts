@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import fastify, { type FastifyError } from 'fastify';
 import { Cluster, connect } from 'muster';
@@ -12,7 +11,7 @@ const app = fastify({ bodyLimit: 32 * 2 ** 20, logger: { level: 'warn', stream: 
 // NODES lists the nodes of your machines. Without it, the jobs run beside this service, and the queue is kept in .muster/state.
 const { NODES, SECRET = 'secret', PORT = '8080' } = process.env;
 const cluster = NODES
-  ? await connect<typeof jobs>({ nodes: NODES.split(','), secret: readFileSync(SECRET, 'utf8') })
+  ? await connect<typeof jobs>({ nodes: NODES.split(','), secretFile: SECRET })
   : await Cluster.start<typeof jobs>(new URL('jobs.js', import.meta.url), { logger: app.log });
 const queue = cluster.queue('uploads');
 await mkdir('incoming', { recursive: true });

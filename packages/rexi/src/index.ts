@@ -178,7 +178,7 @@ export { authorityOf } from './handshake/authority.ts';
 export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
 export { Keyring, secretBytes, secretsIn, warnOfSecrets } from './handshake/keyring.ts';
-export { certificateEnds } from './transport/certificate-ends.ts';
+export { certificateEnds, followEnds } from './transport/certificate-ends.ts';
 export { subprotocol } from './handshake/transcript.ts';
 export { pinOf } from './handshake/certificate.ts';
 export { checkTls, connectionCode, loadDialling, prepareTransport, wsTransport } from './transport/ws.ts';

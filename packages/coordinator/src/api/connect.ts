@@ -19,7 +19,7 @@ let isLoaded = false;
  * @example
  * const cluster = await connect<typeof jobs>({
  *   nodes: ['ws://127.0.0.1:7101', 'ws://127.0.0.1:7102'],
- *   secret: readFileSync('secret', 'utf8'),
+ *   secretFile: 'secret',
  * });
  * console.log(await cluster.jobs.add({ a: 1, b: 2 }));
  * await cluster.close();

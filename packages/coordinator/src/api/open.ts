@@ -1,5 +1,6 @@
-import { holdProcess, systemClock, systemEntropy } from '@muster/base';
+import { holdProcess, systemClock, systemEntropy, warn } from '@muster/base';
 import { expectNode } from '@muster/base/files';
+import { certificateEnds, followEnds } from '@muster/rexi';
 import { checkTls, jobWaits, Keyring, prepareTransport, warnOfSecrets, wsTransport } from '@muster/rexi';
 import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
@@ -30,7 +31,11 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const { id = 'coordinator' } = options;
   const tls = certificates(options);
   const keyring = options.seams?.keyring ?? Keyring.of(options);
-  const unfollow = keyring.follow(given.secretFile === undefined ? undefined : warnOfSecrets);
+  const unfollowFile = keyring.follow(given.secretFile === undefined ? undefined : warnOfSecrets);
+  const warnOfEnd = (text: string): void => warn(`${id}: ${text}.`, { code: 'MUSTER_CERTIFICATE' });
+  // A runner gets its keys from its node, which warns of their ends.
+  const unfollowEnds = followEnds(clock, () => (options.seams?.keyring ? [] : certificateEnds(tls)), warnOfEnd);
+  const unfollow = (): void => (unfollowFile(), unfollowEnds());
   const hold = options.seams?.isBackground === true ? () => () => undefined : keepAlive();
   const release = hold();
   let accepted: AcceptedNodes | undefined;

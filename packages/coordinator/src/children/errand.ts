@@ -62,14 +62,6 @@ export class Errands {
     return Math.max(0, ...(this.#coordinator.incarnation?.nodes ?? []).map(({ session }) => session.bound));
   }
 
-  /** Whether a node in reach says that it runs an actor of this kind. @internal */
-  async runsActor(kind: string): Promise<boolean> {
-    const { incarnation, nodeRequests } = this.#coordinator;
-    const nodes = incarnation?.nodes.filter(({ state }) => state === 'up' || state === 'draining') ?? [];
-    const answers = await Promise.allSettled(nodes.map((node) => nodeRequests.ask(node, 'node-actors', { kind })));
-    return answers.some((one) => 'value' in one && (one.value as { actors: unknown[] }).actors.length > 0);
-  }
-
   /** Takes the shard map of the service in this process. */
   useShards(shards: Parameters<typeof shardMap>[0]): void {
     this.#coordinator.placement = this.#coordinator.placementOf(shardMap(shards));

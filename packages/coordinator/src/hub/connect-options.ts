@@ -39,8 +39,9 @@ export interface ConnectOptions {
   readonly accept?: AcceptOptions;
   /**
    * The cluster's secret, the same as the nodes have: at least 16 bytes. White space around a string is ignored.
+   * Only a restart changes it, so prefer `secretFile`.
    * @example
-   * secret: readFileSync('/run/secrets/muster', 'utf8')
+   * secret: await vault.read('muster')
    */
   readonly secret: string | Uint8Array;
   /** A file (mode 0600) in place of `secret`. It is read every second, so that the secret can change: see "Change the secret". */

@@ -1,3 +1,4 @@
+import { serviceEnvironment } from '@muster/base';
 import { choice, needed, option } from '@muster/base/cli';
 import { formatRoleKey, Keyring } from '@muster/rexi';
 import { command } from './command.ts';
@@ -11,7 +12,8 @@ export const key = command({
   flags: { role: option('ROLE', 'observer or operator', choice(['observer', 'operator'])), ...secretFlag },
   run(args, terminal) {
     const role = needed(args, 'role');
-    const { all } = Keyring.of({ secret: clusterSecret(needed(args, 'secret')) });
+    const file = args.secret ?? (serviceEnvironment()['MUSTER_SECRET_FILE'] || needed(args, 'secret'));
+    const { all } = Keyring.of({ secret: clusterSecret(file) });
     terminal.out(`${all.map((secret) => formatRoleKey(secret, role)).join('\nalso: ')}\n`);
     return 0;
   },

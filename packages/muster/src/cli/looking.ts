@@ -32,7 +32,7 @@ import { located } from './whereabouts.ts';
 
 const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from standard input';
 
-export const secretFlag = { secret: option('FILE', secretHelp) };
+export const secretFlag = { secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`) };
 
 /** The flags of every command that reaches nodes. `subject`: what its certificate must say. */
 function reachFlags(subject: string, usualNodes = "this project's muster dev or service") {
@@ -42,7 +42,7 @@ function reachFlags(subject: string, usualNodes = "this project's muster dev or 
         'A,B',
         `addresses of all nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (default: MUSTER_NODES, or ${usualNodes})`,
       ),
-      secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`),
+      ...secretFlag,
     }),
     ...group('TLS', {
       ...tlsFlags(

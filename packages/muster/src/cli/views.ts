@@ -96,10 +96,12 @@ export function nodeLines({ answers, failures }: Answers<NodeFacts>): string[] {
   const lost = failures.map(({ node = '?', address, error }) => ({ node, address, error }));
   const releases = new Set(answers.flatMap(({ value }) => value.release ?? []));
   const mixed = releases.size > 1 ? [`The nodes run mixed releases: ${[...releases].join(', ')}.`] : [];
-  const failed = answers.flatMap(({ node, value: { reloadFailure } }) =>
+  const remarks = answers.flatMap(({ node, value: { reloadFailure, secrets } }) => [
     reloadFailure === undefined ? [] : `The last reload of ${node} has failed: ${reloadFailure}`,
-  );
-  return [...table(nodeColumns, [...answers, ...lost]), ...[...mixed, ...failed].map(printable)];
+    secrets?.fingerprints.length === 2 ? `${node} has two secrets: ${secrets.fingerprints.join(', also ')}.` : [],
+    secrets?.failure === undefined ? [] : `${node} does not use its secret file. ${secrets.failure}`,
+  ]);
+  return [...table(nodeColumns, [...answers, ...lost]), ...[...mixed, ...remarks.flat()].map(printable)];
 }
 
 const sessionColumns: readonly Column<At<SessionFacts>>[] = [

@@ -15,7 +15,7 @@ import {
 import type { FromRunner, QueueQuestion, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
 import { Keyring, queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
 import { Doubles } from './doubles.ts';
-import { doubtOf, isUnheard, nodesOf, refusalsOf } from './peers.ts';
+import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 
 const lookMs = 100;
@@ -32,6 +32,8 @@ export interface Inside {
 /** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
 export class NodeRunner {
   readonly keyring: Keyring;
+  /** Why a peer and this node do not accept each other. */
+  refusal: string | undefined;
   readonly #setup: RunnerSetup;
   readonly #say: (message: FromRunner) => void;
   readonly #inside: Inside | undefined;
@@ -49,9 +51,6 @@ export class NodeRunner {
   #dead: readonly string[] | undefined;
   /** Why it has not begun. */
   #doubt: string | undefined = 'The peers are not known yet.';
-  #refusals: ReadonlyMap<string, string> = new Map();
-  /** Aborted while a peer refuses: messages that wait for it would go on to another node, and start their queue there. */
-  #accepted = new AbortController();
   #isUp = false;
   #isClosed = false;
   /** Since when it cannot start jobs, if it cannot. */
@@ -128,23 +127,12 @@ export class NodeRunner {
     return { known: nodes && queuesAt(nodes), renamed: [...this.#renames.isEmpty] };
   }
 
-  get refusal(): string | undefined {
-    return [...this.#refusals.values()][0];
-  }
-
-  /** A message starts its queue, which a peer that refuses this node may have. So that is left to services meanwhile. */
-  async #expectInReach(queue: string): Promise<void> {
-    const { refusal } = this;
-    if (refusal !== undefined && !(await this.#link?.errands.runsActor(queue))) throw new Error(refusal);
-  }
-
   /** Without all peers, a message could begin a second queue. */
   get #cluster(): Cluster | undefined {
     return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
   }
 
   async glance(question: QueueQuestion): Promise<unknown> {
-    await this.#expectInReach(question.queue);
     if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
     return glanceAt(this.#cluster.queue(question.queue, { timeout: 3_000 }), question);
   }
@@ -165,8 +153,7 @@ export class NodeRunner {
       seams: {
         ...this.#inside?.seams,
         keyring: this.keyring,
-        standsBy: (name) =>
-          name === node && this.#cluster !== undefined && !this.refusal && this.#finished === undefined,
+        standsBy: (name) => name === node && this.#cluster !== undefined && this.#finished === undefined,
       },
     });
     const cluster = await this.#connecting;
@@ -219,7 +206,7 @@ export class NodeRunner {
     const keepers = new LogKeepers(this.#link.cluster);
     for (const kind of this.#queues) void this.#doubles.look(kind, () => keepers.rivalsFor({ kind, key: actorKey }));
     const cluster = this.#cluster;
-    if (cluster === undefined || this.refusal || this.#finished !== undefined) return;
+    if (cluster === undefined || this.#finished !== undefined) return;
     this.#renames.carry((queue, handler, message) =>
       untraced(() => cluster.actor(queue, actorKey).call(handler, message, { timeout: 10_000 })),
     );
@@ -249,9 +236,7 @@ export class NodeRunner {
     if (this.#link === undefined) return;
     const { cluster, errands } = this.#link;
     const nodes = cluster.nodes();
-    this.#refusals = refusalsOf(nodes, this.#refusals);
-    if (this.refusal) this.#accepted.abort();
-    else if (this.#accepted.signal.aborted) this.#accepted = new AbortController();
+    this.refusal = nodes.find(({ trouble }) => trouble?.code === 'unauthorized')?.trouble?.message;
     const wasUp = this.#isUp;
     this.#allowFor(errands.bound);
     this.#isRedialling &&= nodes.some(isUnheard);
@@ -292,10 +277,8 @@ export class NodeRunner {
       clock,
       dying: () => this.dying,
       call: async (handler, message, timeout) => {
-        if (this.refusal) await this.#expectInReach(queue);
         if (this.#isRedialling) throw new Error('The peers have not answered yet.');
-        const options = this.refusal ? { timeout } : { timeout, signal: this.#accepted.signal };
-        const answer = await untraced(() => actor.call(handler, message, options));
+        const answer = await untraced(() => actor.call(handler, message, { timeout }));
         return (handler === workHandler ? noteInbox(answer) : answer) as never;
       },
       run: (start, args, events) =>

@@ -43,12 +43,3 @@ export function doubtOf(node: string, nodes: readonly NodeInfo[]): string | unde
 export function isUnheard({ state, trouble }: NodeInfo): boolean {
   return trouble === undefined && (state === 'dialling' || state === 'opening');
 }
-
-/** By address, why living peers and this node do not accept each other. The loss of a session follows from that, and changes nothing. */
-export function refusalsOf(nodes: readonly NodeInfo[], before: ReadonlyMap<string, string>): Map<string, string> {
-  const refusals = nodes.flatMap(({ address, trouble }) => {
-    const why = trouble?.code === 'unauthorized' ? trouble.message : trouble?.code === 'down' && before.get(address);
-    return why ? [[address, why] as const] : [];
-  });
-  return new Map(refusals);
-}

@@ -27,6 +27,7 @@ it('A text of several lines is one secret, unless a line begins with "also:"', (
 
 it.each([
   ['a second secret without its mark', 'old\nnew', '"also:"'],
+  ['half a secret', 'ol', 'only the beginning'],
   ['three secrets', 'old\nalso: a\nalso: b', 'two secrets at most'],
 ])('A reload keeps the secrets if the file has %s', (_what, text, why) => {
   const keyring = after(text);

@@ -1,6 +1,7 @@
-import { badOptions, orUndefined, shown, systemClock, warn, type ClusterError } from '@muster/base';
+import { badOptions, ClusterError, messageOf, shown, systemClock, warn } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
 import { descriptorIn, isPipe } from '@muster/base/os';
+import { createHmac } from 'node:crypto';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../seams.ts';
@@ -12,7 +13,6 @@ const minSecret = 16;
 const interval = 1_000;
 
 type SecretSource = Readonly<{ secret?: string | Uint8Array | undefined; secretFile?: string | undefined }>;
-
 /** The secrets in a text. One secret may have several lines, so the second begins with a mark. */
 export function secretsIn(text: string): string[] {
   return text.split(/^also:/m).map((one) => one.trim());
@@ -76,6 +76,21 @@ export class Keyring<Key extends Credential = Uint8Array> {
     return this.#all.map((secret) => Buffer.from(secret as Uint8Array).toString('base64'));
   }
 
+  /** Short names of its secrets, which open nothing. */
+  get fingerprints(): string[] {
+    return this.encoded.map((secret) => createHmac('sha256', secret).update('fingerprint').digest('hex').slice(0, 8));
+  }
+
+  /** Looks at the file now. Returns why it is not used, if it is not. */
+  check(): string | undefined {
+    try {
+      this.#look();
+      return undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
   has(key: Key): boolean {
     return this.#all.some((one) => isDeepStrictEqual(one, key));
   }
@@ -116,12 +131,14 @@ export class Keyring<Key extends Credential = Uint8Array> {
       this.find((one) => isDeepStrictEqual(one, key));
       return reached;
     } catch (error) {
-      if ((error as ClusterError).detail !== 'proof') throw error;
-      orUndefined(() => this.#look());
+      const { code, detail, text } = error as ClusterError;
+      if (detail !== 'proof') throw error;
+      const why = this.check();
       const refused = new Keyring([...tried, key]);
       const next = [...this.#all, ...this.#pending].find((one) => !refused.has(one));
-      if (next === undefined) throw error;
-      return this.attempt(dial, refused.all, next);
+      if (next !== undefined) return this.attempt(dial, refused.all, next);
+      if (why === undefined) throw error;
+      throw new ClusterError(code, `${text} This side cannot use its secret file. ${why}`, { detail, cause: error });
     }
   }
 
@@ -134,7 +151,10 @@ export class Keyring<Key extends Credential = Uint8Array> {
 
   #inFile(): readonly Key[] {
     const found = this.#read?.() ?? this.#all;
-    const lines = found.flatMap((key) => (key instanceof Buffer && !this.has(key) ? key.toString().split('\n') : []));
+    const fresh = found.flatMap((key) => (key instanceof Buffer && !this.has(key) ? key.toString() : []));
+    if (fresh.some((text) => this.#all.some((key) => key instanceof Buffer && key.toString().startsWith(text))))
+      throw badOptions('The file has only the beginning of a secret in use. Write all of it.');
+    const lines = fresh.flatMap((text) => text.split('\n'));
     if (!lines.some((line) => this.has(Buffer.from(line.trim()) as never))) return found;
     throw badOptions('The file has another line beside the secret in use. Begin a second secret with "also:".');
   }

@@ -94,7 +94,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     says: 'The node, and counts of what it has.',
     takes: 'nothing',
     answers:
-      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots, uses?, queues?, formerQueues?, release?, reloadFailure?, regressions?}`',
+      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots, uses?, queues?, formerQueues?, release?, reloadFailure?, secrets?, regressions?}`',
   },
   'node-sessions': {
     from: people,
@@ -250,6 +250,8 @@ export interface NodeFacts {
   readonly release?: string | undefined;
   /** Why its last reload has failed. */
   readonly reloadFailure?: string | undefined;
+  /** The fingerprints of its secrets, and why it does not use its secret file. */
+  readonly secrets?: Readonly<{ fingerprints: string[]; failure?: string | undefined }> | undefined;
   /** Jobs that fail clearly more often since its last reload than on the release before. Undefined: it is of an older build. */
   readonly regressions?:
     readonly { readonly job: string; readonly failed: number; readonly runs: number }[] | undefined;

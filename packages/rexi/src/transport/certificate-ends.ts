@@ -1,8 +1,10 @@
-import { orUndefined } from '@muster/base';
+import { orUndefined, wallClock, type Clock, type Timer } from '@muster/base';
 import { isPipe, pipeText } from '@muster/base/os';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { TlsOptions } from './tls-source.ts';
+
+const day = 86_400_000;
 
 /** When a certificate and its authority end, in seconds since 1970. Each is a path or PEM text; what cannot be read is left out. */
 export function certificateEnds(tls: Pick<TlsOptions, 'ca' | 'cert'> | undefined, name = 'own'): [string, number][] {
@@ -13,6 +15,24 @@ export function certificateEnds(tls: Pick<TlsOptions, 'ca' | 'cert'> | undefined
   const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo) / 1_000;
   const ends = { [name]: Math.min(...chain.map(endOf)), [`${name} authority`]: Math.max(...issuers.map(endOf)) };
   return Object.entries(ends).filter(([, end]) => Number.isFinite(end));
+}
+
+/** Tells of each certificate in its last week, at once and then daily, until the returned function is called. */
+export function followEnds(clock: Clock, ends: () => [string, number][], tell: (text: string) => void): () => void {
+  let timer: Timer | undefined;
+  const look = (): void => {
+    const waits = ends().map(([name, end]) => {
+      const left = end * 1_000 - wallClock();
+      if (left > 7 * day) return left - 7 * day;
+      // oxlint-disable-next-line no-restricted-globals -- it prints a date
+      const until = new Date(end * 1_000).toISOString();
+      tell(`a certificate ${left > 0 ? 'ends soon' : 'has expired'} (${name}, ${until}): renew it`);
+      return day;
+    });
+    if (waits.length > 0) timer = clock.after(Math.min(day, ...waits), look);
+  };
+  look();
+  return () => timer?.cancel();
 }
 
 function allIn(given: string): X509Certificate[] | undefined {

@@ -1,9 +1,7 @@
 import { wallClock } from '@muster/base';
-import { certificateEnds, Keyring, type Clock, type Listener, type Timer } from '@muster/rexi';
+import { certificateEnds, followEnds, Keyring, type Clock, type Listener } from '@muster/rexi';
 import type { Log } from '../log/log.ts';
 import type { BaseNodeOptions } from './options.ts';
-
-const day = 86_400_000;
 
 /** The secrets and certificates of a node, and what it says about them. */
 export class NodeKeys {
@@ -12,6 +10,7 @@ export class NodeKeys {
   readonly secrets: string[] = [];
   readonly #options: BaseNodeOptions;
   readonly #log: Log;
+  #unfollowEnds: (() => void) | undefined;
   #listener: Listener | undefined;
   /** Once it may have links, which outlive their certificates, nothing must take it off the lists of services. */
   #wasValid = false;
@@ -43,22 +42,16 @@ export class NodeKeys {
   /** Follows the file of the secret, and warns daily in a certificate's last week, until the returned function is called. */
   follow(listener: Listener, clock: Clock): () => void {
     this.#listener = listener;
-    let timer: Timer | undefined;
-    const look = (): void => {
-      const [level, ends] = [this.trouble ? 'error' : 'warn', this.ends] as const;
-      const lefts = ends.map(([certificate, end]) => {
-        // oxlint-disable-next-line no-restricted-globals -- it prints a date
-        const [left, until] = [end * 1_000 - wallClock(), new Date(end * 1_000).toISOString()];
-        if (left > 7 * day) return left - 7 * day;
-        const state = left > 0 ? 'ends soon' : 'has expired';
-        this.#log.write(level, `a certificate ${state}: renew it`, { certificate, until });
-        return day;
-      });
-      if (ends.length > 0) timer = clock.after(Math.min(day, ...lefts), look);
-    };
-    look();
+    this.certificatesLoaded(clock);
     const unfollow = this.keyring.follow((error) => this.#keep(error));
-    return () => (timer?.cancel(), unfollow());
+    return () => (this.#unfollowEnds?.(), unfollow());
+  }
+
+  certificatesLoaded(clock: Clock): void {
+    const level = this.trouble ? 'error' : 'warn';
+    const tell = (text: string): void => this.#log.write(level, text);
+    this.#unfollowEnds?.();
+    this.#unfollowEnds = followEnds(clock, () => this.ends, tell);
   }
 
   /** A file that cannot be used fails no reload: it may have been removed after the start. */
@@ -70,7 +63,8 @@ export class NodeKeys {
     }
   }
 
-  #keep({ message: why }: Error): void {
-    this.#log.write('warn', 'the secrets stay as they are', { why });
+  #keep({ message: why, cause }: Error): void {
+    const isRemoved = (cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
+    this.#log.write(isRemoved ? 'debug' : 'warn', 'the secrets stay as they are', { why });
   }
 }

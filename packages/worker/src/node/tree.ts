@@ -195,6 +195,12 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     this.log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()), release });
   }
 
+  /** @throws ClusterError `bad_options`; then the old certificates stay in use */
+  async reloadTls(): Promise<void> {
+    await this.listener.reload?.();
+    this.#keys.certificatesLoaded(this.#clock);
+  }
+
   async close(): Promise<void> {
     this.#isClosing = true;
     const leaving = this.#leave();
@@ -461,13 +467,14 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   #renewed(error: ClusterError | undefined): void {
+    this.#keys.certificatesLoaded(this.#clock);
     if (error === undefined) return this.log.write('info', 'the node uses the renewed certificates');
     this.log.write('warn', 'the new certificates cannot be used: the old ones stay', { why: error.message });
   }
 
   /** Reloads the jobs module and the certificates for an operator. @throws ClusterError if either cannot be loaded */
   async #reloadAll(): Promise<void> {
-    const failure = await this.listener.reload?.().catch((error: ClusterError) => error);
+    const failure = await this.reloadTls().catch((error: ClusterError) => error);
     await this.reload();
     if (failure instanceof ClusterError) throw failure;
   }
@@ -482,6 +489,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
         throw new ClusterError('bad_options', 'This node runs inside its service, and ends with it. Stop the service.');
       },
       reload: () => this.#reloadAll(),
+      secrets: () => ({ failure: this.#keys.keyring.check(), fingerprints: this.#keys.keyring.fingerprints }),
       reloadFailure: () => this.#reloadFailure,
       config: () => ({
         ...configOf(this.#options, this.listener.address),

@@ -331,7 +331,7 @@ export class QueueRunner {
     if (!this.#isLeaving) this.#former?.note(new Map(renamed));
     const { log } = this.#around;
     if (refusal && refusal !== this.#refusal)
-      log.write('error', 'a peer and this node do not accept each other, so it takes over no queue', { why: refusal });
+      log.write('error', 'a peer and this node do not accept each other', { why: refusal });
     this.#refusal = refusal;
     this.#down = undefined;
     this.#troubles = troubles;

@@ -24,7 +24,7 @@ export async function extend(options: NodeOptions, node: NodeParts): Promise<Ext
     throw new ClusterError('bad_options', text, { detail: 'snapshots' });
   }
   const actors = new ActorExtension({ ...node, vanishing: vanishing(options) }, async (host) =>
-    (await import('../actor/agent/open.ts')).openActors(options, host, node.entropy, node.log),
+    (await import('../actor/agent/open.ts')).openActors(options, host, node),
   );
   // A mistake in the options of such a store must stop the start.
   if (typeof snapshots === 'object') await actors.load();

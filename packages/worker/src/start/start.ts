@@ -100,7 +100,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     reload: () => tree.reload(),
     which: () => tree.which(),
     metrics: () => tree.metrics(),
-    reloadTls: async () => listener.reload?.(),
+    reloadTls: () => tree.reloadTls(),
     drain: (ms = constants.drain) => tree.drain(ms),
     leaveQueues: async (ms = 0) => {
       if (ms > 0) await queues.finish(ms);

@@ -1,10 +1,11 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
 import { wallClock } from '@muster/base';
-import { secretBytes, type Entropy } from '@muster/rexi';
+import { secretBytes } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import { join } from 'node:path';
 import type { Log } from '../../log/log.ts';
 import { type BaseNodeOptions, ofOption } from '../../node/options.ts';
+import type { NodeParts } from '../../node/tree.ts';
 import type { StorageOptions } from '../options.ts';
 import type { ActorsHost, ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';
@@ -18,11 +19,11 @@ import { StoreSnapshots } from './snapshots/store-snapshots.ts';
 type Options = BaseNodeOptions & StorageOptions;
 
 /** Makes the actors of a node, with the stores that its options name. @throws ClusterError `bad_options` */
-export async function openActors(node: Options, host: ActorsHost, entropy: Entropy, log: Log): Promise<Actors> {
+export async function openActors(node: Options, host: ActorsHost, parts: NodeParts): Promise<Actors> {
   const { id, dataDir, logs: config = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = node;
-  const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy });
-  const options = { ...host, wallClock, logs, snapshots: await openSnapshots(node, logs, log) };
-  return (await actorsOfCopy(node, options, entropy)) ?? new Actors(options);
+  const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy: parts.entropy });
+  const options = { ...host, wallClock, logs, snapshots: await openSnapshots(node, logs, parts.log) };
+  return (await actorsOfCopy(node, options, parts)) ?? new Actors(options);
 }
 
 /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
@@ -43,7 +44,7 @@ async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<
 }
 
 /** Makes the actors of a node whose log store another copy of its service may use. Undefined: none can. */
-async function actorsOfCopy(node: Options, options: ActorsOptions, entropy: Entropy): Promise<Actors | undefined> {
+async function actorsOfCopy(node: Options, options: ActorsOptions, parts: NodeParts): Promise<Actors | undefined> {
   const { peers, logs, secret, copies, constants } = node;
   const isLocal = peers instanceof Promise;
   if (logs === undefined || peers === undefined) return undefined;
@@ -52,7 +53,7 @@ async function actorsOfCopy(node: Options, options: ActorsOptions, entropy: Entr
   if (logs.kind === 'memory' || (logs.kind === 'lmdb' && !isLocal)) return undefined;
   const { CopyActors } = await import('./copies/copy-actors.ts');
   const { createHmac } = await import('node:crypto');
-  const address = Buffer.from(entropy.bytes(12)).toString('hex');
+  const address = Buffer.from(parts.entropy.bytes(12)).toString('hex');
   // Each local cluster has a secret of its own. Nodes with a list of peers are one copy, also while their list or secret changes.
   const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
   const database = logs.kind === 'postgres' ? (logs as unknown as PostgresOptions) : undefined;
@@ -61,6 +62,7 @@ async function actorsOfCopy(node: Options, options: ActorsOptions, entropy: Entr
     ...options,
     copy: isListed ? 'listed' : copy,
     address,
+    keyring: parts.keyring,
     database,
     choices,
     isContested: !isListed,

@@ -33,6 +33,7 @@ export function nodeFacts(node: RequestedNode): NodeFacts {
     version: ownBuild.version,
     release: executors.jobsRelease,
     reloadFailure: shell.reloadFailure?.(),
+    secrets: shell.secrets?.(),
     regressions: exits.regressions.found,
     coordinators: versionsOf(agent.peers.filter(({ role }) => role === 'coordinator')),
     formats: formatsWritten(),

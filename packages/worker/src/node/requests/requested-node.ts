@@ -1,4 +1,4 @@
-import type { Clock, Constants, LogLevel, Peer } from '@muster/rexi';
+import type { Clock, Constants, LogLevel, NodeFacts, Peer } from '@muster/rexi';
 import type { Executors } from '../../contract/executor.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Labels } from '../labels.ts';
@@ -14,6 +14,7 @@ export interface Shell {
   /** Reloads the jobs module. @throws ClusterError `unavailable` if it fails; the old module then stays in use. */
   reload(): Promise<void>;
   reloadFailure?(): string | undefined;
+  secrets?(): NodeFacts['secrets'];
   /** The node's options as plain values, including defaults but without secrets. */
   config(): Readonly<Record<string, unknown>>;
   /** The parts of the node. Absent: they are not supervised. */

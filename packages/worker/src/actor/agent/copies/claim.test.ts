@@ -15,8 +15,14 @@ function world() {
         return log[name]?.bind(log);
       },
     });
-  const claimOf = (address: string, copy = address): Claim =>
-    new Claim({ open: async () => logOf(address), self: { version: 1, copy, address, ms }, clock, changed() {} });
+  const claimOf = (address: string, copy = address, side = { secrets: ['old'], coordinators: 1 }): Claim =>
+    new Claim({
+      open: async () => logOf(address),
+      self: { version: 1, copy, address, ms },
+      side: () => side,
+      clock,
+      changed() {},
+    });
   const pass = async (time: number): Promise<void> => {
     for (let left = time; left > 0; left -= 20) {
       clock.advance(20);
@@ -36,6 +42,28 @@ describe('The claim of a queue', () => {
     let entries = 0;
     for await (const _ of store.open('claim').read()) entries += 1;
     expect(entries).toBeLessThan(40);
+  });
+
+  it.each([
+    ['stays with its holder against an equal side with another secret', ['new'], 1, false],
+    ['passes to a larger side with another secret', ['new'], 2, true],
+    ['passes to a node that shares one of two secrets', ['new', 'old'], 1, true],
+  ])('%s', async (_what, secrets, coordinators, passes) => {
+    const { claimOf, pass } = world();
+    const [a, b] = [claimOf('a', 'listed'), claimOf('b', 'listed', { secrets, coordinators })];
+    await pass(ms);
+    await b.take();
+    await pass(2 * ms);
+    expect([a.isMine, b.isMine]).toEqual([!passes, passes]);
+  });
+
+  it('passes from a node of 0.4, which names no side, to its peer', async () => {
+    const { store, claimOf } = world();
+    const holder = { version: 1, copy: 'listed', address: 'a', term: 1, ms };
+    await store.open('claim').append([Buffer.from(JSON.stringify(holder))], { after: 0 });
+    const b = claimOf('b', 'listed');
+    await b.take();
+    expect(b.isMine).toBe(true);
   });
 
   it('passes on at once after a release, and to a node of the same copy that asks for it', async () => {

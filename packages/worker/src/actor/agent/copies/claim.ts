@@ -14,11 +14,22 @@ export interface Holder {
   readonly term: number;
   /** Others may take the claim when it was not renewed for so many milliseconds. */
   readonly ms: number;
+  /** Absent in 0.4. */
+  readonly side?: Side;
+}
+
+/** Nodes that share no secret have no coordinator in common, which could choose between them. */
+interface Side {
+  /** The fingerprints of a node's secrets. */
+  readonly secrets: readonly string[];
+  /** How many services and runners are connected to it. */
+  readonly coordinators: number;
 }
 
 interface ClaimOptions {
   readonly open: () => Promise<Log>;
-  readonly self: Omit<Holder, 'term'>;
+  readonly self: Omit<Holder, 'term' | 'side'>;
+  readonly side: () => Side;
   readonly clock: Clock;
   /** Called when `holder` has changed. */
   readonly changed: () => void;
@@ -36,6 +47,8 @@ export class Claim {
   readonly #options: ClaimOptions;
   readonly #log: ClaimLog<Holder | null>;
   #renewedAt = 0;
+  /** Those of this node at the last renewal, so that both sides are counted at one time. */
+  #coordinators = 0;
 
   constructor(options: ClaimOptions) {
     this.#options = options;
@@ -47,12 +60,20 @@ export class Claim {
     return this.holder?.address === this.#options.self.address;
   }
 
-  /** The holder, if it is of another copy. */
+  /**
+   * The holder, if this node must leave the queue to it: it is of another copy, or of another side that is no smaller. So a node with a wrong
+   * secret neither takes a queue from the rest of its cluster, nor keeps one from it.
+   */
   get stranger(): Holder | undefined {
-    return this.holder?.copy === this.#options.self.copy ? undefined : this.holder;
+    const { holder } = this;
+    if (holder?.copy !== this.#options.self.copy) return holder;
+    if (this.isMine || holder.side === undefined) return undefined;
+    const { secrets } = this.#options.side();
+    const isSameSide = holder.side.secrets.some((one) => secrets.includes(one));
+    return isSameSide || this.#coordinators > holder.side.coordinators ? undefined : holder;
   }
 
-  /** Takes the claim unless another copy has it. Within one copy, its coordinators decide where the queue runs. @throws LogError */
+  /** Takes the claim unless a stranger has it. Among the others, coordinators decide where the queue runs. @throws LogError */
   take(): Promise<void> {
     return this.#log.turn(async () => {
       await this.#log.look();
@@ -73,13 +94,14 @@ export class Claim {
 
   /** Takes or renews the claim, unless another node is faster. */
   async #write(): Promise<void> {
-    const holder = this.isMine ? this.holder : undefined;
-    await this.#log.write(holder ?? { ...this.#options.self, term: this.#log.end + 1 }, () => this.#log.end);
+    const term = this.holder && this.isMine ? this.holder.term : this.#log.end + 1;
+    await this.#log.write({ ...this.#options.self, term, side: this.#options.side() }, () => this.#log.end);
   }
 
   #saw(holder: Holder | undefined): void {
     const isNews = holder?.term !== this.holder?.term || holder?.address !== this.holder?.address;
     [this.holder, this.#renewedAt] = [holder, this.#log.now];
+    this.#coordinators = this.#options.side().coordinators;
     if (isNews) this.#options.changed();
   }
 }

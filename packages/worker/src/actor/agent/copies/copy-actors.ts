@@ -1,6 +1,6 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
 import { messageOf, pause, within } from '@muster/base';
-import { ClusterError, ValueCodec, workHandler } from '@muster/rexi';
+import { ClusterError, ValueCodec, workHandler, type Keyring } from '@muster/rexi';
 import type { Failure } from '../../../contract/executor.ts';
 import type { JobView, SessionView } from '../../../contract/views.ts';
 import { orderEntry } from '../../define/orders.ts';
@@ -33,6 +33,7 @@ import { Visit } from './visit.ts';
 // None of them knows what a message means. Every message to a queue may be repeated, so one that is in doubt fails, and its caller sends it again.
 
 export interface CopyOptions extends Pick<Holder, 'copy' | 'address'> {
+  readonly keyring: Keyring;
   /** Undefined: the log store cannot carry messages. */
   readonly database: PostgresOptions | undefined;
   /** Undefined: coordinators alone decide where actors run, and their logs fence the others. */
@@ -211,10 +212,11 @@ export class CopyActors extends Actors {
   #claimOf(queue: string, ms: number): Claim {
     const known = this.#claims.get(queue);
     if (known !== undefined) return known;
-    const { logs, clock, copy, address } = this.#options;
+    const { logs, clock, copy, address, keyring, sessions } = this.#options;
     const claim: Claim = new Claim({
       open: async () => (await logs.store()).open(`/owner/${queue}`),
       self: { version: relayVersion, copy, address, ms },
+      side: () => ({ secrets: keyring.fingerprints, coordinators: sessions().filter((one) => !one.lostBy).length }),
       clock,
       changed: () => {
         this.#failWaiting(`The queue "${queue}" is moving to another copy of the service.`, queue);
@@ -247,7 +249,8 @@ export class CopyActors extends Actors {
       return super.enter(job, told);
     }
     const queue = queueOf(job);
-    if (this.#relay === undefined) throw ownedElsewhere(queue, needsPostgres);
+    if (this.#relay === undefined)
+      throw ownedElsewhere(queue, owner.copy === this.#options.copy ? needsSecret : needsPostgres);
     if (owner.version > relayVersion)
       throw ownedElsewhere(queue, 'It runs a later version of Muster; upgrade this one.');
     waiting.at = owner;
@@ -317,6 +320,7 @@ function queueOf({ entry }: JobView): string {
   return entry.actor?.kind ?? '';
 }
 
+const needsSecret = 'It is a node that shares no secret with this one: give all nodes the same.';
 const needsPostgres =
   "Copies can share a queue only through PostgreSQL: give all of them logs: { kind: 'postgres', url }, or connect them to the same nodes. " +
   'This copy takes over when the other one has ended. If that was killed, as an earlier run of this program may have been, it takes up to 5 s.';
