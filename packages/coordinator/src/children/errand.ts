@@ -2,7 +2,6 @@ import { ClusterError, type Carrier } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { castTrace, castTraced, droppedResult, isCarrier, rowsName, spanIn } from '@muster/rexi';
 import { rostersOf } from '../actor/placement/log-keepers.ts';
-import { shardMap } from '../hub/connect-options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
@@ -63,8 +62,8 @@ export class Errands {
   }
 
   /** Takes the shard map of the service in this process. */
-  useShards(shards: Parameters<typeof shardMap>[0]): void {
-    this.#coordinator.placement = this.#coordinator.placementOf(shardMap(shards));
+  useShards(shards: Coordinator['options']['shards']): void {
+    this.#coordinator.useShards(shards);
   }
 
   /** From now on, requests of jobs use the shard map that nodes have stored. Without one, those that depend on a map are refused, unless there is only one node. */

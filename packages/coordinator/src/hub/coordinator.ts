@@ -148,6 +148,10 @@ export class Coordinator {
     return new Placement(map, this.codec, () => this.current().members, this.follower);
   }
 
+  useShards(shards: ConnectOptions['shards']): void {
+    this.placement = this.placementOf(shardMap(shards));
+  }
+
   /** See `Cluster.put`. */
   put(value: unknown): ObjectRef {
     for (const { session } of this.current().nodes) {
