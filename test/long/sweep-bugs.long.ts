@@ -25,7 +25,8 @@ const bugs: readonly Bug[] = [
   { bug: 'ignores-client', only: 'client-leaves', says: /@transfer: .*went on after its client had left/s },
   { bug: 'leaves-receipt', only: 'client-leaves', says: /client-leaves.*receipt-/s },
   { bug: 'unhandled-rejection', only: 'client-leaves', says: /client-leaves.*has ended with exit code 1/s },
-  { bug: 'claims-before-charging', only: '@charge', says: /@charge: .*Never charged/s },
+  // A busy machine shifts a job by more than the 10 ms in which this one is unsafe.
+  { bug: 'claims-before-charging', only: '@charge', flags: ['--for', '10m'], says: /@charge: .*Never charged/s },
   { bug: 'job-keeps-lock', only: '@charge', says: /@charge: .*EEXIST/s },
   { bug: 'closes-cluster-first', only: 'sigterm', says: /sigterm: .*GET \/sell.*503/s },
   { bug: 'drops-short-requests', only: 'sigterm', says: /sigterm: .*GET \/sell: cut off/s },
@@ -78,8 +79,15 @@ describe.concurrent('muster chaos', () => {
     async ({ expect, onTestFinished }) => {
       const server = await startPostgres();
       onTestFinished(() => server.stop());
-      const flags = [...impatient, '--only', 'before-last-ack@charge', '--reset', `echo ${server.url} > data/database`];
-      const { errors } = await sweep({ bug: 'charges-twice-by-inbox', flags });
+      const flags = [
+        ...impatient,
+        '--only',
+        'sigterm,before-last-ack@charge',
+        '--reset',
+        `echo ${server.url} > data/database`,
+      ];
+      const { errors, cwd } = await sweep({ bug: 'charges-twice-by-inbox', flags });
+      expect(readFileSync(join(cwd, '.muster/chaos.html'), 'utf8')).toContain('SIGTERM. The job was charge');
       expect(errors).toMatch(/kill-node@charge: .*Twice in charges/s);
     },
   );

@@ -13,7 +13,7 @@ const soon = 5_000;
 const longestHalt = 1_500;
 
 /** A job may be meant to end with its crash, as with one attempt. */
-const isOfMuster = (error?: { readonly name: string }): boolean => /^(Cluster|Queue)Error$/.test(error?.name ?? '');
+const crashCodes: ReadonlySet<unknown> = new Set(['down', 'executor_lost', 'fenced', 'killed']);
 
 /** Waits until no job runs, is due or is still to be repeated, except `endless` ones. Resolves with the names of all that remain. */
 export async function settle(
@@ -38,9 +38,11 @@ export async function settle(
         for await (const { id, job, runAt, error } of queue.list({ state })) {
           const isBackingOff = state === 'delayed' && error !== undefined && !hurried.has(id);
           if (isBackingOff || (state !== 'failed' && runAt < now() + soon)) open.push(job);
-          else deployment.unfinished.set(id, { job, thrown: isOfMuster(error) ? undefined : error?.message });
+          else deployment.unfinished.set(id, { job, thrown: crashCodes.has(error?.code) ? undefined : error?.message });
           if (isBackingOff) await queue.runNow(id).finally(() => hurried.add(id));
         }
+    for (const { schedules } of await Promise.all(queues.map((queue) => queue.stats())))
+      for (const { job } of schedules) deployment.unfinished.set(job, { job, thrown: undefined });
     open.push(...runsSince(deployment, 0).flatMap(({ job, to }) => (to > looked ? job : [])));
     if (open.every((job) => endless.includes(job)) || now() > deadline) return open;
   }

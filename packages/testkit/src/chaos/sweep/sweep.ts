@@ -61,7 +61,7 @@ export async function chaosSweep(options: ScriptOptions): Promise<SweepResult> {
   await using deployment = new Deployment(options);
   const sweep = new Sweep(deployment, options);
   await sweep.runAll().catch((error: unknown) => {
-    const says = 'The sweep could not go on.';
+    const says = 'The sweep is incomplete.';
     sweep.reports.push({
       scenario: 'sweep',
       says,
@@ -104,7 +104,10 @@ class Sweep {
     const once = patternsOf(skip).filter(
       ({ step, fault = 'kill-node' }) => step === 'before-last-ack' && fault === 'kill-node',
     );
-    this.#unwanted = [...patternsOf(skip), ...once.flatMap(({ job }) => crashes.map((fault) => ({ fault, job })))];
+    this.#unwanted = [
+      ...patternsOf(skip),
+      ...once.flatMap(({ job }) => crashes.map((fault) => ({ step: 'mid-job' as const, fault, job }))),
+    ];
   }
 
   async runAll(): Promise<void> {
@@ -132,11 +135,13 @@ class Sweep {
     );
     if (missed.length === this.reports.length - 1 && only.join() !== 'no-fault')
       throw new ChaosError('Nothing was tested: all of the chosen trials were skipped.');
-    for (const { job } of this.#deployment.unfinished.values())
-      if (!this.#baseline.queued.includes(job))
-        this.#warnings.add(`Warning: the job ${job} was not tested, since it is delayed.`);
-    const untested = [...this.#wasTested].flatMap(([name, was]) => (was ? [] : name)).join(', ');
-    const text = `All trials of ${untested} were skipped. Change the load or the name, or use --skip.`;
+    for (const { job } of this.#deployment.unfinished.values()) {
+      if (this.#wasTested.get(`@${job}`)) continue;
+      this.#wasTested.delete(`@${job}`);
+      this.#warnings.add(`Warning: no fault has hit the job ${job}, which is delayed or scheduled.`);
+    }
+    const untested = [...this.#wasTested].flatMap(([name, was]) => (was ? [] : name)).join();
+    const text = `All trials of ${untested} were skipped. Change the load or the name, or use --skip ${untested}.`;
     if (untested !== '' && this.#options.strict) throw new ChaosError(text);
     if (untested !== '') this.#warnings.add(`Warning: ${text}`);
   }
@@ -229,7 +234,8 @@ class Sweep {
       (run.suspicions.length > 0 || isMissed(run));
     let run = await this.#attempt(trial, 1, isFollowed);
     for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) run = await this.#attempt(trial, nth, isFollowed);
-    const { met, skipped, failedRequests, warnings } = run;
+    const { met, failedRequests, warnings } = run;
+    const skipped = run.skipped ?? (typeof trial === 'string' || met ? undefined : 'its fault has met no job');
     const findings = [...run.findings, ...run.suspicions, ...(strict ? warnings : [])];
     if (findings.length === 0 && isMissed(run) && met === undefined)
       findings.push(`The load does not reach this step. Its jobs are: ${this.#baseline.jobs.join(', ')}.`);
@@ -285,7 +291,7 @@ class Sweep {
       this.#options.skip?.includes('leaks') || this.#with('failed').some(({ scenario }) => scenario === 'leaks');
     const mayLeak = !growsAnyway && ['client-leaves', 'kill-node', 'kill-job', ...this.#own].includes(trial.fault);
     const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
-    for (const job of needsLongJob ? this.#baseline.jobs : [trial.job]) {
+    for (const job of needsLongJob && this.#baseline.jobs.length > 0 ? this.#baseline.jobs : [trial.job]) {
       await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }, isFollowed));
       if (run.met !== undefined) return;
     }

@@ -178,7 +178,7 @@ export class TrialRun {
     if (isFollowed && (await this.#passesCheck(0))) return;
     // `kill` shows that a killed service recovers, so it can stay fresh after `kill-both`. A script that reports success gets no second run.
     if (isScript ? failure !== undefined || fault === 'sigterm' : fault !== 'kill-both') await this.#serve();
-    if (!isScript && (fault === 'kill' || fault === 'cut-off')) await this.#serveUntilCast(casts);
+    if (!isScript && casts > 0 && (fault === 'kill' || fault === 'cut-off')) await this.#serveUntilCast(casts);
     await this.#check();
   }
 
@@ -191,6 +191,9 @@ export class TrialRun {
       return killWithResult(deployment, { job, length: lengths.get(job) ?? 0 }, () =>
         this.#serveUntilRun(job, (runs) => runs.find((run) => run.job === job && run.isQueued)),
       );
+    // A service that only fills an inbox casts nothing.
+    if (step === 'after-start' && this.baseline.jobs.length === 0)
+      return this.#serveUntilRun(queued[0], ([run]) => run);
     if (step === 'mid-job') {
       const isDue = (run: JobRun | undefined): boolean => run !== undefined && now() >= run.from + ms;
       const nodes = job !== undefined && crashes.includes(fault) ? [...deployment.lab.nodes.values()] : [];
@@ -445,7 +448,7 @@ export class TrialRun {
     if (late !== undefined && !endless.includes(late)) this.warnings.add(`The job ${late} does not finish any more.`);
     for (const [id, { job, thrown }] of deployment.unfinished)
       if (thrown && !known.has(id) && !failing.includes(job))
-        this.warnings.add(`The job ${job} keeps failing: ${thrown}`);
+        this.warnings.add(`The job ${job} has not recovered: ${thrown}`);
     if (check === undefined) return true;
     for (const deadline = now() + patience; ; await pause(times.betweenAttempts)) {
       this.doubt = await deployment.finish('check', deployment.begin(check));
