@@ -51,7 +51,12 @@ describe('A change of the secret', () => {
     const nodes = await Promise.all((await peerArgs(2)).map((args, at) => lab.node(`n${at}`, { jobs, args })));
     const addresses = nodes.map(({ address }) => address);
     const shards = [{ id: 0, nodes: ['n0', 'n1'] }];
-    const cluster = await lab.cluster(addresses, { shards, secretFile: lab.secretFile });
+    // A node that a busy machine makes suspect would count as a broken link.
+    const cluster = await lab.cluster(addresses, {
+      shards,
+      secretFile: lab.secretFile,
+      constants: { suspectAfter: 4 },
+    });
     const stale = await lab.cluster(addresses, { shards });
     const roleKey = formatRoleKey(Buffer.from(lab.secret), 'observer');
     await using leaver = operate({ nodes: addresses, roleKey });
@@ -252,7 +257,9 @@ it('A node is not ready with an expired certificate, but keeps its links when a 
   await untilSaid(node, 'a certificate ends soon', 3);
   const warn = vi.spyOn(process, 'emitWarning');
   onTestFinished(() => warn.mockRestore());
-  const cluster = await lab.cluster([node.address], { tls: { ca, ...own } });
+  await lab.cluster([node.address], { tls: { ca, ...own } });
+  expect(warn).not.toHaveBeenCalledWith(expect.anything(), { code: 'MUSTER_CERTIFICATE' });
+  const cluster = await lab.cluster([node.address], { tls: { ca, ...own }, secretFile: lab.secretFile });
   expect(warn).toHaveBeenCalledWith(expect.stringContaining('ends soon (own,'), { code: 'MUSTER_CERTIFICATE' });
   expect(cluster.metrics().families.find(({ name }) => name === metric)?.samples).toHaveLength(2);
   const tls = { MUSTER_TLS_CA: ca, MUSTER_TLS_CERT: write('own', own.cert), MUSTER_TLS_KEY: write('own.key', own.key) };

@@ -52,9 +52,13 @@ function deploy(id: string, release: string): void {
   });
 }
 
+const withoutDigests = (text: unknown): string => String(text).replaceAll(/\+[0-9a-f]{12}/g, '');
+const named = (name: string): unknown => expect.stringMatching(`^${name}\\+`);
 const muster = (...words: string[]): Promise<string> =>
-  codeAndText(...words, '--nodes', nodes.map(({ address }) => address).join(), '--secret', lab.secretFile);
-const releases = (): unknown[] => cluster.nodes().map(({ release }) => release);
+  codeAndText(...words, '--nodes', nodes.map(({ address }) => address).join(), '--secret', lab.secretFile).then(
+    withoutDigests,
+  );
+const releases = (): unknown[] => cluster.nodes().map(({ release }) => withoutDigests(release));
 
 async function run(...wanted: string[]): Promise<void> {
   const changed = ids.filter((id, at) => releases()[at] !== wanted[at] || deployed.get(id) !== wanted[at]);
@@ -79,7 +83,7 @@ async function expectOnDashboard(texts: readonly string[]): Promise<void> {
   const { body } = await page.fetch(new Request('http://localhost/api/events'));
   let events = '';
   for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
-    events += text;
+    events = withoutDigests(events + text);
     if (texts.every((one) => events.includes(one))) break;
   }
   for (const text of texts) expect(events).toContain(text);
@@ -126,12 +130,13 @@ describe('the release of a node', () => {
     expect(new Set([first, second, third, undefined]).size).toBe(4);
   });
 
-  it('cannot keep its name in a reload that changes its code', async () => {
+  it('differs with its code, even if its name has stayed the same', async () => {
     await run('v1', 'v1', 'v1');
     deploy('a', 'v2');
     write('a', { 'muster-release.txt': 'v1' });
-    expect(await muster('reload', 'a')).toMatch(/^1 .*still says v1/);
-    expect(await cluster.call('which', 0, { node: 'a' })).toBe('v1');
+    await muster('reload', 'a');
+    expect(await muster('nodes')).toContain('mixed releases');
+    expect(await cluster.scatter('which', 0, { release: 'same' }).toArray()).toEqual(['v1', 'v1', 'v1']);
   });
 
   it('is not blamed for the crashes of the one before it', async () => {
@@ -145,8 +150,8 @@ describe('the release of a node', () => {
   it('shows in commands, errors, metrics and the dashboard, as do mixed releases and a failed reload until they are mended', async () => {
     await run('v2', 'v1', 'v1');
     const metrics = async (): Promise<string> =>
-      (await fetch(`${String(nodes[0]?.lines('ready')[0]?.['health'])}/metrics`)).text();
-    expect(await failureOf(cluster.call('fail', 0, { node: 'a' }))).toMatchObject({ release: 'v2' });
+      (await fetch(`${String(nodes[0]?.lines('ready')[0]?.['health'])}/metrics`)).text().then(withoutDigests);
+    expect(await failureOf(cluster.call('fail', 0, { node: 'a' }))).toMatchObject({ release: named('v2') });
     expect(await muster('errors')).toMatch(/release +v2/);
     deploy('a', 'two words');
     await muster('reload', 'a');
@@ -170,7 +175,7 @@ describe('a request among mixed releases', () => {
   it('says so in its plan, unless it has asked for one release', async () => {
     const mixed = cluster.scatter('rows', 0, { over: 'nodes', explain: true });
     await mixed.toArray();
-    expect(String(mixed.plan)).toContain('mixed releases: v1, v2');
+    expect(withoutDigests(mixed.plan)).toContain('mixed releases: v1, v2');
     const pinned = cluster.scatter('rows', 0, { release: 'same', explain: true, race: true });
     expect([await pinned.toArray(), pinned.plan?.mixedReleases]).toEqual([['v1', 'v1', 'v1'], undefined]);
   });
@@ -185,14 +190,14 @@ describe('a request among mixed releases', () => {
   it('does not try a failed part again on another release', async () => {
     expect(await cluster.call('failAt', 'a', { shard: 0 })).toBe('v1');
     const error = await failureOf(cluster.call('failAt', 'a', { shard: 0, release: 'v2' }));
-    expect(error).toMatchObject({ code: 'job_failed', release: 'v2' });
+    expect(error).toMatchObject({ code: 'job_failed', release: named('v2') });
   });
 
   it('runs nothing if no release can answer, unless a partial answer will do', async () => {
     const rows = cluster.scatter('which', 0, { over: 'nodes', release: 'same', timeout: 400, explain: true });
     const error = await failureOf(rows.toArray());
     expect(error).toMatchObject(refused);
-    expect(error.message).toContain('needs release v1, but a runs v2');
+    expect(withoutDigests(error.message)).toContain('needs release v1, but a runs v2');
     expect(rows.plan?.parts.flatMap(({ copies }) => copies)).toEqual([]);
     const impatient = await lab.cluster(
       nodes.map(({ address }) => address),
@@ -214,7 +219,7 @@ describe('a request among mixed releases', () => {
     );
     const rows = both.scatter('which', 0, { explain: true });
     await rows.toArray();
-    expect(rows.plan?.mixedReleases).toEqual(['unknown', 'v2']);
+    expect(rows.plan?.mixedReleases).toEqual(['unknown', named('v2')]);
     const words = ['--all', '--rolling', '--nodes', old.address, '--secret', lab.secretFile];
     expect(await codeAndText('reload', ...words)).toMatch(/^1 Stopped[^]*too old/);
   });
@@ -240,8 +245,8 @@ describe('a node that reloads in the middle of a request', () => {
     ]);
     await run('v2', 'v1', 'v1');
     expect(await free()).toBe('v1');
-    expect(await outcomes).toMatchObject([Array(8).fill('v1'), refused, refused, { release: 'v2' }, {}]);
-    expect(plan?.mixedReleases).toEqual(['v1', 'v2']);
+    expect(await outcomes).toMatchObject([Array(8).fill('v1'), refused, refused, { release: named('v2') }, {}]);
+    expect(plan?.mixedReleases).toEqual(['v1', 'v2'].map(named));
   });
 
   it('fails a map whose release is gone, and mixes none', async () => {

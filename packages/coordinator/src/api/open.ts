@@ -31,10 +31,11 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
   const { id = 'coordinator' } = options;
   const tls = certificates(options);
   const keyring = options.seams?.keyring ?? Keyring.of(options);
-  const unfollowFile = keyring.follow(given.secretFile === undefined ? undefined : warnOfSecrets);
+  const unfollowFile = keyring.follow(warnOfSecrets);
   const warnOfEnd = (text: string): void => warn(`${id}: ${text}.`, { code: 'MUSTER_CERTIFICATE' });
-  // A runner gets its keys from its node, which warns of their ends.
-  const unfollowEnds = followEnds(clock, () => (options.seams?.keyring ? [] : certificateEnds(tls)), warnOfEnd);
+  // Programs of 0.4 keep their output: they have `tls` without `secretFile`. So does a runner, whose node warns.
+  const isQuiet = given.tls !== undefined && given.secretFile === undefined;
+  const unfollowEnds = followEnds(clock, () => (isQuiet ? [] : certificateEnds(tls)), warnOfEnd);
   const unfollow = (): void => (unfollowFile(), unfollowEnds());
   const hold = options.seams?.isBackground === true ? () => () => undefined : keepAlive();
   const release = hold();

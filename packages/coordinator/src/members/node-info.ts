@@ -21,7 +21,7 @@ export interface NodeInfo {
    */
   readonly circuit: CircuitState;
   readonly jobs: readonly string[];
-  /** The release of its jobs: the name in `muster-release.txt`, or a digest of their code. Undefined: unknown. */
+  /** The release of its jobs: a digest of their code, as `NAME+DIGEST` if `muster-release.txt` names it. Undefined: unknown. */
   readonly release?: string | undefined;
   /** Its configured labels, e.g. `{ zone: 'a' }`. Known once it is up. */
   readonly labels: Readonly<Record<string, string>>;

@@ -9,7 +9,7 @@ import { printable } from '../explain/request-plan.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
 import type { CastHandler } from '../session/casts.ts';
-import type { ReleasePin } from '../session/release-pin.ts';
+import { isCalled, type ReleasePin } from '../session/release-pin.ts';
 import type { SentCast } from './attempts.ts';
 import { callBack } from './attempts.ts';
 import { bookmarkOf, rowAt, standsStill, uniqueBookmark } from './bookmark.ts';
@@ -151,7 +151,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     const look = () => {
       const up = parts.map(({ nodes }) => nodes.flatMap((name) => incarnation.node(name) ?? []).filter(isUp));
       const best = pin.bestFor(up);
-      const served = up.map((nodes) => best !== undefined && nodes.some(({ release }) => release === best));
+      const served = up.map((nodes) => best !== undefined && nodes.some(({ release }) => isCalled(release, best)));
       const isCovered = this.#parts.overlap && this.#parts.canBeginWith(parts.filter((_, at) => served[at]));
       return { best, others: isCovered ? [] : up.filter((_, at) => !served[at]).flat() };
     };

@@ -5,6 +5,11 @@ interface Candidate {
   readonly release: string | undefined;
 }
 
+/** A release is `DIGEST` or `NAME+DIGEST`, and can be asked for by its name alone. */
+export function isCalled(release: string | undefined, name: string): boolean {
+  return release === name || release?.replace(/\+[0-9a-f]{12}$/, '') === name;
+}
+
 /** The release on which all jobs of a request run: its parts, their retries and their children. Nodes check it again when a job begins. */
 export class ReleasePin {
   /** Undefined: any one, and none was chosen yet. */
@@ -28,7 +33,7 @@ export class ReleasePin {
 
   /** If no node was up when the request began, the first one decides. A node that knows no release would ignore the pin. */
   admits({ release }: Candidate): boolean {
-    return release !== undefined && (this.name ??= release) === release;
+    return release !== undefined && isCalled(release, (this.name ??= release));
   }
 
   refusal(job: string, nodes: readonly Candidate[]): ClusterError {

@@ -30,7 +30,11 @@ export function secretBytes(secret: string | Uint8Array | undefined): Uint8Array
   throw bad(`The cluster secret must have at least ${minSecret} bytes; got ${bytes.length}.`);
 }
 
-export const warnOfSecrets = (why: Error): void => warn(`The secrets stay. ${why.message}`, { code: 'MUSTER_SECRET' });
+/** A program may remove its file once it has read it. */
+export function warnOfSecrets({ message, cause }: Error): void {
+  const isRemoved = (cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
+  if (!isRemoved) warn(`The secrets stay. ${message}`, { code: 'MUSTER_SECRET' });
+}
 
 /**
  * The secrets that a process has now: one, or two while the cluster changes from one to the other. Both open links and page tokens; new ones

@@ -246,7 +246,7 @@ export interface NodeFacts {
   readonly logLevel: LogLevel;
   /** Of its build; undefined: it is of the first release. */
   readonly version?: string | undefined;
-  /** The release of its jobs: the name in `muster-release.txt`, or a digest of their code. Undefined: unknown. */
+  /** The release of its jobs: a digest of their code, as `NAME+DIGEST` if `muster-release.txt` names it. Undefined: unknown. */
   readonly release?: string | undefined;
   /** Why its last reload has failed. */
   readonly reloadFailure?: string | undefined;

@@ -171,8 +171,6 @@ export interface Executor {
   readonly soleKeys?: SoleKeys;
   /** The release that it has loaded. Absent: unknown. */
   readonly jobsRelease?: string | undefined;
-  /** Of the code of a release that has a name. */
-  readonly jobsDigest?: string | undefined;
   readonly pid: number | undefined;
   readonly isolation: Isolation;
   /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */

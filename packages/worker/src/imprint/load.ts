@@ -45,9 +45,9 @@ export async function loadAsBefore(jobs: string, dir: string, note?: (release?: 
 export function releaseNameOf(entry: string): string | undefined {
   const [file] = above(fileURLToPath(entry), 'muster-release.txt');
   const name = file && readFileSync(file, 'utf8').trim();
-  if (name === undefined || releasePattern.test(name)) return name;
+  if (name === undefined || (releasePattern.test(name) && name.length <= 100)) return name;
   const got = JSON.stringify(name.slice(0, 130));
-  throw new Error(`${file} must have a name of 1 to 128 letters, digits and _.+@:/-, other than "same"; got ${got}`);
+  throw new Error(`${file} must have a name of 1 to 100 letters, digits and _.+@:/-, other than "same"; got ${got}`);
 }
 
 /** Imports a jobs module, which gets the Muster that this process runs. */

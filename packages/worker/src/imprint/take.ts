@@ -40,12 +40,12 @@ export interface TakeOptions {
   readonly entry: string;
   /** In ms since 1970, before this process loaded anything. */
   readonly since: number;
-  /** The name of the release. Default: a digest of the files. */
+  /** The name of the release, which stands before the digest of its files. */
   readonly named?: string | undefined;
 }
 
 /**
- * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later. Returns its name and digest.
+ * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later. Returns its release.
  * @throws Error if that is not possible.
  */
 export async function takeImprint({ dir, entry, since, named }: TakeOptions): Promise<string> {
@@ -100,7 +100,8 @@ export async function takeImprint({ dir, entry, since, named }: TakeOptions): Pr
     const namespace = (await import(url).catch(() => undefined)) as object | undefined;
     if (namespace !== undefined) names[path] = Object.keys(namespace).filter((name) => name !== 'default');
   }
-  const release = `${named ?? ''} ${digestOf(main, sources)}`.trim();
+  // A name that somebody has forgotten to change must not hide other code.
+  const release = `${named ? `${named}+` : ''}${digestOf(main, sources)}`;
   const imprint: Imprint = { entry, release, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
   return release;

@@ -77,7 +77,6 @@ export class ExecutorProcess implements PooledExecutor {
   progress = 0;
   lastRef = '';
   jobsRelease: string | undefined;
-  jobsDigest: string | undefined;
   hasUnfinished = false;
   took: number | undefined;
   ahead: SentAhead<Waiter> | undefined;
@@ -419,8 +418,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'broken') return this.#keeper.broken(message.message, message.stack);
     this.#codecs = codecsFor(message.understands);
     if (this.#spawned.drain !== undefined && this.understands('ahead')) this.ahead = this.#newAhead();
-    const [release = '', digest] = message.release?.split(' ') ?? [];
-    if (releasePattern.test(release)) [this.jobsRelease, this.jobsDigest] = [release, digest];
+    if (releasePattern.test(message.release ?? '')) this.jobsRelease = message.release;
     this.#keeper.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
   }
 

@@ -529,7 +529,6 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   #loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string = ''): void {
-    if (slot.state.is === 'starting') this.#starts.checkName(slot);
     if (slot.state.is !== 'starting') return;
     this.#bySlot.set(slot.executor as E, slot);
     if (slot.anew) this.#load.reset(slot);

@@ -67,7 +67,6 @@ export class Starts<E extends PooledExecutor> {
   readonly #busy: Set<PoolSlot> = new Set();
   jobs: ReadonlyMap<string, JobEntry> = new Map();
   jobsRelease: string | undefined;
-  #jobsDigest: string | undefined;
   #opening: { resolve(): void; reject(error: Error): void } | undefined;
   /** The executor that tries to load a new version of the jobs module. Its success decides for all others. */
   #reload: Trial | undefined;
@@ -167,14 +166,6 @@ export class Starts<E extends PooledExecutor> {
     await this.#reload?.over.catch(() => undefined); // The running attempt may have read older files.
     this.#reload ??= new Trial(this.#start(this.#options.demand.defaultMake, true));
     return this.#reload.over;
-  }
-
-  /** Fails a reload that brings other code under the same name, since requests could then mix both unnoticed. */
-  checkName(slot: PoolSlot): void {
-    const { jobsRelease: name, jobsDigest: digest = this.#jobsDigest } = slot.executor ?? {};
-    if (slot.anew && name === this.jobsRelease && digest !== (this.#jobsDigest ?? digest))
-      this.broken(slot, `its code has changed, but muster-release.txt still says ${name}. Write a new name there.`, '');
-    else if (slot.anew) this.#jobsDigest = slot.executor?.jobsDigest;
   }
 
   /** An executor has loaded the jobs module. Returns whether that completes a reload. */

@@ -199,7 +199,6 @@ export interface Loaded {
   readonly jobs: string;
   /** Why no imprint could be taken. Empty: no error. */
   readonly unkept: string;
-  /** Its name, its digest, or both with a space between them. */
   readonly release?: string | undefined;
   /** The capabilities of the executor, see capabilities.ts. */
   readonly understands?: readonly string[] | undefined;
