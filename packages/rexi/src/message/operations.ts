@@ -154,7 +154,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     answers: '`{failures, more}`: a list of `{job, code, text, count, first, last, example}`',
   },
   'node-actors': {
-    from: ['coordinator', ...people],
+    from: people,
     changes: false,
     says: 'The actors of the node, those with the most waiting messages first.',
     takes: '`{limit?, kind?}`: 1 to 4096, default 1000; only of this kind',

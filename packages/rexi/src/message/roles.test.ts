@@ -124,7 +124,7 @@ const askable: Readonly<Record<OperationName, string>> = {
   'node-events': '....ob',
   'node-executors': '....ob',
   'node-failures': '....ob',
-  'node-actors': 'c...ob',
+  'node-actors': '....ob',
   'node-objects': '....ob',
   'node-queue': '....ob',
   'node-tree': '....ob',
