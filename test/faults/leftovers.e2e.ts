@@ -264,7 +264,7 @@ describe.concurrent('Work that goes on after its job', () => {
     ['a connection', inUse],
     ['anything else', standing],
   ])('with %s makes a shared process take no new job, and end with its last one', async ([, ways], test) => {
-    const { cluster, node } = await nodes.borrow(test);
+    const { cluster, node } = await nodes.fresh(test);
     for (const way of ways) {
       const neighbour = await follow(cluster);
       expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);

@@ -38,6 +38,11 @@ export class OneExecutorNodes {
     return loan;
   }
 
+  /** For tests of a warning that a node gives once in its life: no other test has had this one. */
+  fresh(test: TestContext): Promise<Loan> {
+    return new OneExecutorNodes(this.#lab).useUp(test);
+  }
+
   async #take(): Promise<Loan> {
     const last = this.#free.pop();
     const node = last?.node ?? (await this.#start());
