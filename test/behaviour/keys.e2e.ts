@@ -4,9 +4,10 @@ import { formatRoleKey } from '@muster/rexi';
 import { Authority } from '@muster/rexi/certificates';
 import { freePort, lacks, startRedis } from '@muster/rigs/servers';
 import { objectServer, serverConnector } from '@muster/store/server';
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { muster } from '../harness/command.ts';
 import { guardiansOf } from '../harness/coordinator.ts';
@@ -28,11 +29,10 @@ function write(name: string, text: string): string {
   return join(lab.dir, name);
 }
 
-const musterWith = (env: NodeJS.ProcessEnv, ...args: string[]) =>
-  execFileSync(process.execPath, [join(root, 'packages/muster/dist/bin/muster.js'), ...args], {
-    env,
-    encoding: 'utf8',
-  });
+/** A synchronous call would block the services of this process, which then take their nodes for suspect. */
+const run = promisify(execFile);
+const musterWith = async (env: NodeJS.ProcessEnv, ...args: string[]) =>
+  (await run(process.execPath, [join(root, 'packages/muster/dist/bin/muster.js'), ...args], { env })).stdout;
 const logOf = (node: Worker): string => node.errors + JSON.stringify(node.history);
 const untilSaid = (node: Worker, text: string, times = 1) =>
   until(`${node.id} says "${text}"`, () => logOf(node).split(text).length > times, 30_000);
@@ -74,7 +74,7 @@ describe('A change of the secret', () => {
     };
     const guide = readFileSync(join(root, 'docs/guides/change-the-secret.md'), 'utf8');
     const step = async (number: number) => {
-      execFileSync('sh', ['-ec', `umask 022${guide.split(/```(?:sh)?/)[2 * number - 1]}`], { cwd: lab.dir });
+      await run('sh', ['-ec', `umask 022${guide.split(/```(?:sh)?/)[2 * number - 1]}`], { cwd: lab.dir });
       for (const node of nodes) await untilSaid(node, 'the secrets have changed', number);
       expect(await queued(cluster)).toBe('done');
     };
@@ -90,7 +90,7 @@ describe('A change of the secret', () => {
     await until('new tokens use the new secret', async () => (await page(cluster)) !== oldToken);
     const newToken = await page(cluster);
     await page(cluster, oldToken);
-    write('key', musterWith({ MUSTER_SECRET_FILE: lab.secretFile }, 'key', '--role', 'observer'));
+    write('key', await musterWith({ MUSTER_SECRET_FILE: lab.secretFile }, 'key', '--role', 'observer'));
     expect((await leaver.nodes()).failures).toEqual([]);
     await step(3);
 
@@ -264,7 +264,7 @@ it('A node is not ready with an expired certificate, but keeps its links when a 
   expect(cluster.metrics().families.find(({ name }) => name === metric)?.samples).toHaveLength(2);
   const tls = { MUSTER_TLS_CA: ca, MUSTER_TLS_CERT: write('own', own.cert), MUSTER_TLS_KEY: write('own.key', own.key) };
   const env = { ...tls, MUSTER_NODES: node.address, MUSTER_SECRET_FILE: lab.secretFile };
-  musterWith(env, 'ps');
+  await musterWith(env, 'ps');
   await renew(-1_000, 2);
   expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
 });

@@ -45,7 +45,7 @@ export function drawStory(story: Story): string {
           at + height - 8,
           6,
           'fault',
-          `${seconds(when - blow)} ${kind} ${direction} affects a link of the ${role}`,
+          `${seconds(when - blow)} ${kind} ${direction} affects a link of the ${role === 'coordinator' ? parties[0] : role}`,
         );
       });
     return `<line class="rule" x1="0" x2="${width}" y1="${at + height}" y2="${at + height}"/><text x="0" y="${at + 14}">${text(party)}</text>${lives.join('')}${bars.join('')}${marks.join('')}${hits.join('')}`;
