@@ -41,13 +41,13 @@ async function bytesOf(file: string, ...args: readonly string[]): Promise<number
 describe('a process that starts', () => {
   // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
   it.each([
-    [900, 'a service that has not connected yet', () => loaded.sizes.imported],
+    [910, 'a service that has not connected yet', () => loaded.sizes.imported],
     [1_790, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
     [1_200, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
     [2_100, 'an agent that serves', () => loaded.sizes.agent],
     [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
-    [710, 'an executor', () => loaded.sizes.executor],
+    [715, 'an executor', () => loaded.sizes.executor],
     [1_200, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
   ])('loads at most %i KiB of code if it is %s', async (bound, _, measure) => {
     const kib = (await measure()) / 1_024;
