@@ -33,8 +33,8 @@ A rival "from a process behind" or "and processes" hands its work to another pro
 /** What most people ask first: the result for jobs with default options, its rival, and what readers call that. */
 const first = [
   ...[
-    ['Jobs that compute for 3 ms', 'compute-3ms/start/rate'],
-    ['Jobs that compute for 30 ms', 'compute-30ms/start/rate'],
+    ['Jobs that compute for a few ms', 'compute-3ms/start/rate'],
+    ['Jobs that compute ten times as long', 'compute-30ms/start/rate'],
     ['Jobs that wait for 20 ms', 'wait-20ms/start/rate'],
     ['Jobs that take and return 1 MB', 'bytes-1MB/start/rate'],
     ['From the start to the first result', 'idle/start/first-result'],
