@@ -179,6 +179,19 @@ describe('A permanent error fails at once', () => {
     await world.run(cluster.close());
   });
 
+  it('a secret that has changed, which stays the trouble of its node when the session ends', async () => {
+    const { world, cluster } = await up(['w1']);
+    const listen = world.nodes.get('w1')?.address ?? '';
+    const codes: unknown[] = [];
+    cluster.on('trouble', ({ trouble }) => codes.push(trouble?.code));
+    void world.nodes.get('w1')?.crash();
+    await world.clock.pass(100);
+    await world.node('w1', jobsOf('w1'), { listen, secret: Buffer.from('another secret of some length') });
+    await world.clock.pass(30_000);
+    expect(cluster.nodes()).toMatchObject([{ state: 'dialling' }]);
+    expect(codes.slice(codes.indexOf('unauthorized'))).toEqual(['unauthorized']);
+  });
+
   it('for an unknown node name', async () => {
     const { world, cluster } = await up(['w1', 'w2']);
     const began = world.clock.now();

@@ -377,7 +377,8 @@ export class ClusterNode {
     // If the versions differ, the next session will end in the same way.
     const mismatch = versionError(peer, end);
     if (mismatch !== undefined) this.#dialler.slowDown();
-    this.#lose(lostSession(this.name, end), mismatch);
+    // If the node has refused to resume it, as for another secret, that is still what must be mended.
+    this.#lose(lostSession(this.name, end), isPermanent(this.trouble) ? this.trouble : mismatch);
   }
 
   /** Gives the session up and dials again. `trouble`: why the node is not up, if it is more than the end of the session. */
