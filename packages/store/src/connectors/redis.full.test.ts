@@ -148,6 +148,10 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     const directory = mkdtempSync(join(tmpdir(), 'redis-socket-'));
     const socket = join(directory, 'socket');
     const own = await startRedis(['--unixsocket', socket]);
+    // Redis opens its port before its socket, and answers only when it has both.
+    const overPort = await createClient({ url: own.url }).connect();
+    await overPort.ping();
+    overPort.destroy();
     const connector = await redisConnector({ url: `unix://${socket}` });
     expect(same(await connector.get(await connector.put(pattern(10))), pattern(10))).toBe(true);
     await connector.close();
