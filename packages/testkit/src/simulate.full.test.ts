@@ -18,6 +18,10 @@ const named = (events: readonly HistoryEvent[], name: string): HistoryEvent[] =>
   events.filter(({ event }) => event === name);
 
 describe('A simulation', () => {
+  it('refuses an unknown scenario, and names those that it has', async () => {
+    await expect(simulate({ seed: 1, scenario: 'stream' as never })).rejects.toThrow(/one of .*streams.*got "stream"/);
+  });
+
   it('depends only on its seed', async () => {
     const duration = rounds(12_000);
     const one = await simulate({ seed: 5, duration });

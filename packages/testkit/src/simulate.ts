@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a rejection that nobody handles is told to the process */
-import { warnOfUnknown } from '@muster/base';
+import { badOptions, shown, warnOfUnknown } from '@muster/base';
 import type { Constants, Failpoint } from '@muster/rexi';
 import type { Script } from '@muster/worker/testing';
 import type { Violation } from './checker/violation.ts';
@@ -186,6 +186,8 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
 function newWorld(options: SimulateOptions): World {
   const { seed, nodes, scenario, constants, rival, mixed, lists, failpoints, dials = false } = options;
   const own = typeof scenario === 'function';
+  if (typeof scenario === 'string' && !Object.hasOwn(scenarios, scenario))
+    throw badOptions(`scenario is a function, or one of ${Object.keys(scenarios).join(', ')}; got ${shown(scenario)}.`);
   const rests = options.rests ?? (scenario === undefined && new Random(`${seed}/sessions rest`).chance(0.1));
   const jobs = rests ? withoutActors(options.jobs ?? simJobs) : options.jobs;
   const second = rival ?? (!own && new Random(`${seed}/rival`).chance(0.3));

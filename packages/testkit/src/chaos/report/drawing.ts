@@ -1,3 +1,4 @@
+import { many } from '@muster/base/text';
 import type { Span } from '../lab/timeline.ts';
 import type { Story } from '../runs/story.ts';
 import { text } from './text.ts';
@@ -107,7 +108,7 @@ export function tellStory({ events, blow }: Story): string {
   const rows = events.map(
     ({ at, party, kind, what }) => `<li class="${kind}-told">${seconds(at - blow)} ${text(party)}: ${text(what)}</li>`,
   );
-  return `<details><summary>${events.length} events</summary><ol>${rows.join('')}</ol></details>`;
+  return `<details><summary>${many(events.length, 'event')}</summary><ol>${rows.join('')}</ol></details>`;
 }
 
 function seconds(ms: number): string {
