@@ -48,10 +48,12 @@ export const same: ObjectRef<number> = ref;
 export const run = (ctx: JobContext): unknown => [ctx.tenant.length, ctx.cluster.queue('mail'), child(ctx)];`;
 const inferred = `
 import { Cluster, connect } from 'muster';
-type Jobs = { double(n: number): number };
+type Jobs = { double(n: number): number; count(to: number): AsyncGenerator<number> };
 export const start = () => Cluster.start<Jobs>('jobs.js');
 export const guarded = () => Cluster.start<Jobs & { gross(net: number, rate?: number): number }>('jobs.js');
 export const connected = () => connect<Jobs>();
+export const double = async () => (await start()).jobs.double;
+export const count = async () => (await start()).jobs.count;
 export const mails = async () => (await start()).queue('mails');`;
 
 describe('The package that people install', () => {
@@ -100,7 +102,7 @@ describe('The package that people install', () => {
     expect(await outputOf(process.execPath, [compiler, ...options, 'imported.mts'], folder)).toBe('');
   });
 
-  it.each(['mts', 'cts'])('lets a .%s file with declarations export its cluster and queue', async (ending) => {
+  it.each(['mts', 'cts'])('lets a .%s file with declarations export its cluster, jobs and queue', async (ending) => {
     const folder = mkdtempSync(join(project, 'inferred-'));
     writeFileSync(join(folder, `cluster.${ending}`), inferred);
     const options = '--declaration --strict --skipLibCheck --module nodenext --types node'.split(' ');

@@ -56,7 +56,7 @@ export type { MapStream } from '@muster/rexi';
 export type { BroadcastResult, MapOutcome, PartOutcome, PartReply } from './contract/results.ts';
 export { ScatterError } from './request/exit-error.ts';
 export type { MissingPart } from './contract/results.ts';
-export type { ClusterJobs, QueuedJobs } from './api/typed.ts';
+export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './api/typed.ts';
 export type { Sendable, Wire } from './contract/sendable.ts';
 export type { ActorLink, LinkDown } from './actor/link.ts';
 export type { ActorDown, ActorMonitor } from './actor/monitor.ts';
