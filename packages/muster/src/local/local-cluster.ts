@@ -146,7 +146,7 @@ export const rules: Rules<LocalOptions> = {
       (['info', 'warn', 'error'] as const).every((level) => typeof (logger as Logger | null)?.[level] === 'function'),
     is: 'a logger with the methods info, warn and error, like that of pino',
   },
-  env: someTexts,
+  env: { ...someTexts, is: `${someTexts.is}: names of variables, whose values you set in process.env` },
   execArgv: someTexts,
   logs: aStore,
   snapshots: aStore,

@@ -94,7 +94,7 @@ export class FileTables implements Tables {
       if (found.length === 0)
         throw new ClusterError(
           'unavailable',
-          `The table "${table}" has no file at ${path}. ${this.#isShared(table) ? 'Relative paths begin in the directory of jobs (--directory)' : 'For a shard without rows, let its function return []'}.`,
+          `The table "${table}" has no file at ${path}. ${this.#isShared(table) ? 'Relative paths begin in the directory of jobs (the option directory, or --directory)' : 'For a shard without rows, let its function return []'}.`,
         );
       for (const { file } of found) files.add(file);
     }
