@@ -3,7 +3,7 @@ import { freePort } from '@muster/rigs/servers';
 import { Cluster, type ClusterError } from 'muster';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, statSync, writeFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
+import { availableParallelism, hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
@@ -35,6 +35,12 @@ const count = `
   const job = await cluster.queue('work').add('double', 21);
   const counts = await Promise.all(['durable', 'plain'].map((kind) => cluster.actor(kind, 'a').call('add', 1)));
   console.log(await job.result(), (await cluster.queue('work').stats()).completed, ...counts);`;
+
+async function musterIn(project: Project, ...words: string[]): Promise<string> {
+  const child = project.node([join(root, 'packages/muster/dist/bin/muster.js'), ...words]);
+  await child.ended;
+  return child.output + child.errors;
+}
 
 /** Flags of Node with which a package is not found. */
 function without(name: string): string[] {
@@ -158,13 +164,8 @@ describe('Cluster.start', slow, () => {
       await whenThere('end');
       await cluster.shutdown({ server });`);
     const port = await project.read('port');
-    const command = async (...words: string[]): Promise<string> => {
-      const child = project.node([join(root, 'packages/muster/dist/bin/muster.js'), ...words]);
-      await child.ended;
-      return child.output + child.errors;
-    };
-    expect(await command('errors')).toContain('no paper');
-    expect(await command('drain', 'n1')).toContain('runs inside its service');
+    expect(await musterIn(project, 'errors')).toContain('no paper');
+    expect(await musterIn(project, 'drain', 'n1')).toContain('runs inside its service');
     await until('the page reaches the node', async () =>
       (await (await fetch(`http://127.0.0.1:${port}/ops/api/jobs`)).text()).includes('"missing":[]'),
     );
@@ -275,6 +276,29 @@ describe('The state of Cluster.start', slow, () => {
     expect(move(file)).toContain('0 snapshots');
     expect(await project.run(count, { options: { database: url } })).toEqual(printed('42 2 2 2\n'));
     expect((await project.run(count)).errors).toContain('was moved to a database');
+  });
+
+  it.skipIf(lacksPostgres())('is reached by commands through any copy, and its queue tells them apart', async () => {
+    const [project, url] = [new Project(stateful), await newDatabase(await lazyServer())];
+    const start = async (name: string, schema: string) => {
+      const main = `writeFileSync('${name}', 'up'); await whenThere('end'); await cluster.close();`;
+      const service = project.start(main, { options: { database: { url, schema } } });
+      await project.read(name);
+      return service;
+    };
+    const copies = [await start('a', 'shop'), await start('b', 'shop')];
+    expect(await musterIn(project, 'call', 'double', '21')).toBe('42\n');
+    const showsBoth = (text: string) => copies.every(({ pid }) => text.includes(`${hostname()}:${pid}`));
+    await until('the queue shows both', async () => showsBoth(await musterIn(project, 'queue', 'work')), 60_000);
+    expect(await musterIn(project, 'ps')).toContain('Choose one');
+    const gone = `ws://127.0.0.1:${await freePort()}`;
+    for (const command of ['queue', 'ps'])
+      expect(await musterIn(project, command, '--nodes', gone)).toContain(`(PID ${copies[0]?.pid})`);
+
+    const another = await start('c', 'blog');
+    expect(await musterIn(project, 'queue')).toContain('Choose one');
+    project.write('end');
+    await Promise.all([...copies, another].map(({ ended }) => ended));
   });
 
   it('is outside a build folder that has a package.json, and apart for each package of a workspace', async () => {

@@ -93,6 +93,7 @@ export interface AttemptError {
 
 /** One start of a job. */
 export interface Attempt {
+  /** With `Cluster.start` and a `database`, the copy of the service: `HOST:PID`. */
   readonly node: string;
   /** Milliseconds since the epoch. */
   readonly startedAt: number;

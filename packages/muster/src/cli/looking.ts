@@ -28,7 +28,7 @@ import { readSecret } from '@muster/worker';
 import { X509Certificate } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { jsonFlag, milliseconds, printSaid, type Terminal } from './command.ts';
-import { located } from './whereabouts.ts';
+import { localAdvice, located, locatedAtAnyCopy } from './whereabouts.ts';
 
 const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from standard input';
 
@@ -112,9 +112,9 @@ export async function clusterOf(
   given: Reach,
   more: Pick<ConnectOptions, 'reminders' | 'shards'> = { reminders: false },
 ): Promise<Cluster> {
-  const args = located(given);
+  const args = locatedAtAnyCopy(given);
   const list = nodeList(args);
-  const secret = clusterSecret(needed(args, 'secret'));
+  const secret = clusterSecret(args.secret ?? needed(args, 'secret', localAdvice()));
   const tls = certificates(args, '--coordinator');
   const id = tls && nameIn(tls.cert);
   const nodes = nodesFrom(list, { secure: tls !== undefined });
@@ -155,7 +155,8 @@ function proof(args: Arguments, role: OperatingRole): Proof {
   if (args.through === undefined) nodeList(args);
   if (keyFile !== undefined)
     return { roleKey: readSecret(keyFile), secretFile: keyFile, ...(role === 'operator' && { role }) };
-  if (secretFile === undefined) throw badUsage('--secret is missing, or --role-key; --help tells what they are.');
+  if (secretFile === undefined)
+    throw badUsage(`--secret is missing, or --role-key; --help tells what they are${localAdvice()}.`);
   return { secret: clusterSecret(secretFile, 'say --role-key'), secretFile, role };
 }
 

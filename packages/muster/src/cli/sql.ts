@@ -9,7 +9,7 @@ import { command, milliseconds, type Terminal } from './command.ts';
 import { clusterOf, serviceFlags } from './looking.ts';
 import { formats } from './row-formats.ts';
 import { mapIn } from './shards.ts';
-import { located } from './whereabouts.ts';
+import { locatedAtAnyCopy } from './whereabouts.ts';
 
 const flags = {
   param: repeated('VALUE', 'the value of $1, then of $2 and so on: JSON, or else text', parameterOf),
@@ -80,7 +80,7 @@ function statementOf({ words: [word, ...more], param }: Given<typeof flags>): Sq
 
 /** Without a map, each node would count as a shard. A map that the nodes have stored replaces an older one. */
 async function withShards(given: Given<typeof flags>): Promise<Cluster> {
-  const args = located(given);
+  const args = locatedAtAnyCopy(given);
   const file = args.shards ?? localShardsFile(args.nodes?.split(',') ?? []);
   const shards = file === undefined ? undefined : mapIn(file);
   const cluster = await clusterOf(args, { reminders: false, ...defined({ shards }) });

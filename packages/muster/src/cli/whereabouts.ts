@@ -38,8 +38,16 @@ function runningLocal(named: string | undefined): DevNodes | undefined {
   const all = localClusters();
   if (named !== undefined) return all.find(({ nodes }) => named.split(',').some((one) => nodes.includes(one)));
   if (all.length <= 1) return all[0];
-  const choices = all.map(({ pid, nodes }) => `--nodes ${nodes.join()} (PID ${pid})`);
-  throw badUsage(`This project runs ${all.length} local clusters. Choose one: ${choices.join(', or ')}.`);
+  throw badUsage(`This project runs ${all.length} local clusters. Choose one: ${choicesOf(all)}.`);
+}
+
+const choicesOf = (all: readonly DevNodes[]): string =>
+  all.map(({ pid, nodes }) => `--nodes ${nodes.join()} (PID ${pid})`).join(', or ');
+
+/** Nobody knows the secret of a local cluster, and its ports change at each start. So a missing secret may well be a wrong address. */
+export function localAdvice(): string {
+  const all = localClusters();
+  return all.length === 0 ? '' : `; if you mean a service of this project, choose one that runs: ${choicesOf(all)}`;
 }
 
 const tlsFlags = ['tls-ca', 'tls-cert', 'tls-key', 'tls-pin'] as const;
@@ -75,4 +83,11 @@ export function located<Arguments extends Places>(
     nodes,
     secret: args.secret ?? (needsSecret ? found : undefined),
   };
+}
+
+/** Like `located`, for commands that call jobs or use state. Any copy of a service will do for them, since all have the same database. */
+export function locatedAtAnyCopy<Arguments extends Places>(args: Arguments): Arguments {
+  const [first, ...others] = args.nodes || process.env['MUSTER_NODES'] ? [] : localClusters();
+  const areCopies = first?.database !== undefined && others.every(({ database }) => database === first.database);
+  return located(args, runningDev() ?? (areCopies ? first : undefined));
 }

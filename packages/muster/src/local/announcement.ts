@@ -17,6 +17,8 @@ interface Announcement {
   readonly pid: number;
   readonly nodes: readonly string[];
   readonly projects: readonly unknown[];
+  /** Equal for the copies of a service. It has no password. */
+  readonly database: string | undefined;
 }
 
 /** Makes the directory of a cluster. @throws ClusterError `unavailable` */
@@ -29,11 +31,11 @@ export function temporaryDirectory(): Promise<string> {
 }
 
 /** The text of the file. The cluster belongs to the projects of its jobs module and of the service's main module. */
-export function announcement(nodes: readonly string[], jobs: string): string {
+export function announcement(nodes: readonly string[], jobs: string, database?: string): string {
   const projects = [jobs, process.argv[1] ?? jobs].flatMap((file) =>
     [projectOf, sourceProjectOf].map((find) => orUndefined(() => find(dirname(realpathSync(file))))),
   );
-  return JSON.stringify({ pid: process.pid, nodes, projects } satisfies Announcement);
+  return JSON.stringify({ pid: process.pid, nodes, projects, database } satisfies Announcement);
 }
 
 /** The running clusters of this user that belong to the project of the working directory. `secret`: the path of a file. */

@@ -25,6 +25,8 @@ export interface Inside {
   readonly seams: NonNullable<ConnectOptions['seams']>;
   /** While that process is blocked, its jobs may go on for so many ms beyond a lease. */
   readonly extraMs: number;
+  /** What queues call this copy of a service, since the nodes of all copies have one name. */
+  readonly copy: string | undefined;
   /** The service's shard map, which queued jobs use too. The runner sets `changed`. */
   readonly map: { shards: ConnectOptions['shards']; changed?: Cluster['reshard'] };
 }
@@ -299,7 +301,8 @@ export class NodeRunner {
     };
     // A queue that comes back gets another name, since serials begin anew.
     const name = this.#served.has(queue) ? `${this.#name}/${clock.now()}` : this.#name;
-    const runner = new Runner({ runner: name, node, hasGate, confirmMs: this.#confirmMs }, port);
+    const shown = this.#inside?.copy ?? node;
+    const runner = new Runner({ runner: name, node: shown, hasGate, confirmMs: this.#confirmMs }, port);
     if (this.#dead !== undefined) runner.bury(this.#dead, this.#predecessors.exited);
     this.#served.add(queue);
     this.#runners.set(queue, runner);

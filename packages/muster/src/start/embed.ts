@@ -14,6 +14,7 @@ import { constants as tableOf, graceAtEnd, logLevels } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool, removeTree } from '@muster/worker';
 import { writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { announcement, announcementFile, announceShards, temporaryDirectory } from '../local/announcement.ts';
 import { hasSourceMap, moduleOf } from '../local/jobs-module.ts';
@@ -153,6 +154,7 @@ class EmbeddedNode {
     const inside = { transport, spawn: noGuardian, hasOneNode: true, ...(options.logger && { warn }) };
     const map: Inside['map'] = { shards };
     const extraMs = database === undefined ? constants.vouch : 0;
+    const copy = database && `${hostname()}:${process.pid}`;
     const node = (this.#node = await startNode({
       ...{ id: nodeId, jobs: module, listen: 'ws://127.0.0.1:0', secret: this.#secret, constants, log: this.#log },
       ...{ peers: 'none', hasService: true, savesAtClose: true, polling: false, seams: { transport } },
@@ -163,7 +165,7 @@ class EmbeddedNode {
       embedding: {
         executors: pool.executors,
         metrics: pool.metrics,
-        startRunner: () => new InsideRunner({ seams: { ...inside, isBackground: true }, extraMs, map }),
+        startRunner: () => new InsideRunner({ seams: { ...inside, isBackground: true }, extraMs, map, copy }),
         reloaded: () => {
           if (state.options.isTemporary && !temporary && statefulKinds(pool.executors.jobs).length > 0)
             this.#warn('the jobs module now declares state, which lasts only after a restart of this service');
@@ -241,7 +243,7 @@ class EmbeddedNode {
   #announce(nodes: readonly string[]): void {
     const { dir, module } = this.#setup;
     writeFileSync(join(dir, 'secret'), this.#secret, { mode: 0o600 });
-    writeFileSync(join(dir, announcementFile), announcement(nodes, module), { mode: 0o600 });
+    writeFileSync(join(dir, announcementFile), announcement(nodes, module, this.#state?.database), { mode: 0o600 });
     mark(dir, 'serving');
   }
 

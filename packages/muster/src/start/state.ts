@@ -13,6 +13,8 @@ export const nodeId = 'n1';
 /** Where a node keeps its state. */
 export interface State {
   readonly options: Pick<NodeOptions, 'dataDir' | 'logs' | 'snapshots' | 'snapshotsInLogs' | 'isTemporary'>;
+  /** A digest of the database's address and schema. */
+  readonly database?: string;
   /** The next run of the service waits for this one from now on. */
   readonly announceEnd?: () => void;
   readonly release?: () => Promise<void>;
@@ -46,7 +48,11 @@ export async function databaseState(dataDir: string, database: NonNullable<Start
   const given = typeof database === 'string' ? { url: database } : { ...database, url: database.url ?? '' };
   checkOptions(given, postgresRules, { of: 'Cluster.start', within: 'database.' });
   await loadClient('option database');
-  return { options: { dataDir, logs: { ...given, kind: 'postgres' }, snapshotsInLogs: true } };
+  const { hash } = await import('node:crypto');
+  return {
+    options: { dataDir, logs: { ...given, kind: 'postgres' }, snapshotsInLogs: true },
+    database: hash('sha256', JSON.stringify(given, ['url', 'schema'])),
+  };
 }
 
 interface FolderOptions {

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { printSaid, type Terminal } from '../command.ts';
 import { clusterOf } from '../looking.ts';
-import { located } from '../whereabouts.ts';
+import { locatedAtAnyCopy } from '../whereabouts.ts';
 import { ofNodes, type Action, type Arguments } from './action.ts';
 import type { ActorLog } from './backup-file.ts';
 import { readBackup, writeBackup } from './backup-file.ts';
@@ -219,7 +219,7 @@ function partsOf(actor: string): { readonly kind: string; readonly key: string }
 }
 
 async function withSource(args: Arguments, work: (source: Source) => Promise<void>): Promise<0> {
-  if ((args.logs === undefined) === (located(args).nodes === undefined))
+  if ((args.logs === undefined) === (locatedAtAnyCopy(args).nodes === undefined))
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
   if (args.logs !== undefined) return withStore(args, 'read', work);
   const { entriesOf } = await import('@muster/worker');
