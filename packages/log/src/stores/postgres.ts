@@ -53,8 +53,8 @@ const page = { records: 512, bytes: 256 * 1024 };
 const rowsAtOnce = 2_000;
 /** Milliseconds between two looks at the followed logs: short after a change, then longer. */
 const looks = { first: 10, max: 250 };
-/** The same while their appends come with notices. */
-const noticedMs = 1_500;
+/** The same while their appends come with notices. Only claims have those, and their readers also look when a renewal is late. */
+const noticedMs = 5_000;
 
 /**
  * Logs in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged append is flushed, on
