@@ -1,10 +1,12 @@
 import { testFolder } from '@muster/rigs/cleanup';
+import { processesWith } from '@muster/testkit/chaos';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { lacks } from '@muster/rigs/servers';
 import { root } from '../harness/root.ts';
+import { until } from '../harness/wait.ts';
 
 /** A workspace with our script and one cached step, which copies its source. Before that, the step does what `EDIT` says. */
 const files = {
@@ -27,7 +29,7 @@ const files = {
 };
 
 describe.skipIf(lacks('git'))('The cache of nx', () => {
-  it('forgets what a step has made of a file that changed meanwhile, also after a kill, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it', () => {
+  it('forgets what a step has made of a file that changed meanwhile, also after a kill, keeps other results, sees a change that keeps the time of a file or is ignored, and makes anew what was removed from it', async () => {
     const cwd = testFolder('muster-cache-');
     for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
     for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
@@ -56,7 +58,9 @@ describe.skipIf(lacks('git'))('The cache of nx', () => {
     expect(pack()).toEqual(undone);
     // Our script is killed before it can look, and nx goes on.
     writeFileSync(join(cwd, 'source.txt'), 'before the kill');
-    expect(pack({ EDIT: 'an edit', KILL: '1' }).made).toBe('an edit');
+    pack({ EDIT: 'an edit', KILL: cwd });
+    await until('nx has ended', () => processesWith(`KILL=${cwd}`).length === 0);
+    expect(readFileSync(join(cwd, 'dist/muster-1'), 'utf8')).toBe('an edit');
     writeFileSync(join(cwd, 'source.txt'), 'before the kill');
     expect(pack().made).toBe('before the kill');
     writeFileSync(join(cwd, 'source.txt'), 'moved back');
