@@ -35,6 +35,8 @@ class Stage {
   onStep: () => void = () => undefined;
   /** Whether nodes that start have a job that writes. */
   hasWriter = false;
+  /** Milliseconds that the next write of a node's holdings waits for its disk. */
+  stall = 0;
   readonly #holdings = new Map<string, Holdings>();
   readonly #seams;
 
@@ -59,8 +61,12 @@ class Stage {
       dial: (...to) => network.dial(...to),
       listen: (at, options) => network.listen(at, { ...options, build }),
     };
-    const write = (next: Holdings): Promise<void> =>
-      this.#write(() => this.nodes.get(id) === node && this.#holdings.set(id, next));
+    const write = async (next: Holdings): Promise<void> => {
+      const { stall } = this;
+      this.stall = 0;
+      if (stall > 0) await new Promise<void>((resolve) => this.clock.after(stall, resolve));
+      await this.#write(() => this.nodes.get(id) === node && this.#holdings.set(id, next));
+    };
     const own = { id, transport, listen: `ws://${id}.test:1`, holdings: { found: this.#holdings.get(id), write } };
     const node: MemoryNode = await memoryNode({
       ...this.#seams,
@@ -274,6 +280,15 @@ describe('Shards that move', () => {
     };
     await expect(stage.run(stage.moveTo(mover, ['c', 'd'], more))).rejects.toMatchObject({ code: 'cancelled' });
     expect(await stage.run(stage.moveTo(mover, ['c', 'd']))).toMatchObject({ copied: 2, dropped: 6, left: [] });
+  });
+
+  it('arrive although a node needs half a minute to flush an order', async () => {
+    const stage = await Stage.open();
+    const mover = await stage.service(first);
+    stage.stall = 30_000;
+    const { plan, ...result } = await stage.run(stage.moveTo(mover, ['a', 'c']));
+    expect([stage.stall, result.left]).toEqual([0, []]);
+    stage.expectDisks(plan);
   });
 
   it('replace a lost node, and leave it when it returns', async () => {

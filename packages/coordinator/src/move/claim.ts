@@ -6,6 +6,8 @@ import { keepsMaps } from '../hub/map-follower.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 
 const what = 'moveShards';
+/** A node flushes each order, while the copies may keep its disk busy. One that is lost ends the wait with its session. */
+const orderMs = 60_000;
 
 /** The nodes that obey one mover. They refuse whatever a mover with a smaller term still sends. */
 export class Claim {
@@ -84,6 +86,7 @@ export class Claim {
   }
 
   async #ask(node: string, name: string, value: unknown): Promise<unknown> {
-    return this.#coordinator.nodeRequests.ask(await this.#coordinator.current().reach(node, what), name, value);
+    const reached = await this.#coordinator.current().reach(node, what);
+    return this.#coordinator.nodeRequests.ask(reached, name, value, name === 'shard-order' ? orderMs : undefined);
   }
 }

@@ -23,12 +23,13 @@ export class NodeRequests {
   }
 
   /**
+   * `timeout` can only prolong the usual one.
    * @throws ClusterError `timeout`, `down` if the session ends before the answer, `closed` if the handle is closed,
    * `bad_options` if the node rejects the request.
    */
-  async ask(node: ClusterNode, name: string, question?: unknown): Promise<unknown> {
+  async ask(node: ClusterNode, name: string, question?: unknown, timeout?: number): Promise<unknown> {
     const { codec } = this.#options;
-    const { ok, value } = await this.#answer(node, name, question);
+    const { ok, value } = await this.#answer(node, name, question, Math.max(timeout ?? 0, this.#options.timeout));
     if (!ok) throw new ClusterError('bad_options', String(codec.unpack(value)), { node: node.name });
     return codec.unpack(value);
   }
@@ -50,8 +51,8 @@ export class NodeRequests {
     }
   }
 
-  #answer(node: ClusterNode, name: string, question: unknown): Promise<Response> {
-    const { clock, codec, timeout } = this.#options;
+  #answer(node: ClusterNode, name: string, question: unknown, timeout: number): Promise<Response> {
+    const { clock, codec } = this.#options;
     return this.#questionsFor(node).answerTo({
       clock,
       timeout,
