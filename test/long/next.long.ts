@@ -1,14 +1,16 @@
 import { type Child, processesWith } from '@muster/testkit/chaos';
 import { execFile } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePort } from '@muster/rigs/servers';
+// @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
+import { assemble } from '../../scripts/assemble.mjs';
 import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
-import { root } from '../harness/pages.ts';
 import { forRegistry } from '../harness/registry.ts';
+import { root } from '../harness/root.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab({ timeouts: 'real' });
@@ -67,7 +69,11 @@ beforeAll(async () => {
   }
   const npm = (...words: string[]): Promise<{ stdout: string }> =>
     promisify(execFile)('npm', words, { cwd: project, env: { ...process.env, ...lab.env, ...forRegistry } });
-  const { stdout } = await npm('pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, root);
+  const folder = join(lab.dir, 'package');
+  assemble(undefined, folder);
+  const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...description, scripts: undefined }));
+  const { stdout } = await npm('pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, folder);
   const packages = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', join(lab.dir, stdout.trim())];
   await npm('install', '--no-audit', '--no-fund', '--ignore-scripts', ...packages);
 }, 1_800_000);
