@@ -35,7 +35,7 @@ import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 /** The actors of a node, as those see them who decide which copy of a service runs which. */
 export interface Residents {
   readonly live: ReadonlyMap<string, LiveActor>;
-  /** The names of those that are live, or for which a request is opening the log. */
+  /** The names of those that are live, or for which a request waits for the log or is opening it. */
   readonly inUse: () => Set<string>;
 }
 
@@ -47,8 +47,8 @@ export class Actors implements HandOver {
   readonly #pins: WeakMap<LiveActor, Pin> = new WeakMap();
   readonly #live: Map<string, LiveActor> = new Map();
   readonly #of: Map<JobView, LiveActor> = new Map();
-  /** Messages to durable actors that wait until the node knows whether it has the log. */
-  readonly #entering: Set<JobView> = new Set();
+  /** Messages to durable actors that wait until the node knows whether it has the log, with the names of those actors. */
+  readonly #entering: Map<JobView, string> = new Map();
   readonly #logOrders: LogOrders;
   readonly #snapshotOrders: SnapshotOrders | undefined;
   readonly #lives: Lives;
@@ -142,7 +142,7 @@ export class Actors implements HandOver {
     const { turns } = this.#options.logs;
     const { introductions } = this.#logOrders;
     if (this.#live.has(name) && !turns.has(name) && introductions.isOver(job.session)) return void entrance.run();
-    this.#entering.add(job);
+    this.#entering.set(job, name);
     const enter = async (): Promise<void> => {
       try {
         if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name, entrance);
@@ -265,7 +265,7 @@ export class Actors implements HandOver {
   }
 
   protected get residents(): Residents {
-    const names = (): string[] => [...this.#live.keys(), ...this.#options.logs.turns.names];
+    const names = (): string[] => [...this.#live.keys(), ...this.#entering.values(), ...this.#options.logs.turns.names];
     return { live: this.#live, inUse: () => new Set(names()) };
   }
 
