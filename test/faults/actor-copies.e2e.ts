@@ -162,7 +162,9 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
 
     await server.kill('SIGTERM');
     await expect(rows.next()).rejects.toMatchObject({ code: 'executor_lost' });
-    expect(await Promise.all([far.call('add'), server.revive()])).toEqual([1, undefined]);
+    // A stall can delay the other copy's report of the outage beyond any wait. The key covers that, but not the outage itself.
+    const added = far.call('add', undefined, { idempotencyKey: 'once' });
+    expect(await Promise.all([added, server.revive()])).toEqual([1, undefined]);
   });
 
   it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {

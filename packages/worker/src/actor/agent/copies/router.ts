@@ -44,8 +44,8 @@ interface Trip extends Placed {
 const retryMs = 25;
 /** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
 const patienceMs = 10_000;
-/** How long the relay counts as failing after an error, in ms. It tries again sooner. */
-const restMs = 1_000;
+/** Milliseconds for which the relay counts as failing. Others report the same outage up to 1 s later, which ends all that was sent to them. */
+const restMs = 2_500;
 /** Milliseconds for which the last letters of a node that has left the roll may still arrive. */
 const lastLettersMs = 1_000;
 const visitWords: ReadonlySet<string> = new Set(['start', 'credit', 'noted', 'answer', 'abort', 'cancel']);
