@@ -27,6 +27,9 @@ export const patient = {
   suspectAfter: 600,
 } as const;
 
+/** Does what `--niceness 0` does, for builds that lack the flag. */
+const samePriority = { NODE_OPTIONS: `--import=${new URL('same-priority.mjs', import.meta.url).href}` };
+
 export interface LabOptions {
   /** A test that waits for a timeout, as after the loss of a node, needs the real ones. Default: those of `patient`. */
   readonly timeouts?: 'patient' | 'real';
@@ -101,11 +104,11 @@ export class Lab {
       `${name}=${value}`,
     ]);
     const advertise = proxy === undefined ? [] : ['--advertise', proxy.authority];
-    // Beside other tests, an executor with a lower priority would starve. Released builds lack the flag.
+    // Beside other tests, an executor with a lower priority would starve.
     const niceness = given.command === undefined && !args.includes('--niceness') ? ['--niceness', '0'] : [];
     const all = [...this.#args, ...niceness, ...args, ...settings, ...advertise];
-    const { secretFile, env } = this;
-    const worker = new Worker({ id, secretFile, dataDir, env, args: all, ...given });
+    const env = { ...(given.command !== undefined && samePriority), ...(given.env ?? this.env) };
+    const worker = new Worker({ id, secretFile: this.secretFile, dataDir, args: all, ...given, env });
     this.workers.push(worker);
     return worker;
   }
