@@ -7,6 +7,7 @@ import { afterAll, beforeEach } from 'vitest';
 import { countAssertion } from './assertion-count.ts';
 // oxlint-disable-next-line import/no-unassigned-import -- as a file of the set-up, it would add its tester again for each file
 import './equal-bytes.ts';
+import { forgetFinalizers } from './finalizers.ts';
 import { whyNotHere } from './skips.ts';
 
 if (process.platform !== 'linux')
@@ -57,6 +58,8 @@ afterAll(() => {
   asyncHooks.createHook = createHook;
   syncBuiltinESMExports();
 });
+
+afterAll(forgetFinalizers);
 
 // A dial that a test abandons may still load its code. If the file ended first, that module would stay broken for the next files.
 afterAll(async () => (await import('@muster/rexi')).loadDialling());

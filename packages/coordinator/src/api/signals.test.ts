@@ -4,10 +4,10 @@ import { up } from '../../test/up.ts';
 
 const listeners = (signal: AbortSignal): number => getEventListeners(signal, 'abort').length;
 
-/** Collects the warnings of the process during the test, without the leaks that the garbage collector finds of earlier files. */
+/** Collects the warnings of the process during the test. */
 function warnings(): string[] {
   const heard: string[] = [];
-  const hear = ({ name }: Error): void => void (name === 'MusterLeak' || heard.push(name));
+  const hear = ({ name }: Error): void => void heard.push(name);
   process.on('warning', hear);
   onTestFinished(() => void process.off('warning', hear));
   return heard;

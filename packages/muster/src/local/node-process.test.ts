@@ -50,9 +50,7 @@ it('What a node cannot do on this system, or finds open to others, becomes a war
   await node.line(({ event }) => event === 'ready', 30_000);
   await node.stop();
   rmSync(dir, { recursive: true });
-  // A garbage collection may report what an earlier file of this process has held.
-  const own = warn.mock.calls.filter((call: unknown[]) => call[1] !== 'MusterLeak');
-  expect(own).toEqual([
+  expect(warn.mock.calls).toEqual([
     ['No limits.', { code: 'MUSTER_SYSTEM' }],
     ['Not private.', { code: 'MUSTER_PRIVACY' }],
   ]);
