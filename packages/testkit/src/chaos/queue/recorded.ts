@@ -72,6 +72,8 @@ export function queueOf(bug?: 'forgetful' | 'hasty'): QueueDeclaration {
       return { ...answer, lease: answer.lease && 10 * answer.lease };
     },
   };
-  const planted = { ...options, ...(bug === 'hasty' ? { handlers: hasty } : { apply: () => undefined }) };
+  // A snapshot just before the crash would leave nothing to forget.
+  const forgetful = { apply: () => undefined, snapshotMs: 3_600_000 };
+  const planted = { ...options, ...(bug === 'hasty' ? { handlers: hasty } : forgetful) };
   return { ...real, options: planted } as QueueDeclaration;
 }
