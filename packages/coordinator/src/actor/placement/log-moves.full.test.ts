@@ -1,3 +1,4 @@
+import type { Log } from '@muster/log';
 import { FragileLogs, NodeDisk, overriding } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
@@ -27,6 +28,22 @@ function refuseArrivals(disk: NodeDisk): () => void {
     open: (name: string) => overriding(real.open(name), name.startsWith('/arriving/') ? broken : {}),
   });
   return () => void (broken = {});
+}
+
+/** The node restarts with a disk that reads nothing for so long. */
+async function restartSlowly(scene: DiskScene, id: string, ms: number): Promise<void> {
+  await scene.stop(id);
+  const real = scene.disk(id).logs;
+  const ready = new Promise<void>((resolve) => void scene.world.clock.after(ms, resolve));
+  const slow = (log: Log): Log =>
+    overriding(log, {
+      async *read(...range: Parameters<Log['read']>) {
+        await ready;
+        yield* log.read(...range);
+      },
+    });
+  scene.disk(id).logs = overriding(real, { open: (name: string) => slow(real.open(name)) });
+  await scene.start(id);
 }
 
 /** Deposits in old and new accounts all the time. Returns the errors and the wrong balances. */
@@ -61,6 +78,18 @@ describe('A node with a restored backup', () => {
     ]);
     expect(await scene.operate('ab', (keepers) => keepers.accept('b'))).toBe(true);
     await scene.expectBalances('ab', 4);
+  });
+
+  it('runs no actor on its old log while a slow node takes 8 s to say that the log has left', async () => {
+    const scene = await DiskScene.with('ab');
+    const restore = await backUp(scene, 'b');
+    const cluster = await scene.array('ab');
+    await scene.drain('b');
+    await scene.deposit(cluster);
+    await scene.world.run(cluster.close());
+    await restartSlowly(scene, 'a', 8_000);
+    await restore();
+    expect(await scene.deposit(await scene.listing('ab'))).toEqual(all(3));
   });
 
   it('begins no actor anew whose log has arrived since, until an operator accepts that', async () => {

@@ -1,8 +1,10 @@
 import type { Clock, Timer } from '@muster/rexi';
 import type { SessionView } from '../../../contract/views.ts';
 
-/** Milliseconds after which messages go on although their coordinator has not brought the roster. */
-const maxWaitMs = 5_000;
+/** Milliseconds after which messages go on if their coordinator has begun no introduction, as with a node that drains. */
+const unannouncedMs = 5_000;
+/** The same once it has begun: longer than its three rounds of questions can take. An actor that starts sooner may get an outdated log. */
+const announcedMs = 35_000;
 
 /**
  * A node cannot know that it was given up while it was away, or that other nodes hold logs. So messages to durable actors wait, once in
@@ -26,15 +28,16 @@ export class Introductions {
     return true;
   }
 
+  /** The coordinator has begun to ask, and will say when it is done. */
+  begin(session: SessionView): void {
+    if (!this.#over.has(session)) this.#hold(session, announcedMs);
+  }
+
   /** Runs it at once, or in order when the introduction is over. */
   after(session: SessionView, run: () => void): void {
     if (this.isOver(session)) return run();
-    const waiting = this.#waiting.get(session) ?? {
-      timer: this.#clock.after(maxWaitMs, () => this.end(session)),
-      runs: [],
-    };
-    this.#waiting.set(session, waiting);
-    waiting.runs.push(run);
+    if (!this.#waiting.has(session)) this.#hold(session, unannouncedMs);
+    this.#waiting.get(session)?.runs.push(run);
   }
 
   end(session: SessionView): void {
@@ -43,5 +46,11 @@ export class Introductions {
     this.#waiting.delete(session);
     timer?.cancel();
     for (const run of runs) run();
+  }
+
+  #hold(session: SessionView, ms: number): void {
+    const { timer, runs = [] } = this.#waiting.get(session) ?? {};
+    timer?.cancel();
+    this.#waiting.set(session, { timer: this.#clock.after(ms, () => this.end(session)), runs });
   }
 }

@@ -260,6 +260,7 @@ export class LogOrders {
 
   async #roster(session: SessionView, args: Args): Promise<Answer> {
     const { logs, endAll, kinds } = this.#options;
+    if (args.joins === true) this.introductions.begin(session);
     const accepted = args.accept === true && !logs.isUnused ? await logs.accept() : undefined;
     if (accepted === 'store') endAll();
     const keeps = !logs.isUnused || (kinds().size > 0 && args.roster !== undefined);
