@@ -1,4 +1,3 @@
-import type { Log } from '@muster/log';
 import { FragileLogs, NodeDisk, overriding } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
@@ -35,9 +34,9 @@ async function restartSlowly(scene: DiskScene, id: string, ms: number): Promise<
   await scene.stop(id);
   const real = scene.disk(id).logs;
   const ready = new Promise<void>((resolve) => void scene.world.clock.after(ms, resolve));
-  const slow = (log: Log): Log =>
+  const slow = (log: ReturnType<typeof real.open>) =>
     overriding(log, {
-      async *read(...range: Parameters<Log['read']>) {
+      async *read(...range: Parameters<typeof log.read>) {
         await ready;
         yield* log.read(...range);
       },
