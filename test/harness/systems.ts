@@ -119,12 +119,13 @@ LD_PRELOAD='${bin}/darwin.so' exec '${process.execPath}' --require '${bin}/darwi
     `for word; do shift; case $word in -E) set -- "$@" e ;; -*E*) set -- "$@" e "\${word%%E*}\${word#*E}" ;; *) set -- "$@" "$word" ;; esac; done
 PS_PERSONALITY=bsd ${onLinux} /bin/ps "$@"`,
   );
+  // Each run counts its PIDs from 1, so it gets its own temporary files: those of an earlier run would name its processes.
   script(
     'inside',
     `mount --bind /proc '${proc}'
 mount --bind '${bin}/ps' /bin/ps
 for gone in /proc /dev/shm /sys/fs/cgroup; do mount -t tmpfs -o ro,size=4k none $gone; done
-exec "$@"`,
+TMPDIR=$(mktemp -d "$TMPDIR/XXX") exec "$@"`,
   );
   // When the program ends, the kernel ends all that it has left. The shell stays to bury orphans.
   const outside = ['unshare', '--pid', '--kill-child', '--mount-proc', 'sh', '-c', '"$@"; exit $?', 'sh'];
