@@ -51,7 +51,7 @@ export class FileTables implements Tables {
     this.#seen.set(table, { files, found });
     // Nodes may have mounted them in different places.
     return this.#isShared(table)
-      ? { ...found, sharedFiles: files.map((file) => `${basename(file)} ${statSync(file).size}`) }
+      ? { ...found, sharedFiles: this.filesOf(table).map(({ path, size }) => `${basename(path)} ${size}`) }
       : found;
   }
 
@@ -71,6 +71,11 @@ export class FileTables implements Tables {
     if (files.length === all.length) return `FROM ${reader}`;
     const has = new Set(own.map(({ name }) => folded(name)));
     return `${projection(columns, ({ name }) => (has.has(folded(name)) ? quoted(name) : undefined))} FROM ${reader}`;
+  }
+
+  /** The files that `describe` has found. */
+  filesOf(table: string): { path: string; size: number }[] {
+    return (this.#seen.get(table)?.files ?? []).map((path) => ({ path, size: statSync(path).size }));
   }
 
   #isShared(table: string): boolean {
