@@ -1,3 +1,4 @@
+import { isAlive } from '@muster/testkit/chaos';
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -45,6 +46,15 @@ it('Any number of exclusive streams finishes on two executors, with and without 
   for (let burst = 0; burst < 3; burst += 1)
     expect((await many(16, () => cluster.scatter('rows').toArray())).flat()).toHaveLength(128);
   expect((await many(100, () => cluster.stream('rows').toArray())).flat()).toHaveLength(100);
+});
+
+it('An idle process with a value of ctx.local outlasts one that became idle after it', async () => {
+  await using cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
+  const meeting = { folder: mkdtempSync(join(lab.dir, 'meeting-')), count: 2, how: 'awaiting' };
+  const calls = [true, false].map((loads) => cluster.call('mayLoad', { meeting, loads }) as Promise<number>);
+  const [warm, cold] = (await Promise.all(calls)) as [number, number];
+  await expect.poll(() => isAlive(cold), { timeout: 20_000 }).toBe(false);
+  expect(isAlive(warm)).toBe(true);
 });
 
 const container = ['--pid', '--fork', '--kill-child', '--mount-proc'];

@@ -27,6 +27,7 @@ export interface Habits {
 /** An executor without a process, in which tasks are numbers. It breaks a test that runs one in it once it ends. */
 export class FakeExecutor implements PooledExecutor {
   hasUnfinished = false;
+  warmMs = 0;
   readonly id: number;
   readonly pid: undefined = undefined;
   isolation: Isolation = 'shared';

@@ -6,7 +6,7 @@ export type TaskMessage = Exclude<
   FromExecutor,
   {
     readonly type:
-      'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' | 'awaits-exit' | 'unfinished';
+      'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' | 'warning' | 'awaits-exit' | 'unfinished' | 'warm';
   }
 >;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;

@@ -17,6 +17,16 @@ describe('A value of ctx.local', () => {
     expect(await locals.get(job(), 'key', load)).toBe(1);
   });
 
+  it('keeps its process warm for 30 s, or as long as it asks, until it is dropped', async () => {
+    const times: number[] = [];
+    const locals = new Locals(virtualClock(), undefined, (ms) => times.push(ms));
+    await locals.get(job(), 'model', () => 1);
+    await locals.get(job(), 'engine', () => 2, { warmMs: 60_000 });
+    await locals.drop(job(), 'engine');
+    await locals.drop(job(), 'model');
+    expect(times).toEqual([30_000, 60_000, 30_000, 0]);
+  });
+
   it('is not loaded while the one before is being closed, whoever asks', async () => {
     const { clock, locals } = counting();
     const steps: string[] = [];

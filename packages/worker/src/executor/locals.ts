@@ -1,14 +1,17 @@
 import type { Clock } from '@muster/base';
-import { aFunction, checkOptions, within } from '@muster/base';
+import { aFunction, anInteger, checkOptions, within } from '@muster/base';
 import type { LocalOptions } from '../job/context.ts';
 import type { Holder } from './job-contexts.ts';
 import { asLoaded, outside } from './job-contexts.ts';
 
-const rules = { valid: aFunction, close: aFunction };
+const rules = { valid: aFunction, close: aFunction, warmMs: anInteger(0, 2 ** 31) };
 const none = {};
 
 /** How long `close` may take, in ms. That of a pool waits for ever for a connection that a job has not released. */
 const closeMs = 5_000;
+
+/** How long an idle process stays for a value, in ms, so that the next burst of jobs need not load it again. */
+const defaultWarmMs = 30_000;
 
 type Keeping = <T>(load: () => Promise<T>, value: Holder) => Promise<T>;
 
@@ -25,6 +28,7 @@ interface Local extends Holder {
   readonly value: Promise<unknown>;
   readonly loader: User;
   readonly close: ((value: never) => unknown) | undefined;
+  readonly warmMs: number;
   /** Running jobs that have got it. */
   readonly users: Set<Holder>;
   state: 'current' | 'dropped' | 'closed';
@@ -37,14 +41,16 @@ interface Local extends Holder {
 export class Locals {
   readonly #clock: Clock;
   readonly #keeping: Keeping;
+  readonly #warm: ((ms: number) => void) | undefined;
   readonly #all: Map<string, Local> = new Map();
   readonly #used: Map<Holder, Set<Local>> = new Map();
 
   /** Each `close` that is running. */
   readonly #closing: Map<Local, Promise<void>> = new Map();
 
-  /** `keeping` runs each load, so that its open resources may stay. Default: no check. */
-  constructor(clock: Clock, keeping: Keeping = (load) => load()) {
+  /** `keeping` runs each load, so that its open resources may stay. Default: no check. `warm` gets the longest `warmMs` of the values. */
+  constructor(clock: Clock, keeping: Keeping = (load) => load(), warm?: (ms: number) => void) {
+    this.#warm = warm;
     this.#clock = clock;
     this.#keeping = keeping;
   }
@@ -66,14 +72,14 @@ export class Locals {
       if (!isLoaded && (known.loader.state ?? 'open') !== 'open') continue;
       const value = (await known.value) as T;
       if (options.valid === undefined || (await isValid(value, options.valid))) return value;
-      await this.#drop(user, key, known);
+      await this.#drop(user, known);
     }
     return (await this.#use(user, this.#load(user, key, load, options))) as T;
   }
 
   async drop(user: Holder, key: string): Promise<void> {
     const known = this.#all.get(key);
-    if (known !== undefined) await this.#drop(user, key, known);
+    if (known !== undefined) await this.#drop(user, known);
   }
 
   /** A job has ended. */
@@ -84,7 +90,8 @@ export class Locals {
     for (const local of used) void this.#leave(user, local);
   }
 
-  #load<T>(loader: User, key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
+  #load<T>(loader: User, key: string, load: () => T | Promise<T>, options: LocalOptions<T>): Local {
+    const { close, warmMs = defaultWarmMs } = options;
     const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false, loader };
     const start = (): Promise<T> => this.#keeping(() => asLoaded(holder, async () => load()), holder);
     // The value before may still hold a lock or a port.
@@ -95,18 +102,30 @@ export class Locals {
       isLoaded: false,
       value,
       close,
+      warmMs,
       users: new Set<Holder>(),
       state: 'current' as const,
     });
     this.#all.set(key, local);
+    this.#changed();
     value.then(
       () => (local.isLoaded = true),
       () => {
-        if (this.#all.get(key) === local) this.#all.delete(key);
+        this.#forget(local);
         local.isOver = true;
       },
     );
     return local;
+  }
+
+  #forget(local: Local): void {
+    if (this.#all.get(local.key) !== local) return;
+    this.#all.delete(local.key);
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.#warm?.([...this.#all.values()].reduce((most, { warmMs }) => Math.max(most, warmMs), 0));
   }
 
   #use(user: Holder, local: Local): Promise<unknown> {
@@ -117,8 +136,8 @@ export class Locals {
     return local.value;
   }
 
-  #drop(user: Holder, key: string, local: Local): Promise<void> {
-    if (this.#all.get(key) === local) this.#all.delete(key);
+  #drop(user: Holder, local: Local): Promise<void> {
+    this.#forget(local);
     this.#used.get(user)?.delete(local);
     if (local.state === 'current') local.state = 'dropped';
     return this.#leave(user, local);

@@ -165,7 +165,11 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.#heldObjects = new HeldObjects(clock);
     this.#jobs = new Map([...[...jobs.values()].flatMap(({ kind }) => [...(kind?.jobs ?? [])]), ...jobs]);
     this.#quiet = quiet;
-    this.locals = new Locals(clock, (load, value) => quiet.keeping?.(load, value) ?? load());
+    this.locals = new Locals(
+      clock,
+      (load, value) => quiet.keeping?.(load, value) ?? load(),
+      (ms) => send({ type: 'warm', ms }),
+    );
     this.#lazyValues = lazyValues;
     const connector = agentConnector(
       (operation, payload) => this.#ask(operation, payload),

@@ -132,4 +132,6 @@ export interface LocalOptions<T> {
   readonly valid?: (value: T) => boolean | Promise<boolean>;
   /** Closes the value after it was dropped. Its errors are ignored. It does not run when the process ends. Default: nothing. */
   readonly close?: (value: T) => unknown;
+  /** How long an idle process stays for this value, in ms. Default: 30,000. @internal */
+  readonly warmMs?: number;
 }

@@ -37,6 +37,11 @@ export class Demand {
     return this.#makes.size === 0 && !this.#load.isUnserved && this.#sparesNow(make) <= this.coming(make);
   }
 
+  /** Whether the memory has no room for another executor with a job. */
+  get isMemoryShort(): boolean {
+    return this.#budget !== undefined && this.#budget.room([], false) <= 0;
+  }
+
   loaded(slot: PoolSlot): void {
     this.#budget?.loaded(slot);
   }

@@ -78,6 +78,7 @@ export class ExecutorProcess implements PooledExecutor {
   lastRef = '';
   jobsRelease: string | undefined;
   hasUnfinished = false;
+  warmMs = 0;
   took: number | undefined;
   ahead: SentAhead<Waiter> | undefined;
   readonly lower: (() => void) | undefined;
@@ -400,6 +401,10 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'warning') return this.#warn?.(message);
     if (message.type === 'awaits-exit') return void (this.#awaitsExit = true);
     if (message.type === 'unfinished') return void (this.hasUnfinished = message.exists);
+    if (message.type === 'warm') {
+      this.warmMs = message.ms;
+      return;
+    }
     if (message.type === 'answered') this.#keeper.delayed('asks');
     if (message.type === 'request' && this.soleKeys.handle(message))
       return this.answer(message.request, true, Buffer.of());

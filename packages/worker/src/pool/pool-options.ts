@@ -16,7 +16,7 @@ export interface PoolOptions extends LaunchOptions {
    * shared one for each processor.
    */
   readonly limits?: Partial<Limits>;
-  /** Spare executors for the next jobs. Default: 2. Additional ones end after 5 s without use. */
+  /** Spare executors for the next jobs. Default: 2. Additional ones end after 5 s without use, or 30 s with a value of `ctx.local`. */
   readonly spares?: number;
   /** The nodes with which this one shares its machine. @internal */
   readonly localNodes?: LocalNodes | undefined;

@@ -21,6 +21,8 @@ export interface PooledExecutor extends Executor {
   readonly isTransferring?: boolean;
   /** Whether its end would drop timers or requests that successful jobs have left. */
   readonly hasUnfinished?: boolean;
+  /** How long it should stay without a job, for its values of `ctx.local`. */
+  readonly warmMs?: number;
   lend(isolation: Isolation): void;
   /** Like `kill`, but if it is idle, it first gets `ms` for its exit hooks. Absent: it has none. */
   retire?(why: string, ms: number): Promise<void>;

@@ -179,6 +179,34 @@ describe('a pool', () => {
     expect(executors[1].ending).toBe(true);
   });
 
+  it.each([
+    { how: 'for as long as those ask', used: 10, after: 29_000, ending: [false, false] },
+    { how: 'only while memory is not short', used: 80, after: 5_500, ending: [true, false] },
+  ])('keeps executors with values of ctx.local $how', async ({ used, after, ending }) => {
+    const memory = { limit: 100 * 2 ** 20, nodes: 1, used: () => 0, of: () => 2 ** 20 };
+    const b = await PoolBench.open({ spares: 0, memory });
+    const executors = [await b.run('exclusive', 0), await b.run('exclusive', 1)];
+    for (const [task, executor] of executors.entries()) {
+      executor.warmMs = 30_000;
+      b.finish(executor, task);
+    }
+    memory.used = () => used * 2 ** 20;
+    await b.clock.pass(after);
+    expect(executors.map((executor) => executor.ending)).toEqual(ending);
+    await b.clock.pass(2_000);
+    expect(b.alive).toEqual([]);
+  });
+
+  it('ends an executor with a value of ctx.local for a job that needs its place', async () => {
+    const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
+    const warm = await b.run('exclusive', 0);
+    warm.warmMs = 30_000;
+    b.finish(warm, 0);
+    void b.pool.acquire('exclusive', 'other', { make: { heap: 2 ** 26 } });
+    await b.clock.pass(1_000);
+    expect(warm.ending).toBe(true);
+  });
+
   it('ends idle shared executors beyond the maximum per incarnation', async () => {
     const b = await PoolBench.open({ limits: { executors: 8, shared: 1 }, spares: 1 });
     const held = [];

@@ -109,6 +109,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#trim = new Trim({
       ...settings,
       spares: (make) => this.#demand.sparesOf(make),
+      isMemoryShort: () => this.#demand.isMemoryShort,
       slots: this.#slots,
       end: (slot, why) => this.#starts.end(slot, why),
     });

@@ -9,12 +9,16 @@ const idleTime = 5_000;
 /** The same while timers or requests of its jobs are still to end. */
 const unfinishedTime = 60_000;
 
+/** How often memory is measured while executors stay only for their values of `ctx.local`, in ms. */
+const memoryCheckTime = 1_000;
+
 export interface TrimOptions {
   readonly clock: Clock;
   readonly slots: ReadonlySet<PoolSlot>;
   /** Number of spares per start options. */
   readonly spares: (make: string) => number;
   readonly limits: Limits;
+  readonly isMemoryShort: () => boolean;
   /** Ends an unused executor. */
   readonly end: (slot: PoolSlot, why: string) => void;
 }
@@ -51,12 +55,17 @@ export class Trim {
   }
 
   #check(): void {
-    const { clock, end } = this.#options;
+    const { clock, end, isMemoryShort } = this.#options;
     this.#timer = undefined;
     const timeLeft = ({ idleSince, executor }: PoolSlot): number =>
       idleSince + (executor?.hasUnfinished === true ? unfinishedTime : idleTime) - clock.now();
-    for (const slot of this.#unneeded()) if (timeLeft(slot) <= 0) end(slot, 'it was not needed for long');
-    const times = this.#unneeded().map(timeLeft);
+    const isWarm = ({ idleSince, executor }: PoolSlot): boolean => clock.now() < idleSince + (executor?.warmMs ?? 0);
+    const due = this.#unneeded().filter((slot) => timeLeft(slot) <= 0);
+    for (const slot of due) if (!isWarm(slot)) end(slot, 'it was not needed for long');
+    // One at a time, since that may be enough. The job that needs the room may be on another node of this machine.
+    const warm = due.find(isWarm);
+    if (warm !== undefined && isMemoryShort()) end(warm, 'memory is short');
+    const times = this.#unneeded().map((slot) => (timeLeft(slot) > 0 ? timeLeft(slot) : memoryCheckTime));
     if (times.length > 0) this.#timer = clock.after(Math.min(idleTime, ...times), () => this.#check());
   }
 

@@ -130,6 +130,7 @@ export const fromExecutor: Layouts<FromExecutor> = {
   warning: { since: 'late-work', fields: { text, once: text } },
   'awaits-exit': { since: 'orderly-exit', fields: {} },
   unfinished: { since: 'orderly-exit', fields: { exists: flag } },
+  warm: { since: 'warm', fields: { ms: u32 } },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

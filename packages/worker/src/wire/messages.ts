@@ -37,7 +37,8 @@ const capabilities: Readonly<
     | 'drained'
     | 'spans'
     | 'deep-values'
-    | 'orderly-exit',
+    | 'orderly-exit'
+    | 'warm',
     string
   >
 > = {
@@ -65,6 +66,7 @@ const capabilities: Readonly<
   spans: 'The executor reads `traced` in `run`.',
   'orderly-exit':
     'The executor says `awaits-exit` once it has hooks or listeners for its end, says `unfinished`, and obeys `exit`.',
+  warm: 'The executor says `warm` when its values of `ctx.local` change.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -358,7 +360,14 @@ interface Unfinished {
   readonly exists: boolean;
 }
 
+/** For how many ms the values of `ctx.local` are worth an idle process. 0: there are none. */
+interface Warm {
+  readonly type: 'warm';
+  readonly ms: number;
+}
+
 export type FromExecutor =
+  | Warm
   | AwaitsExit
   | Unfinished
   | Loaded
