@@ -31,6 +31,11 @@ describe('A node with default settings', () => {
     expect(new Set(pids).size).toBeLessThanOrEqual(3 * processors);
   });
 
+  it('does not fail jobs as silent that wait for a processor for longer than their messageTimeout', async () => {
+    const ends = await many(18 * processors, () => cluster.call('encodes', undefined, { messageTimeout: 3_000 }));
+    expect(ends).toHaveLength(18 * processors);
+  });
+
   it.each(['awaiting', 'blocking', 'spinning'])(
     'gives a process to each job that waits for others, %s',
     async (how) => {

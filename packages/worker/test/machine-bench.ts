@@ -117,6 +117,8 @@ export class MachineBench {
   /** The jobs in the order in which they have begun, and ended. */
   readonly begun: Work[] = [];
   readonly ended: Work[] = [];
+  /** When each job was last said to wait for a processor. */
+  readonly reported: Map<Work, number> = new Map();
   /** The most executors, and bytes, that there have been at once. */
   readonly peak = { processes: 0, bytes: 0 };
 
@@ -184,11 +186,15 @@ export class MachineBench {
     const pool = this.pools[node] as Pool;
     const granted = (executor: Executor): void => this.#begin(pool, executor, work, then);
     const refused = (error: Error): void => void this.warnings.push(error.message);
+    const waitsForProcessor = (): void => void this.reported.set(work, this.clock.now());
     if (work.isStream === true)
-      Promise.resolve(pool.acquire('exclusive', client, { name, isRead: true })).then(granted, refused);
+      Promise.resolve(pool.acquire('exclusive', client, { name, isRead: true, waitsForProcessor })).then(
+        granted,
+        refused,
+      );
     else {
       const facts = { name, incarnation: client, lane: 'default', priority, make: undefined, isMetered: false };
-      pool.request({ ...facts, task: () => undefined, granted, refused });
+      pool.request({ ...facts, task: () => undefined, granted, refused, waitsForProcessor });
     }
   }
 

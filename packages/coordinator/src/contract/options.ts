@@ -38,7 +38,8 @@ export interface RequestOptions {
    */
   readonly timeout?: number;
   /**
-   * Milliseconds without a row, progress or `ctx.ping()`. The silent job is killed and the next replica asked. Default: none.
+   * Milliseconds without a row, progress or `ctx.ping()`. The silent job is killed and the next replica asked. A wait for a free
+   * CPU does not count. Default: none.
    * @example
    * cluster.jobs.search.scatter({ text }, { messageTimeout: 2_000, timeout: 30_000 });
    */

@@ -216,6 +216,8 @@ export interface Executor {
 export interface AcquireOptions {
   /** The name of an exclusive stream. No process starts for it while others need all processors. Default: it is none. */
   readonly name?: string | undefined;
+  /** Called about every 100 ms while the request waits for nothing but a processor. */
+  readonly waitsForProcessor?: (() => void) | undefined;
   /** Higher ones get an executor first. Default 128. */
   readonly priority?: number;
   /**
@@ -258,6 +260,8 @@ export interface Applicant {
   readonly isMetered: boolean;
   /** Whether it will wait for a permission once it has its executor. No job is sent behind it then, nor it behind another. */
   readonly isHeld?: (() => boolean) | undefined;
+  /** As in `AcquireOptions`. */
+  readonly waitsForProcessor?: (() => void) | undefined;
   /** Its task, to be sent ahead. Undefined: it must not begin before `granted` has looked at it. */
   task(executor: Executor): Task | undefined;
   /** `wasSent`: the task was sent ahead and may have begun, so `run` must follow at once, even after a withdrawal. */

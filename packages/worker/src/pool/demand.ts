@@ -42,6 +42,15 @@ export class Demand {
     return this.#budget !== undefined && this.#budget.room([], false) <= 0;
   }
 
+  /** The requests that would get an executor if there were more processors. */
+  waitingForProcessor(): ExecutorRequest[] {
+    const { unserved, delayed } = this.#load;
+    const isComing = [...this.#slots].some(({ state }) => state.is === 'starting' || state.is === 'spare');
+    // If a request justifies a process and gets none, something else is lacking, such as memory.
+    const hasRoom = unserved.length === 0 && roomOf(this.#slots, this.#settings.limits) > 0;
+    return isComing || hasRoom ? delayed : [];
+  }
+
   loaded(slot: PoolSlot): void {
     this.#budget?.loaded(slot);
   }

@@ -232,3 +232,38 @@ describe('Two local nodes', () => {
     expect(machine.bytes).toBeLessThanOrEqual(container.limit);
   });
 });
+
+describe('A job that waits in a pool', () => {
+  it.each([
+    ['function', false],
+    ['stream', true],
+  ])('is reported again and again if it is a %s that lacks only a processor', async (_, isStream) => {
+    const machine = await MachineBench.open();
+    const jobs = Array.from({ length: 12 }, () => ({ computes: 1_000, isStream }));
+    for (const work of jobs) machine.run(work);
+    const since = machine.clock.now();
+    let longest = 0;
+    await machine.pass(10_000, () => {
+      for (const work of jobs.filter((each) => !machine.begun.includes(each)))
+        longest = Math.max(longest, machine.clock.now() - (machine.reported.get(work) ?? since));
+      return machine.begun.length === jobs.length;
+    });
+    expect(machine.reported.size).toBeGreaterThan(6);
+    // Its process has to start, too.
+    expect(longest).toBeLessThan(1_200);
+  });
+
+  it.each([
+    ['an executor', { limits: { executors: 2, shared: 2 } }, { computes: 1_000 }],
+    ['memory', { container: { limit: 200 * mebi, executor: 45 * mebi } }, { waits: 60_000 }],
+    ['its turn among jobs that sleep', { maxWaitingPerProcessor: 1 }, { waits: 900 }],
+  ])('is not reported if it lacks %s', async (_, options, work) => {
+    const machine = await MachineBench.open(options);
+    machine.burst(20, work);
+    await machine.pass(3_000);
+    machine.reported.clear();
+    await machine.pass(3_000);
+    expect(machine.begun.length).toBeLessThan(20);
+    expect(machine.reported.size).toBe(0);
+  });
+});

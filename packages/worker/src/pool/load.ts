@@ -18,6 +18,9 @@ const slack = 0.3;
 /** Time between two looks in ms: at most while jobs wait, and while none does. */
 const pauseMs = { pressed: 100, calm: 250 };
 
+/** The least time between two reports in ms. */
+const reportMs = 100;
+
 export interface LoadOptions {
   readonly clock: Clock;
   readonly processors: number;
@@ -30,6 +33,8 @@ export interface LoadOptions {
   readonly changed: () => void;
   /** No job should wait inside this executor. */
   readonly stuck: (slot: PoolSlot) => void;
+  /** It is time to tell the waiting jobs' callers why they hear nothing. */
+  readonly report: () => void;
 }
 
 /** What running jobs use. */
@@ -51,6 +56,7 @@ export class Load {
   #isPressed = false;
   #sendsAhead = false;
   #hasHinted = false;
+  #reportedAt = -Infinity;
 
   constructor(options: LoadOptions) {
     const { processors, neighbours, maxWaitingPerProcessor = Infinity } = (this.#options = options);
@@ -110,6 +116,13 @@ export class Load {
       }
     }
     return wishes;
+  }
+
+  /** The waiting requests for which no process starts, because the processors are taken. */
+  get delayed(): ExecutorRequest[] {
+    if (this.#use().functions >= this.#maxFunctions) return [];
+    const unserved = new Set(this.unserved);
+    return this.#options.waiters.wishes.filter((request) => !unserved.has(request));
   }
 
   /** Number of further executors for the jobs that wait inside others. */
@@ -222,6 +235,10 @@ export class Load {
       this.processors = neighbours?.claim(this.#use().processors, now) ?? this.processors;
       this.#lookIn(Math.max(lookMs.min, Math.min(pauseMs.pressed, ...runs.map(({ lookAt }) => lookAt - now))), now);
     } else if (runs.some(({ isBrief }) => isBrief)) this.#lookIn(pauseMs.calm, now);
+    if (waiters.size > 0 && now - this.#reportedAt >= reportMs) {
+      this.#reportedAt = now;
+      this.#options.report();
+    }
     // Memory may have become free too.
     if (aged.length > 0 || this.processors - this.#use().processors > room || this.isUnserved) changed();
   }

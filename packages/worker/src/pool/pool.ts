@@ -97,6 +97,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       waiters: this.#waiters,
       changed: () => this.#serveSoon(),
       stuck: (slot) => this.#hot.stuck(slot),
+      report: () => {
+        for (const request of this.#demand.waitingForProcessor()) request.waitsForProcessor?.();
+      },
     });
     this.#hot = new HotExecutors({
       load: this.#load,
@@ -178,6 +181,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       isPatient = false,
       make,
       priority,
+      waitsForProcessor,
     }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
@@ -192,6 +196,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       yields,
       isPatient,
       priority,
+      waitsForProcessor,
       make: make === undefined ? this.#demand.defaultMake : keyOf(make),
     };
     const found = this.#admit(wish) ?? this.#find(wish);
@@ -215,10 +220,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   request(applicant: Applicant): Ticket {
-    const { name, incarnation, priority } = applicant;
+    const { name, incarnation, priority, waitsForProcessor } = applicant;
     const make = applicant.make === undefined ? this.#demand.defaultMake : keyOf(applicant.make);
     const waiter = this.#waiterFor(
-      { name, isolation: 'exclusive', incarnation, parks: false, make, priority },
+      { name, isolation: 'exclusive', incarnation, parks: false, make, priority, waitsForProcessor },
       applicant,
     );
     const found = this.#admit(waiter.wish) ?? (this.#holdsBack(waiter) ? undefined : this.#find(waiter.wish));

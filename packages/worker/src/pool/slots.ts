@@ -75,6 +75,8 @@ export interface ExecutorRequest {
   readonly yields?: (() => boolean) | undefined;
   /** See `AcquireOptions`. Default: no. */
   readonly isPatient?: boolean;
+  /** See `AcquireOptions`. */
+  readonly waitsForProcessor?: (() => void) | undefined;
   /** The required start options. */
   readonly make: string;
 }

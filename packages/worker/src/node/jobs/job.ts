@@ -150,6 +150,8 @@ export interface Job extends JobView {
   lastAck: number;
   /** Number of notices that were not confirmed to its executor. */
   notices: number;
+  /** The node's own ping for it has not left yet. */
+  isPinging: boolean;
   /** Number of its log lines. */
   lines: number;
   deadline: Timer | undefined;
@@ -208,6 +210,7 @@ export function newJob(base: Admitted): Job {
     acked: none,
     lastAck: since,
     notices: 0,
+    isPinging: false,
     lines: 0,
     deadline: undefined,
     wall: undefined,

@@ -227,11 +227,19 @@ export class Jobs implements JobsContext {
       make: this.limiter.makeFor(job),
       isMetered: isSampled(job.limits),
       isHeld: job.kind.gate && (() => job.kind.gate?.holds(job) === true),
+      waitsForProcessor: () => this.#ping(job),
       task: (executor) =>
         this.admission.recheck(job, executor) === undefined ? taskAt(job, this.clock.now()) : undefined,
       granted: (executor, wasSent) => this.#granted(job, executor, wasSent),
       refused: (error) => (job.state === 'dying' ? this.termination.finish(job) : this.#notPlaced(job, error)),
     };
+  }
+
+  /** A wait for a processor is no silence for the caller's `messageTimeout`. A stalled link gets one ping at a time. */
+  #ping(job: Job): void {
+    if (job.isPinging || job.kind.isBackground) return;
+    job.isPinging = true;
+    this.termination.sendOrEnd(job, { type: 'ping', counter: job.counter }, () => (job.isPinging = false));
   }
 
   #granted(job: Job, executor: Executor, wasSent: boolean): void {
@@ -258,6 +266,7 @@ export class Jobs implements JobsContext {
     const executor = this.executors.acquire(job.isolation, job.session.incarnation, {
       name: job.isolation === 'exclusive' && job.entry.stream ? job.entry.name : undefined,
       left: () => slotSignal(job),
+      waitsForProcessor: () => this.#ping(job),
       parks: job.entry.stream,
       isRead: takesTurns(job),
       leavesRoom: job.kind.leavesRoom === true,
