@@ -5,6 +5,7 @@ export { authority, hostAndPort, isLoopback } from './authority.ts';
 export { CallerContext } from './caller-context.ts';
 export { badOptions, ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
+export { compatVariable, readCompat, type Compat } from './compat.ts';
 export { fitting } from './fitting.ts';
 export { Heap } from './heap.ts';
 export { keepHttpAnswer } from './http-answer.ts';

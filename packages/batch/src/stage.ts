@@ -35,6 +35,7 @@ export interface StageParts {
   readonly concurrency: number;
   readonly backoff: number | undefined;
   readonly isOrdered: boolean;
+  readonly excusesUnknownJobs: boolean;
   /** A row begins its backoff. */
   readonly onWait: () => unknown;
   readonly signal: AbortSignal | undefined;
@@ -203,9 +204,11 @@ export class Stage {
       if (hasCode(error, 'gone'))
         return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
       if (!(error instanceof RowsFailed)) throw error;
+      const { cause } = error;
+      const isExcused = isInterruption(cause, this.#parts.excusesUnknownJobs);
       // A drain has nothing to do with the rows, so a split would only break their order.
-      if (isInterruption(error.cause) && (count === 1 || round <= wholeRounds || error.cause.code === 'maintenance')) {
-        await this.#parts.onError(error.cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));
+      if (isExcused && (count === 1 || round <= wholeRounds || cause.code === 'maintenance')) {
+        await this.#parts.onError(cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));
         return void interrupted.push(BatchMeta.slice(meta));
       }
       if (count === 1) return this.#blame(claim, BatchMeta.rows(meta)[0] as number, error, progress);

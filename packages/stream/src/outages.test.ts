@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Lab, next } from '../test/lab.ts';
-import { dispatch, type StreamConsumer, type StreamEvent } from './index.ts';
+import { dispatch, type StreamConsumer, type StreamConsumerOptions, type StreamEvent } from './index.ts';
 
 type Work = (event: StreamEvent<number>) => Promise<void>;
 
@@ -163,4 +163,68 @@ it('A first event that is bad holds the others with a warning, and not during it
   };
   await lab.within(16_000, ways.loop(await lab.consumer({ backoff: undefined }), work));
   expect([calls.join(' '), said[0]]).toEqual(['1@0 1@1 1@3 1@7 2@7 1@15', expect.stringContaining('Later events')]);
+});
+
+/** The calls for six events, of which the third fails `failures` times, with the second of each. */
+async function callsOf(way: keyof typeof ways, failures: number, options: Partial<StreamConsumerOptions>) {
+  const lab = new Lab();
+  await lab.fill(6);
+  const start = lab.clock.now();
+  const calls: string[] = [];
+  const work: Work = async (event) => {
+    const n = await event.get();
+    calls.push(`${n}@${Math.floor((lab.clock.now() - start) / 1_000)}`);
+    if (n === 3 && event.attempt <= failures) throw new Error('refused');
+  };
+  const consumer = await lab.consumer({ backoff: undefined, ...options });
+  const working: Promise<unknown> =
+    way === 'dispatch'
+      ? dispatch(consumer, work, { clock: lab.clock, backoff: options.backoff, args: (event) => event })
+      : ways[way](consumer, work);
+  await lab.within(16_000, working);
+  return calls.join(' ');
+}
+
+describe.each(['loop', 'retry', 'dispatch'] as const)('In a %s of an ordered consumer, later events wait', (way) => {
+  it('until one that has failed succeeds, without a warning', async () => {
+    const said = warnings();
+    expect(await callsOf(way, 2, { ordered: true })).toBe('1@0 2@0 3@0 3@1 3@3 4@3 5@3 6@3');
+    expect(said).toEqual([]);
+  });
+
+  it('until it is a dead letter', async () => {
+    warnings();
+    expect(await callsOf(way, 5, { ordered: true })).toBe('1@0 2@0 3@0 3@1 3@3 3@7 3@15 4@15 5@15 6@15');
+  });
+
+  it('also without a backoff', async () => {
+    expect(await callsOf(way, 1, { ordered: true, backoff: 0 })).toBe('1@0 2@0 3@0 3@0 4@0 5@0 6@0');
+  });
+});
+
+describe('With MUSTER_COMPAT=0.4', () => {
+  beforeEach(() => void vi.stubEnv('MUSTER_COMPAT', '0.4'));
+  afterEach(() => void vi.unstubAllEnvs());
+
+  it('later events of a loop wait behind a failed one, unless its consumer has ordered: false', async () => {
+    warnings();
+    expect(await callsOf('loop', 5, {})).toBe('1@0 2@0 3@0 3@1 3@3 3@7 3@15 4@15 5@15 6@15');
+    expect(await callsOf('loop', 2, { ordered: false })).toBe('1@0 2@0 3@0 3@0 4@0 5@0 6@0 3@3');
+  });
+
+  it('a dispatch without a key keeps no order', async () => {
+    expect(await callsOf('dispatch', 1, {})).toBe('1@0 2@0 3@0 4@0 5@0 6@0 3@1');
+  });
+
+  it.each(['retry', 'dispatch'] as const)('a %s counts no attempt for a job that no node has', async (way) => {
+    warnings();
+    const lab = new Lab();
+    await lab.fill(1);
+    const attempts: number[] = [];
+    const work: Work = async ({ attempt }) => {
+      if (attempts.push(attempt) < 3) throw new ClusterError('unknown_job', 'No such job.');
+    };
+    await lab.within(4_000, ways[way](await lab.consumer({ attempts: 1 }), work, lab));
+    expect(attempts).toEqual([1, 1, 1]);
+  });
 });

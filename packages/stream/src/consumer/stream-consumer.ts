@@ -2,6 +2,7 @@ import {
   aFunction,
   anInteger,
   anything,
+  aSwitch,
   aText,
   checkOptions,
   ClusterError,
@@ -11,11 +12,13 @@ import {
   isObject,
   messageOf,
   pause,
+  readCompat,
   spacedWarnings,
   systemClock,
   untilAborted,
   whenAborted,
   type Clock,
+  type Compat,
   type Rule,
   type Rules,
   type SpacedWarnings,
@@ -86,10 +89,15 @@ export interface StreamConsumerOptions {
   readonly attempts?: number | undefined;
   /**
    * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. Later events pass it,
-   * unless nothing succeeds or `window` is 1. Since a loop may be left by `break`, its second attempt then comes at once, unless it
+   * unless nothing succeeds, `window` is 1 or `ordered` is set. Since a loop may be left by `break`, its second attempt then comes at once, unless it
    * is the last; the third makes up for that wait. Default 1,000.
    */
   readonly backoff?: number | undefined;
+  /**
+   * Whether later events wait until one that has failed succeeds or becomes a dead letter. `dispatch` then runs one job at a time, or
+   * one for each `key`. Other members of the group do not wait, and `retry({ after })` still lets events pass. Default false.
+   */
+  readonly ordered?: boolean | undefined;
   /**
    * Where dead letters go. Default: the event system itself, if it stores messages. A consumer without a group then makes them only
    * for new events of a topic that has no group.
@@ -121,6 +129,7 @@ const rules: Rules<StreamConsumerOptions> = {
   window: anInteger(1),
   attempts: anInteger(1),
   backoff: anInteger(0),
+  ordered: aSwitch,
   deadLetters: aPublisher,
   producers: anInteger(1),
   signal: aSignal,
@@ -151,6 +160,8 @@ const unfinished = 'its consumers have ended before they acknowledged it';
 export interface Controls<T> {
   /** Aborted when the consumer begins to close. */
   readonly closing: AbortSignal;
+  /** Whether the user has asked for `ordered`. */
+  readonly isOrdered: boolean;
   /** Whether this error counts no attempt. */
   excuses(error: unknown): boolean;
   /** Says that a dispatch takes the events, until the returned function is called. Limits the window; a default one grows to `jobs`. */
@@ -196,6 +207,9 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #figures: ReceivedFigures;
   readonly #clock: Clock;
   readonly #attempts: number;
+  readonly #excusesUnknownJobs: boolean;
+  /** Whether later events pass a failed one while others succeed. */
+  readonly #mayPass: boolean;
   /** Most events that this consumer has at a time without having acknowledged them. */
   window: number;
   /** The window before the dispatches that run. */
@@ -232,7 +246,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     checkTopic(given.topic);
     warnOfAsync(given.filter, 'StreamConsumer');
     const options = { ...snapshotOf(given, rules), from: plainCopy(given.from) };
-    const consumer = new StreamConsumer<T>(options, await subscribed(options));
+    const consumer = new StreamConsumer<T>(options, readCompat(), await subscribed(options));
     const { signal } = options;
     const forget = whenAborted(signal, () => {
       consumer.#intake.fail(cancelledBy(signal, wasAborted));
@@ -242,7 +256,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return consumer;
   }
 
-  private constructor(options: StreamConsumerOptions, subscription: Subscription) {
+  private constructor(options: StreamConsumerOptions, compat: Compat, subscription: Subscription) {
     const {
       subscriber,
       topic,
@@ -252,12 +266,15 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       clock = systemClock,
       window = defaultWindow,
       attempts = 5,
+      ordered = compat.holdsEvents,
     } = options;
     const figures = receivedFigures(topic);
     this.#options = options;
     this.#subscription = subscription;
     this.#clock = clock;
     this.#attempts = attempts;
+    this.#excusesUnknownJobs = compat.excusesUnknownJobs;
+    this.#mayPass = !ordered;
     this.#figures = figures;
     this.window = window;
     const last = closedLast.get(subscriber);
@@ -300,6 +317,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const isDefault = (): boolean => options.window === undefined && this.#ownWindow === defaultWindow;
     controls.set(this, {
       closing: this.#leaving.signal,
+      isOrdered: options.ordered === true,
       excuses: (error) => this.#excuses(error),
       enter: (jobs, maxWindow) => {
         if (this.#intake.dispatches === 0) this.#ownWindow = this.window;
@@ -581,12 +599,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** Whether later events pass one that waits for its retry. In an outage, they would only lose their attempts too. */
   get #letsPass(): boolean {
-    return this.#failedInARow < outageAfter && this.window > 1;
+    return this.#mayPass && this.#failedInARow < outageAfter && this.window > 1;
   }
 
   /** The first failure may be a `break`. */
   #warnOfHold(failures: number): void {
-    if (failures > 1 && this.window > 1)
+    if (this.#mayPass && failures > 1 && this.window > 1)
       this.#warn(
         `Later events of "${this.topic}" wait while one is retried`,
         'Nothing succeeds, which looks like an outage. Call event.reject(error) for an event that can never succeed.',
@@ -594,7 +612,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   #excuses(error: unknown): boolean {
-    if (!isInterruption(error)) return false;
+    if (!isInterruption(error, this.#excusesUnknownJobs)) return false;
     // A node may also stay away, and then nothing ends the wait.
     if (error.code === 'unknown_job') this.#warn(`Events of "${this.topic}" wait for their job`, error.message);
     return true;
@@ -633,7 +651,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const { cameWith } = event;
     const waited = (failures: number): number => delayAfter(failures, this.#options.backoff);
     // Another member may know of no outage, and must not make the last attempt at once.
-    const makesWay = cameWith > 1 && (this.#letsPass || (cameWith === this.#attempts - 1 && this.window > 1));
+    const isBeforeLast = cameWith === this.#attempts - 1 && this.window > 1;
+    const makesWay = this.#mayPass && cameWith > 1 && (this.#letsPass || isBeforeLast);
     const after = makesWay ? waited(cameWith) + (cameWith === 2 && this.#letsPass ? waited(1) : 0) : 0;
     if (makesWay) this.#delayed = event.id;
     const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
@@ -676,7 +695,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const delay = after ?? delayAfter(event.cameWith, this.#options.backoff);
     if (event.cameWith === 1) this.#failedInARow += 1;
     const holdsOthers = after === undefined && !this.#letsPass;
-    const staysFirst = holdsOthers && (this.#isBroadcast || this.window === 1);
+    const { ordered = false } = this.#options;
+    const staysFirst = holdsOthers && (ordered || this.#isBroadcast || this.window === 1);
     if (staysFirst) this.#intake.rest(delay);
     const waitsHere = staysFirst || (holdsOthers && this.#intake.keepPlace(event, delay));
     if (waitsHere && delay > 0) this.#warnOfHold(event.cameWith);
@@ -687,6 +707,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#intake.settle(event, stored, 'retried');
     if (subscription.retry) this.#intake.release();
     else this.#intake.retry(event, ms, event.cameWith + Number(counts));
+    // Those that were fetched already would come before it.
+    if (ordered && ms === 0) void this.#intake.handBack([], stored);
     return stored;
   }
 

@@ -60,7 +60,7 @@ export interface DispatchOptions<T, Args, Result> {
    */
   readonly args?: ((event: StreamEvent<T>) => Args | Promise<Args>) | undefined;
   /**
-   * Events with the same key run one after another, in order. Default: in any order.
+   * Events with the same key run one after another, in order. Default: in any order, unless the consumer is `ordered`.
    *
    * This holds within one `dispatch`. To keep the order after a failure, throw: `event.retry()` lets later events go first. While too
    * few keys run, up to 10,000 events or 64 MiB wait beyond the default window.
@@ -112,7 +112,8 @@ export async function dispatch<T, Args, Result>(
 ): Promise<DispatchProgress> {
   checkOptions(options, rules, { of: 'dispatch' });
   mustBe('The job of dispatch', job, aFunction);
-  return new Dispatch(stream, job, { ...snapshotOf(options, rules), backoff: amountOf(options.backoff) }).run();
+  const { key = controlsOf(stream).isOrdered ? () => '' : undefined, ...others } = snapshotOf(options, rules);
+  return new Dispatch(stream, job, { ...others, key, backoff: amountOf(options.backoff) }).run();
 }
 
 /** Milliseconds for which a dispatch that stops waits for its jobs. */

@@ -11,6 +11,8 @@ export interface ExitOptions {
   /** Ends this process and its descendants. */
   readonly kill: () => void;
   readonly warn: (text: string) => void;
+  /** The executor's own listener of `exit`. */
+  readonly exiting: () => void;
 }
 
 const events: EventEmitter = process;
@@ -23,6 +25,8 @@ const looks = { quiet: 3, ms: 4 };
 
 /** Ends an executor as Node ends a program that has nothing left to do. Its own sockets would keep Node from ever noticing that. */
 export class Exit {
+  /** Whether it ends without the listeners of `exit` and `beforeExit`. Hooks run in any case. */
+  skipsListeners = false;
   readonly #options: ExitOptions;
   #hasBegun = false;
   #hasExported = false;
@@ -35,8 +39,9 @@ export class Exit {
     return this.#hasBegun;
   }
 
-  /** Calls `tell` once, as soon as there is a tracer, or anybody but `own` listens for the end. Until then, a kill is as good as an exit, and quicker. */
-  whenAwaited(own: unknown, tell: () => void): void {
+  /** Calls `tell` once, as soon as there is a tracer, or anybody else listens for the end. Until then, a kill is as good as an exit, and quicker. */
+  whenAwaited(tell: () => void): void {
+    const own = this.#options.exiting;
     const names = [exitHookEvent, 'beforeExit', 'exit'];
     const isHeard = names.some((name) => events.listeners(name).some((listener) => listener !== own));
     if (isHeard || hasTracer()) return tell();
@@ -48,7 +53,7 @@ export class Exit {
   async run(ms: number, isReady: () => boolean = () => true): Promise<void> {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
-    const { clock, kill, warn } = this.#options;
+    const { clock, kill, warn, exiting } = this.#options;
     // Also if a hook calls `process.exit`: the agent may not be there to end what is left.
     events.on('exit', kill);
     outside(holdProcess); // Its socket may be closed.
@@ -63,7 +68,8 @@ export class Exit {
     if (isDone !== true) warn(`${what} cut off after ${Math.round(left)} ms.`);
     try {
       events.off('exit', kill).on('exit', kill); // Behind those that were added meanwhile.
-      process.exit(0);
+      if (this.skipsListeners) exiting();
+      else process.exit(0);
     } finally {
       kill();
     }
@@ -72,7 +78,8 @@ export class Exit {
   /** Waits for the promises of hooks and listeners, and for what listeners have begun without returning one. */
   async #flush(): Promise<true> {
     const before = process.getActiveResourcesInfo();
-    const [hooks, listeners] = [events.rawListeners(exitHookEvent), events.rawListeners('beforeExit')];
+    const hooks = events.rawListeners(exitHookEvent);
+    const listeners = this.skipsListeners ? [] : events.rawListeners('beforeExit');
     events.removeAllListeners('beforeExit');
     const exportSpans = (): Promise<void> => flushSpans().finally(() => (this.#hasExported = true));
     const calls = [exportSpans, ...hooks, ...listeners].map(async (listener) => {

@@ -91,8 +91,8 @@ const exit = new Exit({
   clock: systemClock,
   kill: () => processes.killOwn(tree),
   warn: (text) => (send({ type: 'warning', text, once: '' }), outbox.flush()),
+  exiting,
 });
-const exiting = (): void => (leftovers.losses.forEach(warn), runtime?.exiting());
 trackMicrotasks();
 let runtime: Runtime | undefined;
 let waiting: (() => void)[] = [];
@@ -119,6 +119,11 @@ function send(message: FromExecutor): void {
   if (message.type === 'rows') largeMemory.release(message.batch);
   else if (message.type === 'reply' || message.type === 'last' || message.type === 'answered')
     largeMemory.release(message.value);
+}
+
+function exiting(): void {
+  leftovers.losses.forEach(warn);
+  runtime?.exiting();
 }
 
 function warn(warning: Warning | undefined): void {
@@ -224,7 +229,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
     send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), ...kept, understands: announced });
     warn(unread);
-    exit.whenAwaited(exiting, () => send({ type: 'awaits-exit' }));
+    exit.whenAwaited(() => send({ type: 'awaits-exit' }));
   } catch (error) {
     giveUp(brokenMessage(await withPosition(error, jobs)), 1);
   }
@@ -303,6 +308,7 @@ export function serve(
     if (message.type === 'exit') return void exit.run(message.ms);
     if (message.type !== 'init') return backlog.handle(message);
     setGrace((graceMs = message.graceMs ?? 0));
+    exit.skipsListeners = message.skipsExitListeners === true;
     codecs = codecsFor(message.understands);
     void load(message, watching, loadModule);
   };

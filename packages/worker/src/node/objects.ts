@@ -32,6 +32,8 @@ export interface ObjectsOptions {
   readonly secret: Uint8Array;
   /** Maximum bytes of stored objects. Default 1 GiB. */
   readonly budget?: number;
+  /** A drain also waits for objects that have been read. Default: no. */
+  readonly awaitsHeldResults?: boolean;
 }
 
 /** The transfers of one link. */
@@ -167,10 +169,10 @@ export class Objects implements HandOver {
   /** Keys name the node that holds the object, so objects cannot move. The node stays until they are dropped, or have been read. */
   async handOver({ quiet, deadline }: Draining): Promise<void> {
     await quiet;
-    const { clock } = this.#options;
+    const { clock, awaitsHeldResults = false } = this.#options;
     const held = (): number => this.table.stats().objects;
-    while (!deadline.aborted && (this.#reading || clock.now() < this.table.lastRead() + rereadMs))
-      await pause(pollMs, { clock, signal: deadline });
+    const isNeeded = (): boolean => (awaitsHeldResults ? held() > 0 : clock.now() < this.table.lastRead() + rereadMs);
+    while (!deadline.aborted && (this.#reading || isNeeded())) await pause(pollMs, { clock, signal: deadline });
     if (held() > 0)
       throw new ClusterError(
         'unavailable',

@@ -1,5 +1,6 @@
 import { resolve, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { compatVariable } from '@muster/base';
 import { looksLikeRoleKey, secretsIn } from '@muster/rexi';
 
 /** Which variables of the node's environment its jobs see. */
@@ -10,8 +11,8 @@ export interface EnvironmentRules {
   readonly secrets?: readonly string[] | undefined;
 }
 
-/** Formats that jobs may store have to be those that the operator has allowed, also where no other variable reaches them. */
-const always = 'MUSTER_FORMATS';
+/** What the operator has chosen for Muster also holds for the stores, consumers and stages of jobs, even if no other variable reaches them. */
+const always = ['MUSTER_FORMATS', compatVariable];
 
 /**
  * Options that open a port for a debugger. The node has taken that port, or waits for its own debugger. `--node-options` can open
@@ -73,7 +74,10 @@ export function environmentOfJobs(
     secretsIn(value).some((one) => secrets.includes(one)) || looksLikeRoleKey(value);
   const seen: NodeJS.ProcessEnv = {};
   for (const [name, value = ''] of Object.entries(ofNode))
-    if (name === always || (names === undefined ? !isSecret(value) : names.some((one) => isSameVariable(one, name))))
+    if (
+      always.includes(name) ||
+      (names === undefined ? !isSecret(value) : names.some((one) => isSameVariable(one, name)))
+    )
       seen[name] = value;
   const { NODE_OPTIONS: options } = seen;
   if (options !== undefined)

@@ -44,6 +44,8 @@ export interface LaunchOptions extends ReuseOptions {
   readonly lease?: number;
   /** Called when the process of the first executor exists: the agent has nothing to do until that has loaded the jobs. */
   readonly meanwhile?: () => void;
+  /** Executors run no listeners of `exit` and `beforeExit`. @internal */
+  readonly skipsExitListeners?: boolean;
   /** The node runs inside a service. Its `dataDir` is then temporary, and is removed when the service ends. @internal */
   readonly service?: ServiceOptions;
 }
@@ -191,7 +193,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
-    const { node, jobs, service, leftovers, recycle } = this.#options;
+    const { node, jobs, service, leftovers, recycle, skipsExitListeners } = this.#options;
     const { dataDir } = service ?? this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
@@ -210,6 +212,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       anew,
       ...reuse,
       graceMs: service?.graceMs,
+      skipsExitListeners,
     });
   }
 

@@ -27,6 +27,8 @@ export interface LoadOptions {
   readonly neighbours?: Neighbours | undefined;
   /** So many functions run at once for each processor, however little they need. Default: no limit. */
   readonly maxWaitingPerProcessor?: number | undefined;
+  /** Only jobs that may be short wait for a processor. Default: all do. */
+  readonly oversubscribes?: boolean;
   readonly waiters: Waiters;
   readonly warn: (line: string) => void;
   /** Waiting jobs may get executors now, or spares are missing. */
@@ -168,9 +170,10 @@ export class Load {
     this.#runs.delete(slot);
   }
 
-  #delays({ wish, job }: Waiter, all: Use, own: Use): boolean {
+  #delays({ wish, job, pace }: Waiter, all: Use, own: Use): boolean {
     if (wish.name === undefined) return false;
-    if (own.processors >= slack && all.processors >= this.processors - slack) return true;
+    const mayWait = pace !== 'long' || this.#options.oversubscribes !== true;
+    if (mayWait && own.processors >= slack && all.processors >= this.processors - slack) return true;
     if (job === undefined || own.functions === 0 || all.functions < this.#maxFunctions) return false;
     this.#hint(wish.name);
     return true;

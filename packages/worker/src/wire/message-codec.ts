@@ -52,6 +52,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       maxJobs: atTheEnd(f64),
       maxMemory: atTheEnd(f64),
       graceMs: atTheEnd(f64),
+      skipsExitListeners: atTheEnd(flag),
     },
   },
   run: {

@@ -96,6 +96,8 @@ export interface Init {
   readonly maxMemory?: number | undefined;
   /** How long jobs may take to end after the agent has died. Absent: not at all. */
   readonly graceMs?: number | undefined;
+  /** Whether it ends without the listeners of `exit` and `beforeExit`. */
+  readonly skipsExitListeners?: boolean | undefined;
 }
 
 /** What comes with a trace that a tracer has made. */

@@ -22,7 +22,8 @@ type Options = BaseNodeOptions & StorageOptions;
 export async function openActors(node: Options, host: ActorsHost, parts: NodeParts): Promise<Actors> {
   const { id, dataDir, logs: config = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = node;
   const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy: parts.entropy });
-  const options = { ...host, wallClock, logs, snapshots: await openSnapshots(node, logs, parts.log) };
+  const { queuesStreams } = parts.compat;
+  const options = { ...host, wallClock, logs, queuesStreams, snapshots: await openSnapshots(node, logs, parts.log) };
   return (await actorsOfCopy(node, options, parts)) ?? new Actors(options);
 }
 
