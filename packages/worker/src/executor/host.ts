@@ -43,6 +43,8 @@ export interface Resident extends HostedTask {
   keepsWaiting(job: HostedTask): boolean;
   /** What the job occupies while it waits for a request. The coordinator finds cycles of calls with that. */
   heldBy(job: HostedTask): ChildBegin['holds'];
+  /** Whether it is a field of its state. */
+  keeps(value: object): boolean;
   /** A job has thrown after its caller had left. */
   unheard(job: HostedTask, error: unknown): void;
   /** A job has ended. */

@@ -22,6 +22,10 @@ export interface Owner {
   readonly id: number;
   readonly host: object;
   readonly holder?: Holder;
+  /** Its name, if it is a concurrent handler of an actor. */
+  readonly handler?: string | undefined;
+  /** Whether it was cancelled so long ago that this timer of its own must not fire. */
+  mutes?(timer?: object): boolean;
   /** Its async context. A field, because a map with weak keys would cost more than the rest of a short job. */
   scope: AsyncResource | undefined;
 }
@@ -101,7 +105,7 @@ export function currentHolder(): Holder | undefined {
   return store === noJob ? undefined : store?.holder;
 }
 
-function currentOwner(): Owner | typeof noJob | undefined {
+export function currentOwner(): Owner | typeof noJob | undefined {
   const store = owners.getStore();
   return store instanceof Delegation ? store.owner : store;
 }

@@ -314,6 +314,10 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#log(`"${job.name}" has failed after its caller had left`, { error: described(error).message });
   }
 
+  keeps(value: object): boolean {
+    return Object.values(this.#state ?? {}).includes(value);
+  }
+
   keepsWaiting(message: RunningTask): boolean {
     return this.#gate.isWaiting(message);
   }

@@ -26,13 +26,23 @@ export class Places {
   here(): Place | undefined {
     const now = this.#clock.now();
     if (now - this.#since > budget.ms) [this.#since, this.#count] = [now, 0];
-    if ((this.#count += 1) > budget.count) return undefined;
-    const limit = Error.stackTraceLimit;
-    Reflect.set(Error, 'stackTraceLimit', frames);
-    const place = new Error();
-    Reflect.set(Error, 'stackTraceLimit', limit);
-    return place;
+    return (this.#count += 1) > budget.count ? undefined : here();
   }
+}
+
+export function here(): Place {
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, 'stackTraceLimit', frames);
+  const place = new Error();
+  Reflect.set(Error, 'stackTraceLimit', limit);
+  return place;
+}
+
+/** The frames of the project and its libraries, the innermost first. */
+export function framesOf(place: Place): string[] {
+  return String(place.stack)
+    .split('\n')
+    .filter((stack) => linesOf({ stack }).length > 0);
 }
 
 /** The lines of the project and its libraries, the innermost first. */

@@ -4,12 +4,16 @@ import promised from 'node:timers/promises';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
+import { watchMuting } from './muted-timers.ts';
 
 /** A timer of Node. Its types do not contain this field. */
 type Timer = NodeJS.Timeout & { readonly _destroyed?: boolean };
 
 /** A timeout that lost a race is common, and to replace a process with other jobs costs more than to wait for it. In ms. */
 const timeoutGrace = 2_000;
+
+/** A sleep that is muted never ends. Each gets its own promise, so that its code can be collected. */
+const never = (): Promise<never> => new Promise(() => undefined);
 
 const startsTimers = 'starts timers';
 
@@ -45,7 +49,10 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     const [callback] = given;
     const holder = follower.holder();
     if (holder === undefined || typeof callback !== 'function') return given;
-    given[0] = function announce(this: unknown, ...args: unknown[]): unknown {
+    // The `resolve` of a promise is a nameless built-in function.
+    const isMuted = watchMuting(callback.name === '' && String(callback).endsWith('[native code] }'));
+    given[0] = function announce(this: Timer, ...args: unknown[]): unknown {
+      if (isMuted?.(this) === true) return clearInterval(this);
       fires(holder);
       return Reflect.apply(callback, this, args);
     };
@@ -68,9 +75,12 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       ms,
     );
     const holder = follower.holder();
+    const isMuted = watchMuting(true);
     return sleep(ms, value, options).finally(() => {
       isOpen = false;
+      if (isMuted?.() === true) return never();
       if (holder !== undefined) fires(holder);
+      return undefined;
     });
   };
   promised.setInterval = async function* setInterval(ms, value, options) {
@@ -81,11 +91,16 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       true,
       ms,
     );
+    const isMuted = watchMuting(true);
     try {
-      yield* ticks(ms, value, options);
+      for await (const tick of ticks(ms, value, options)) {
+        if (isMuted?.() === true) break;
+        yield tick;
+      }
     } finally {
       isOpen = false;
     }
+    await never();
   };
   promised.setImmediate = (value, options) => (immediate(), turn(value, options));
   promised.scheduler.wait = (ms, options) => promised.setTimeout(ms, undefined, options);

@@ -27,6 +27,9 @@ import { endSpan, startSpan } from './task-span.ts';
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
 const maxUnreportedLines = 256;
 
+/** The timers of a concurrent handler fire for so many ms after its abort, or for `finishMs` if that is longer. */
+const muteMs = 10_000;
+
 /** `Context` makes its `ctx`, with what extensions add. */
 export type ExtendedJob = RunnableJob & { readonly Context?: typeof TaskContext };
 
@@ -72,6 +75,8 @@ export abstract class RunningTask implements HostedTask {
   /** It reports its own attempts, and has its own rules for what it leaves behind. */
   #isCheckpoint = false;
   #hasFailedItem = false;
+  /** When its timers fall silent, unless its code ends before. */
+  #mutedAt = Infinity;
 
   constructor({ host, message, job, args, part, resident }: RunOptions) {
     this.host = host;
@@ -93,6 +98,15 @@ export abstract class RunningTask implements HostedTask {
 
   get title(): string {
     return this.job.kind?.title ?? `the job "${this.job.name}"`;
+  }
+
+  get handler(): string | undefined {
+    const { actor, name } = this.job;
+    return actor?.concurrent === true ? name.slice(actor.kind.length + 1) : undefined;
+  }
+
+  mutes(timer?: object): boolean {
+    return this.host.clock.now() >= this.#mutedAt && (timer === undefined || this.resident?.keeps(timer) !== true);
   }
 
   get isOver(): boolean {
@@ -160,14 +174,17 @@ export abstract class RunningTask implements HostedTask {
     if (this.#goesOn) return this.#giveUp(new ClusterError('cancelled', reason));
     if (this.state !== 'open') return;
     this.state = 'aborting';
+    this.#mutedAt = this.host.clock.now() + Math.max(muteMs, this.job.actor?.rules.finishMs ?? 0);
     this.#signal(new ClusterError('cancelled', reason));
     if (this.resident?.keepsWaiting(this) === true) this.skip();
     else this.unwind();
   }
 
-  /** It was aborted before its start. */
+  /** It was aborted before its start, or its code is left to itself. */
   skip(): void {
+    const mutedAt = this.#mutedAt;
     this.finish({ type: 'stopped', task: this.id });
+    this.#mutedAt = mutedAt;
   }
 
   /** The job fails because something that it needs is gone. Its later output is ignored. */
@@ -240,6 +257,8 @@ export abstract class RunningTask implements HostedTask {
 
   /** Reports the end, once. */
   protected finish(message: FromExecutor): void {
+    // What a handler has started belongs to its actor once it has ended, however late.
+    this.#mutedAt = Infinity;
     if (this.state === 'ended') return;
     // Scheduled notices would otherwise arrive after the end.
     const hasDropped = this.#notices?.hasDropped === true;
