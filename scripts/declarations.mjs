@@ -70,9 +70,21 @@ function exportsOf(checker, file) {
   });
 }
 
-/** A project that exports its cluster or queue has to name their classes. The compiler looks only in entries that it has read. */
+/**
+ * The entries that export types which an entry uses. A project with declarations has to name what it infers, such as its cluster, and the
+ * compiler looks only in entries that it has read.
+ */
+const usedEntries = {
+  'muster-index': ['coordinator/public', 'queue/index', 'log/index', 'rexi/query/reduction/index', 'worker/jobs'],
+  'muster-jobs': ['worker/jobs'],
+  'muster-testing': ['worker/jobs'],
+  'muster-reduce-index': ['rexi/query/reduction/index'],
+  'engine-jobs': ['worker/jobs'],
+};
+
 function importsOf(entry) {
-  return flat(entry) === 'muster-index' ? "import '../coordinator/public.js';\nimport '../queue/index.js';\n" : '';
+  const lib = posix.relative(posix.dirname(entry), './lib');
+  return (usedEntries[flat(entry)] ?? []).map((used) => `import '${lib}/${used}.js';\n`).join('');
 }
 
 /** The chunks, and for each entry one list of its names for `import`, and one for `require`. */

@@ -55,6 +55,22 @@ export const connected = () => connect<Jobs>();
 export const double = async () => (await start()).jobs.double;
 export const count = async () => (await start()).jobs.count;
 export const mails = async () => (await start()).queue('mails');`;
+/** Each is compiled alone, since the compiler finds names only in the entries that it has read. */
+const helpers = {
+  muster: `
+    import type { Cluster, LocalOptions } from 'muster';
+    export const totals = (cluster: Cluster) => cluster.reduce('sales');
+    export const logsOf = (options: LocalOptions) => options.logs;`,
+  'muster/jobs': `
+    import { actor, type JobContext } from 'muster/jobs';
+    export const timer = actor({ init: (_key, ctx) => ({ ctx }), handlers: { ping: () => 1 } });
+    export const { options } = timer;
+    export const clusterOf = (ctx: JobContext) => ctx.cluster;`,
+  'muster/testing': `
+    import { testContext } from 'muster/testing';
+    export const cancelled = () => testContext({ signal: AbortSignal.abort() });
+    cancelled().publish('news');`,
+};
 
 describe('The package that people install', () => {
   it("is described by the workspace's package.json, from which npm installs it where a Git URL is given", () => {
@@ -108,6 +124,14 @@ describe('The package that people install', () => {
     const options = '--declaration --strict --skipLibCheck --module nodenext --types node'.split(' ');
     const compiler = join(root, 'node_modules/typescript-native/bin/tsc');
     expect(await outputOf(process.execPath, [compiler, ...options, `cluster.${ending}`], folder)).toBe('');
+  });
+
+  it.each(Object.entries(helpers))('lets a file with declarations export what it infers from %s', async (_, source) => {
+    const folder = mkdtempSync(join(project, 'inferred-'));
+    writeFileSync(join(folder, 'helpers.mts'), source);
+    const options = '--declaration --strict --skipLibCheck --module nodenext --types node'.split(' ');
+    const compiler = join(root, 'node_modules/typescript-native/bin/tsc');
+    expect(await outputOf(process.execPath, [compiler, ...options, 'helpers.mts'], folder)).toBe('');
   });
 
   it('finds the native decoder of strings all the same', async () => {

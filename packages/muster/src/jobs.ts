@@ -12,6 +12,7 @@ export type {
   JobLimits,
   LinkedEnd,
   HandlerContext,
+  InitContext,
   MessageContext,
 } from '@muster/worker/jobs';
 

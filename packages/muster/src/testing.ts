@@ -55,7 +55,8 @@ export type TestContext<Part = never, Row = never> = JobContext<any, { part: Par
   ActorContext &
   Omit<CheckpointContext, Exclude<keyof JobContext, 'log' | 'progress'>> & { readonly seen: Seen };
 
-type Publisher = Pick<HandlerContext, 'publish'>;
+/** What `testContext` returns. It also has the members that a `TestContext` which is written by hand may lack. */
+export type FullTestContext<Part = never, Row = never> = TestContext<Part, Row> & Pick<HandlerContext, 'publish'>;
 
 /**
  * Makes a context with which a test calls a job, a handler of an actor or a checkpoint in its own process. `ctx.seen` has what that has logged,
@@ -72,12 +73,12 @@ type Publisher = Pick<HandlerContext, 'publish'>;
  */
 export function testContext<Part = never, Row = never>(
   options: TestContextOptions<Part, Row> = {},
-): TestContext<Part, Row> & Publisher {
+): FullTestContext<Part, Row> {
   const connector = new MemoryConnector();
   const store = new Store({ name: 'test', connector });
   const given = checked(options);
   const node = { store, locals: new Locals(systemClock), dataDir: given.dataDir };
-  return contextOf(given, node) as TestContext<Part, Row> & Publisher;
+  return contextOf(given, node) as FullTestContext<Part, Row>;
 }
 
 /** What a job shares with those that it asks for. */
@@ -109,7 +110,7 @@ function checked(options: TestContextOptions): TestContextOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
-function contextOf(options: TestContextOptions, node: Node): TestContext<unknown, unknown> & Publisher {
+function contextOf(options: TestContextOptions, node: Node): FullTestContext<unknown, unknown> {
   const { jobs, apply, signal = new AbortController().signal, ...given } = options;
   const { store, locals } = node;
   const seen: Seen = {

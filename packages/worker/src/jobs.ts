@@ -7,6 +7,7 @@ export type {
   ActorOptions,
   LinkedEnd,
   HandlerContext,
+  InitContext,
   MessageContext,
 } from './actor/define/actor.ts';
 export type { ActorManner } from './actor/define/actor-rules.ts';

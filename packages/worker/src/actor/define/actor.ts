@@ -29,14 +29,14 @@ export interface LinkedEnd {
 }
 
 /** A reminder, as `onReminder` gets it. */
-interface DueReminder {
+type DueReminder = {
   readonly name: string;
   readonly message: unknown;
   /** When it was due, in ms since the epoch. */
   readonly at: number;
   /** 1 at first, and more if earlier deliveries have failed. */
   readonly attempt: number;
-}
+};
 
 /** When a reminder is due: after so many ms, at that date, or `every` so many ms. `first` is such a delay or date; default: `every`. */
 type ReminderTime = number | Date | { readonly every: number; readonly first?: number | Date };
@@ -199,8 +199,8 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never, 
   readonly concurrent?: readonly (keyof Handlers & string)[];
 }
 
-/** The same functions as unit tests may call them: with a context that is written by hand. */
-interface Testable<State, Handlers, Event, Snapshot> {
+/** The same functions as unit tests may call them: with a context that is written by hand. The declarations of users can spell out an alias. */
+type Testable<State, Handlers, Event, Snapshot> = {
   readonly init: (key: string, ctx: ActorContext) => State | Promise<State>;
   readonly restore?: (key: string, snapshot: Snapshot, ctx: ActorContext) => State | Promise<State>;
   readonly onReminder?: (state: State, reminder: DueReminder, ctx: MessageContext<Event>) => unknown;
@@ -213,7 +213,7 @@ interface Testable<State, Handlers, Event, Snapshot> {
       ? (state: S, args: Args, ctx: MessageContext<Event>) => Result
       : unknown;
   };
-}
+};
 
 /** A kind of actors, exported from a jobs module. */
 export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown, Event = never, Snapshot = never> {
