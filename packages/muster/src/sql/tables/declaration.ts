@@ -3,6 +3,12 @@ import type { Replica } from '../driver.ts';
 
 export type Paths = string | readonly string[];
 
+export interface FileSource {
+  readonly path: Paths | ((replica: Replica) => Paths);
+  /** For DuckDB's reader. */
+  readonly options: Readonly<Record<string, unknown>>;
+}
+
 /** The shard column of a table. Null: it has none. Undefined: the table is whole. */
 export type Sharding = string | null | undefined;
 
@@ -11,7 +17,7 @@ export interface Declaration {
   /** Keeps apart what a process remembers for each declaration. */
   readonly id: string;
   readonly tables: ReadonlyMap<string, Sharding>;
-  readonly files: ReadonlyMap<string, Paths | ((replica: Replica) => Paths)>;
+  readonly files: ReadonlyMap<string, FileSource>;
   readonly connections: Connections | undefined;
   /** False: all tables are files that every node sees, so their shares are `parts` that run anywhere. */
   readonly needsShards: boolean;

@@ -1,8 +1,8 @@
 import { anInteger, anObject, aText, badOptions, checkOptions, isObject, type Rules } from '@muster/base';
 import { job, type Job, type JobContext } from '@muster/worker/jobs';
 import { Database } from '../database.ts';
-import type { Replica } from '../driver.ts';
-import type { Declaration, Paths } from './declaration.ts';
+import type { Declaration, FileSource } from './declaration.ts';
+import { checkedOptions } from './file-options.ts';
 import type { Request } from './messages.ts';
 
 /** Options of `declareTables`. */
@@ -17,11 +17,12 @@ export interface TablesOptions {
   /** The tables of which each shard has all rows. */
   readonly whole?: readonly string[];
   /**
-   * The tables that are Parquet or CSV files. A path may have wildcards, and begins at the working directory of jobs. All nodes must see
+   * The tables that are Parquet, CSV or JSON files. A path may have wildcards, and begins at the working directory of jobs. All nodes must see
    * the same files there, and Muster shares them out; if all tables are like this, it needs no shard map. A function returns the files of one
    * replica, from `dataDir` on. A table that is named only here is sharded by no column.
+   * `{ path, options }` gives options to DuckDB's `read_csv`, `read_json` or `read_parquet`, such as `{ decimal_separator: ',' }`.
    */
-  readonly files?: Readonly<Record<string, Paths | ((replica: Replica) => Paths)>>;
+  readonly files?: Readonly<Record<string, FileSource['path'] | (Pick<FileSource, 'path'> & Partial<FileSource>)>>;
   /** How many bytes of Parquet a statement may gather for its last stage. Default 1 GiB. */
   readonly maxBytes?: number;
   /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: one thread, and UTC. */
@@ -29,6 +30,11 @@ export interface TablesOptions {
 }
 
 const isPath = (path: unknown): boolean => typeof path === 'function' || [path].flat().every(aText.holds);
+const isSource = (source: unknown): boolean => {
+  if (isPath(source) || !isObject(source)) return isPath(source);
+  const { path, options = {}, ...others } = source as Partial<FileSource>;
+  return isPath(path) && anObject.holds(options) && Object.keys(others).length === 0;
+};
 const eachValue = (holds: (value: unknown) => boolean) => (value: unknown) =>
   isObject(value) && !Array.isArray(value) && Object.values(value).every(holds);
 
@@ -39,7 +45,10 @@ const rules: Rules<TablesOptions> = {
     is: "an object like { orders: 'customer', events: null }",
   },
   whole: { holds: (value) => Array.isArray(value) && value.every(aText.holds), is: 'a list of names' },
-  files: { holds: eachValue(isPath), is: "an object like { events: 'events/*.parquet' }" },
+  files: {
+    holds: eachValue(isSource),
+    is: "an object like { events: 'events/*.parquet', sales: { path: 'sales', options: { delim: ';' } } }",
+  },
   maxBytes: anInteger(1),
   settings: anObject,
 };
@@ -52,7 +61,11 @@ const rules: Rules<TablesOptions> = {
 export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerator<unknown, void>> {
   checkOptions(options, rules, { of: 'declareTables' });
   const { database, sharded = {}, whole = [], maxBytes = 2 ** 30, settings = {} } = options;
-  const files = new Map(Object.entries(options.files ?? {}));
+  const files = new Map<string, FileSource>();
+  for (const [name, given] of Object.entries(options.files ?? {})) {
+    const source = typeof given === 'object' && 'path' in given ? given : { path: given };
+    files.set(name, { path: source.path, options: checkedOptions(source.options ?? {}) });
+  }
   const listed = [...Object.keys(sharded), ...whole];
   const names = [...listed, ...[...files.keys()].filter((name) => !listed.includes(name))];
   const twice = names.find((name, at) => names.findIndex((other) => other.toLowerCase() === name.toLowerCase()) !== at);
@@ -66,7 +79,7 @@ export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerat
     tables: new Map(names.map((name) => [name, whole.includes(name) ? undefined : (columns.get(name) ?? null)])),
     files,
     connections: database && Database.connectionsOf(database),
-    needsShards: database !== undefined || [...files.values()].some((path) => typeof path === 'function'),
+    needsShards: database !== undefined || [...files.values()].some(({ path }) => typeof path === 'function'),
     maxBytes,
     settings,
   };

@@ -1,131 +1,193 @@
-// Tables that are Parquet or CSV files.
+// Tables that are Parquet, CSV or JSON files. One job lists, sniffs and types them for a statement, and the others get its list.
 import { statSync } from 'node:fs';
-import { basename, join, resolve, sep } from 'node:path';
-import { badOptions, ClusterError, LruCache } from '@muster/base';
+import { mkdir, truncate } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
-import { replicaOf } from '../connections.ts';
-import type { Declaration } from './declaration.ts';
+import { clone } from '../files.ts';
+import type { Declaration, FileSource } from './declaration.ts';
 import type { Session } from './engine.ts';
-import type { Read } from './messages.ts';
-import { noRows, projection } from './schema.ts';
+import { readingOf, withReaderAdvice } from './file-advice.ts';
+import { finishedLength, hasLines, isBeingWritten, textAt, writingTime } from './file-ends.ts';
+import { provenBy } from './file-layouts.ts';
+import { type Piece, queryOf, rangeOf } from './file-list.ts';
+import { findFiles, type LocalFile } from './file-paths.ts';
+import { listOf } from './file-types.ts';
+import { type Description, type FileList, type KnownFiles, type Read, Stale } from './messages.ts';
 import { type Found, inspect, type Tables } from './storage.ts';
-import { folded, literal, quoted } from './tree.ts';
+import { folded } from './tree.ts';
 
-/** By the names, sizes and times of the files. To describe them, DuckDB reads from each one. */
-const described = new LruCache<string, Found>(2 ** 24);
+// By the names, sizes and times of the files.
+const lists = new LruCache<string, FileList>(2 ** 25);
+const samples = new LruCache<string, Found>(2 ** 24);
 
-const untyped = '"NULL"';
-const isCsv = (file: string): boolean => /\.[ct]sv(\.gz|\.zst)?$/i.test(file);
-
-/** DuckDB takes each path for a pattern. */
-const escaped = (path: string): string => path.replace(/[*?[]/g, '[$&]');
-
-/** Writers keep unfinished files and their own records under such names. It counts only if the pattern does not ask for it. */
-function isHidden(file: string, pattern: string): boolean {
-  const isAsked = (name: string): boolean =>
-    pattern.split(sep).some((part) => part === name || (part[0] === name[0] && /[*?[]/.test(part)));
-  return file.split(sep).some((name) => /^[._][^=]*$/.test(name) && !isAsked(name));
+interface Seen {
+  readonly list: FileList;
+  readonly version?: string;
 }
 
-function readerOf(files: readonly string[], options = ''): string {
-  const reader = files.every(isCsv) ? 'read_csv' : 'read_parquet';
-  return `${reader}([${files.map(escaped).map(literal).join(', ')}], union_by_name = true${options})`;
+/** Whether the table is files that all nodes see. */
+export const isShared = ({ files }: Declaration, table: string): boolean =>
+  files.has(table) && typeof files.get(table)?.path !== 'function';
+
+/** Adds the formats of days that the own files of any shard have proven. */
+export function withProofs(
+  known: readonly KnownFiles[],
+  tables: readonly string[],
+  shards: readonly Description[],
+): KnownFiles[] {
+  return tables.map((table, at) => ({
+    ...known.find((each) => each.table === table),
+    table,
+    proven: [...new Set(shards.flatMap((shard) => shard.tables[at]?.reading?.proven ?? []))],
+  }));
 }
 
 export class FileTables implements Tables {
   readonly #declaration: Declaration;
   readonly #ctx: JobContext;
   readonly #session: Session;
+  readonly #known: readonly KnownFiles[] | undefined;
   /** A fragment reads the files that were described, even if there are others by now. */
-  readonly #seen = new Map<string, { readonly files: readonly string[]; readonly found: Found }>();
+  readonly #seen = new Map<string, Seen>();
+  /** By table and name. */
+  readonly #local = new Map<string, ReadonlyMap<string, LocalFile>>();
+  readonly #copies = new Map<LocalFile, string>();
 
-  constructor(declaration: Declaration, ctx: JobContext, session: Session) {
+  /** `known`: what the last stage has found out. Undefined: it, or one of its shards, is of version 0.5. */
+  constructor(declaration: Declaration, ctx: JobContext, session: Session, known?: readonly KnownFiles[]) {
     this.#declaration = declaration;
     this.#ctx = ctx;
     this.#session = session;
+    this.#known = known;
   }
 
   async describe(table: string, key: string | undefined): Promise<Found> {
-    const files = await this.#filesOf(table);
-    const found = await this.#describe(files, this.#isShared(table) ? undefined : key);
-    this.#seen.set(table, { files, found });
-    // Nodes may have mounted them in different places.
-    return this.#isShared(table)
-      ? { ...found, sharedFiles: this.filesOf(table).map(({ path, size }) => `${basename(path)} ${size}`) }
-      : found;
+    const { list: given, listedAt = 0 } = this.#knownOf(table) ?? {};
+    if (given) {
+      if (!stillHolds(given, listedAt, await this.#find(table))) throw new Stale();
+      this.#seen.set(table, { list: given });
+    }
+    const list = given ?? (await this.list(table));
+    const isOwn = !isShared(this.#declaration, table);
+    const hasRows = list.files.some(({ length }) => length > 0);
+    let found: Found = hasRows ? { columns: list.columns, hasNullKey: true } : { columns: list.columns };
+    if (hasRows && isOwn && key !== undefined) found = await this.#sample(table, key);
+    if (this.#known) found = { ...found, reading: readingOf(list, this.#sourceOf(table).options) };
+    if (isOwn) return found;
+    // Without a list, equal names and sizes show that all shards share out the same files.
+    const names = this.#known ? [] : this.filesOf(table).map(({ path, size }) => `${basename(path)} ${size}`);
+    return { ...found, sharedFiles: names };
+  }
+
+  async list(table: string): Promise<FileList> {
+    for (let tries = 1; ; tries += 1) {
+      try {
+        return await this.#list(table);
+      } catch (error) {
+        if (tries === 3 || !this.hasChanged()) throw withReaderAdvice(error, table);
+      }
+    }
   }
 
   async provide(table: string, reads: readonly Read[], [index, count]: readonly [number, number]): Promise<string> {
-    const { files: all = [], found: { columns = [] } = {} } = this.#seen.get(table) ?? {};
-    const isSharedOut = this.#isShared(table) && this.#declaration.tables.get(table) !== undefined;
-    const files = isSharedOut ? all.filter((_, at) => at % count === index) : all;
-    const own = files.length === all.length ? columns : (await this.#describe(files)).columns;
-    if (own.every(({ type }) => type === untyped))
-      return columns.length > 0 ? noRows(columns) : 'SELECT NULL WHERE false';
-    // Cells are read with the type of the whole table. A number that became text afterwards would have lost its zeros.
-    const wanted = new Map(
-      [...columns, ...reads.flatMap((read) => read.columns)].map(({ name, type }) => [folded(name), type]),
-    );
-    const types = own.map(({ name }) => `${literal(name)}: ${literal(wanted.get(folded(name)) ?? 'VARCHAR')}`);
-    const reader = readerOf(files, files.every(isCsv) ? `, types = {${types.join(', ')}}` : '');
-    if (files.length === all.length) return `FROM ${reader}`;
-    const has = new Set(own.map(({ name }) => folded(name)));
-    return `${projection(columns, ({ name }) => (has.has(folded(name)) ? quoted(name) : undefined))} FROM ${reader}`;
+    const { list } = this.#seen.get(table) as Seen;
+    const known = this.#knownOf(table);
+    let pieces: Piece[] = list.files.map((file) => ({ file }));
+    if (isShared(this.#declaration, table) && this.#declaration.tables.get(table) !== undefined)
+      pieces = this.#known ? rangeOf(list.files, index, count) : pieces.filter((_, at) => at % count === index);
+    const placed = [];
+    for (const piece of pieces.filter(({ file }) => file.length > 0)) {
+      const file = this.#local.get(table)?.get(piece.file.name) as LocalFile;
+      placed.push({ ...piece, path: file.path, copy: await this.#copyOf(file, piece.file.length) });
+    }
+    // The files of other replicas may have widened a type.
+    const wanted = new Map(reads.flatMap((read) => read.columns).map(({ name, type }) => [folded(name), type]));
+    const widened = list.columns.map(({ name, type }) => ({ name, type: wanted.get(folded(name)) ?? type }));
+    const columns = list.kind === 'parquet' ? list.columns : widened;
+    const proven = [...provenBy(list.layouts), ...(known?.proven ?? [])];
+    return queryOf({ ...list, columns }, placed, this.#sourceOf(table).options, proven);
   }
 
   /** The files that `describe` has found. */
-  filesOf(table: string): { path: string; size: number }[] {
-    return (this.#seen.get(table)?.files ?? []).map((path) => ({ path, size: statSync(path).size }));
+  filesOf(table: string): LocalFile[] {
+    return [...(this.#local.get(table)?.values() ?? [])];
   }
 
-  #isShared(table: string): boolean {
-    return typeof this.#declaration.files.get(table) !== 'function';
+  /** Whether a file that is read in place is no longer what was listed. That may be the cause of an error. */
+  hasChanged(): boolean {
+    const inPlace = [...this.#local.keys()]
+      .flatMap((table) => this.filesOf(table))
+      .filter((file) => !this.#copies.has(file));
+    return inPlace.some(({ path, ctimeMs }) => statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs);
   }
 
-  async #filesOf(table: string): Promise<string[]> {
-    const given = this.#declaration.files.get(table) ?? [];
-    const [base, paths] = typeof given === 'function' ? [this.#ctx.dataDir, given(replicaOf(this.#ctx))] : ['.', given];
-    const files = new Set<string>();
-    for (const path of [paths].flat().map((each) => resolve(base, each))) {
-      const stats = statSync(path, { throwIfNoEntry: false });
-      const isFolder = stats?.isDirectory();
-      const rows = await this.#session.rows<{ file: string }>('SELECT file FROM glob($1) ORDER BY file', [
-        isFolder ? join(escaped(path), '**') : stats ? escaped(path) : path,
-      ]);
-      const found = rows.filter(
-        ({ file }) => !isHidden(file, path) && (!isFolder || isCsv(file) || /\.parquet$/i.test(file)),
-      );
-      // A replica that lacks its files must not pass for an empty one.
-      if (found.length === 0)
-        throw new ClusterError(
-          'unavailable',
-          `The table "${table}" has no file at ${path}. ${this.#isShared(table) ? 'Relative paths begin in the directory of jobs (the option directory, or --directory)' : 'For a shard without rows, let its function return []'}.`,
-        );
-      for (const { file } of found) files.add(file);
+  #sourceOf(table: string): FileSource {
+    return this.#declaration.files.get(table) as FileSource;
+  }
+
+  #knownOf(table: string): KnownFiles | undefined {
+    return this.#known?.find((known) => known.table === table);
+  }
+
+  async #find(table: string): Promise<ReadonlyMap<string, LocalFile>> {
+    const files = await findFiles(table, this.#sourceOf(table), this.#ctx, this.#session);
+    const local = new Map(files.map((file) => [file.name, file]));
+    this.#local.set(table, local);
+    return local;
+  }
+
+  async #list(table: string): Promise<FileList> {
+    const local = await this.#find(table);
+    const found = await Promise.all(
+      [...local.values()].map(async (file) => ({ file, length: await finishedLength(file) })),
+    );
+    const version = JSON.stringify([this.#declaration.id, table, found]);
+    let list = lists.get(version);
+    if (list === undefined) {
+      const measured = [];
+      for (const { file, length } of found)
+        measured.push({ ...file, length, source: (await this.#copyOf(file, length)) ?? file.path });
+      list = await listOf(this.#session, measured, this.#sourceOf(table).options);
+      lists.set(version, list, version.length + JSON.stringify(list).length);
     }
-    if (new Set([...files].map(isCsv)).size > 1)
-      throw badOptions(`The table "${table}" has both CSV and other files; give it a path for one kind.`);
-    return [...files];
+    this.#seen.set(table, { list, version });
+    return list;
   }
 
-  async #describe(files: readonly string[], key?: string): Promise<Found> {
-    if (files.length === 0) return { columns: [] };
-    const version = JSON.stringify([
-      key,
-      files,
-      files.map((file) => statSync(file)).map(({ size, ctimeMs }) => [size, ctimeMs]),
-    ]);
-    let found = described.get(version);
+  async #sample(table: string, key: string): Promise<Found> {
+    const { version = '' } = this.#seen.get(table) as Seen;
+    let found = samples.get(version);
     if (found === undefined) {
-      // A header alone would make text of every column, also for the other files and shards.
-      const filled = [];
-      for (const file of files)
-        if (!isCsv(file) || (await this.#session.value<boolean>(`EXISTS (FROM ${readerOf([file])})`)))
-          filled.push(file);
-      found = await inspect(this.#session, readerOf(filled.length > 0 ? filled : files), key);
-      if (filled.length === 0) found = { columns: found.columns.map(({ name }) => ({ name, type: untyped })) };
-      described.set(version, found, version.length + JSON.stringify(found).length);
+      found = await inspect(this.#session, `(${await this.provide(table, [], [0, 1])})`, key);
+      samples.set(version, found, version.length + JSON.stringify(found).length);
     }
     return found;
   }
+
+  /** DuckDB reads a file to its end, so one that may grow is copied up to its listed length. Undefined: it is read in place. */
+  async #copyOf(file: LocalFile, length: number): Promise<string | undefined> {
+    if (!this.#copies.has(file) && hasLines(file.path) && (file.size !== length || isBeingWritten(file))) {
+      // Folders may be partitions.
+      const copy = join(this.#ctx.tmpDir, crypto.randomUUID(), file.path.replace(/^\w:/, ''));
+      await mkdir(dirname(copy), { recursive: true });
+      await clone(file.path, copy);
+      if (statSync(copy).size < length) throw new Stale();
+      if (statSync(copy).size > length) await truncate(copy, length);
+      this.#copies.set(file, copy);
+    }
+    return this.#copies.get(file);
+  }
+}
+
+/** Whether this node has the files of a list. They may have grown since, and others may have arrived. */
+function stillHolds({ files }: FileList, listedAt: number, local: ReadonlyMap<string, LocalFile>): boolean {
+  const lengths = new Map(files.map(({ name, length }) => [name, length]));
+  const fits = ({ name, path, size, ctimeMs }: LocalFile): boolean => {
+    const length = lengths.get(name);
+    if (length === size || length === 0) return true;
+    if (ctimeMs < listedAt - writingTime) return false;
+    return length === undefined || (hasLines(path) && /[\r\n]/.test(textAt(path, length - 1, length)));
+  };
+  return [...local.values()].every(fits) && files.every(({ name, length }) => length === 0 || local.has(name));
 }

@@ -5,20 +5,13 @@ import { join } from 'node:path';
 import { badOptions, ClusterError } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
-import type { Description, Fragment, LastRequest, Request, Sent, ShardId, ShardReply } from './messages.ts';
-import { errorOf, overBudget } from './messages.ts';
-import { digestOf } from './schema.ts';
+import { Engine } from './engine.ts';
+import { shareCount } from './file-list.ts';
+import { FileTables, isShared, withProofs } from './file-tables.ts';
+import type { Description, Fragment, KnownFiles, LastRequest, Request, Sent, ShardId, ShardReply } from './messages.ts';
+import { errorOf, overBudget, Stale } from './messages.ts';
+import { digestOf, withoutSamples } from './schema.ts';
 import { describeShard } from './shard-stage.ts';
-
-/** The shards or their tables are no longer those for which the statement was planned. */
-export class Stale extends ClusterError {
-  constructor() {
-    super(
-      'unavailable',
-      'The shards or the columns of their tables keep changing, or differ between replicas; repeat the request.',
-    );
-  }
-}
 
 /** The rows of one fragment. */
 export interface Gathered {
@@ -34,6 +27,8 @@ export class Shards {
   readonly #declaration: Declaration;
   readonly #request: LastRequest;
   readonly #ctx: JobContext;
+  /** Undefined: each shard lists the files itself. */
+  #files: readonly KnownFiles[] | undefined = [];
 
   constructor(declaration: Declaration, request: LastRequest, ctx: JobContext) {
     this.#declaration = declaration;
@@ -41,18 +36,26 @@ export class Shards {
     this.#ctx = ctx;
   }
 
-  async describe(tables: readonly string[]): Promise<Description[]> {
+  /** Lists the files that all nodes see. `kept`: what the shards have said before, which they will check. */
+  async describe(tables: readonly string[], kept?: readonly Description[]): Promise<readonly Description[]> {
+    await this.#listFiles(tables);
+    const files = this.#files;
     if (!this.#declaration.needsShards) {
-      const description = await describeShard(this.#declaration, tables, this.#ctx);
-      const files = Math.max(1, ...description.tables.map(({ sharedFiles = [] }) => sharedFiles.length));
-      return Array.from({ length: Math.min(files, Math.max(8, availableParallelism())) }, (_, shard) => ({
-        ...description,
-        shard,
-      }));
+      const description = await describeShard(this.#declaration, { tables, files }, this.#ctx);
+      const counts =
+        files?.map(({ list }) => (list ? shareCount(list) : 0)) ??
+        description.tables.map(({ sharedFiles = [] }) => sharedFiles.length);
+      const length = Math.min(Math.max(1, ...counts), Math.max(8, availableParallelism()));
+      return Array.from({ length }, (_, shard) => ({ ...description, shard }));
     }
+    if (kept) return kept;
     const all: Description[] = [];
-    for await (const reply of this.#ask({ stage: 'describe', tables }))
+    for await (const reply of this.#ask({ stage: 'describe', tables, files }))
       if (reply.is === 'description') all.push(reply.description);
+    if (files && all.some((each) => each.tables.some(({ sharedFiles }) => sharedFiles?.length))) {
+      this.#files = undefined;
+      return this.describe(tables);
+    }
     all.sort((a, b) => String(a.shard).localeCompare(String(b.shard), 'en', { numeric: true }));
     for (const { shard, settings } of all)
       for (const [name, value] of Object.entries(all[0]?.settings ?? {}))
@@ -63,9 +66,29 @@ export class Shards {
     return all;
   }
 
+  async #listFiles(tables: readonly string[]): Promise<void> {
+    const shared = tables.filter((table) => isShared(this.#declaration, table));
+    if (this.#files === undefined || shared.length === 0) return;
+    using session = await (
+      await Engine.of(this.#ctx, this.#declaration.settings, { isSealed: false })
+    ).connect(this.#ctx.signal);
+    const files = new FileTables(this.#declaration, this.#ctx, session);
+    const lists = [];
+    try {
+      for (const table of shared) lists.push({ table, listedAt: Date.now(), list: await files.list(table) });
+      this.#files = lists;
+    } catch (error) {
+      // A node without shards need not see them.
+      if (!(this.#declaration.needsShards && error instanceof ClusterError && error.code === 'unavailable'))
+        throw error;
+      this.#files = undefined;
+    }
+  }
+
   async gather(
     tables: readonly string[],
     shards: readonly Description[],
+    isFresh: boolean,
     fragments: readonly Fragment[],
   ): Promise<Gathered[]> {
     const { maxBytes = this.#declaration.maxBytes, reportsProgress } = this.#request;
@@ -73,7 +96,9 @@ export class Shards {
     const ids = shards.map(({ shard }) => shard);
     const asked = ids.filter((id) => fragments.some((fragment) => fragment.shards?.includes(id) ?? true));
     const isForAll = this.#declaration.needsShards && fragments.some((fragment) => fragment.shards === undefined);
-    const known = shards.map((description) => [description.shard, digestOf(description)] as const);
+    const known = shards.map(
+      (description) => [description.shard, digestOf(isFresh ? withoutSamples(description) : description)] as const,
+    );
     const directory = mkdtempSync(join(this.#ctx.tmpDir, 'rows-'));
     const fileOf = (shard: ShardId, fragment: number): string =>
       join(directory, `${fragment}-${ids.indexOf(shard)}.parquet`);
@@ -85,7 +110,14 @@ export class Shards {
       reportsProgress && this.#ctx.progress({ done: done.size, total: asked.length, bytes: arrived });
     report();
     for await (const reply of this.#ask(
-      { stage: 'fragments', tables, known, fragments, maxBytes },
+      {
+        stage: 'fragments',
+        tables,
+        files: this.#files && withProofs(this.#files, tables, shards),
+        known,
+        fragments,
+        maxBytes,
+      },
       isForAll ? undefined : asked,
     )) {
       if (reply.is === 'bytes') {
@@ -115,6 +147,8 @@ export class Shards {
     try {
       for await (const reply of (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options ?? {})) {
         if (reply.is === 'failed') throw errorOf(reply);
+        if (reply.is === 'stale' && !reply.knowsLists) this.#files = undefined;
+        if (reply.is === 'stale') throw new Stale();
         yield reply;
       }
     } catch (error) {

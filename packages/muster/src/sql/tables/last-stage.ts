@@ -9,12 +9,13 @@ import { Binder } from './binder.ts';
 import { readsClock, withTime } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
-import { type Gathered, Shards, Stale } from './gather.ts';
+import { type Gathered, Shards } from './gather.ts';
+import { withAdvice } from './file-advice.ts';
 import { check } from './guard.ts';
-import type { Description, LastRequest, Rows, TableFacts, Typed } from './messages.ts';
+import { type Description, type LastRequest, type Rows, Stale, type TableFacts, type Typed } from './messages.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
-import { digestOf, noRows, projection, type Table, unified, withoutSamples } from './schema.ts';
+import { digestOf, noRows, projection, type Table, unified } from './schema.ts';
 import { gathered } from './splits.ts';
 import { literal, type Query, quoted } from './tree.ts';
 
@@ -44,8 +45,11 @@ export async function* lastStage(
   /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
   let fault: ClusterError | undefined;
   for (let tries = 1; ; tries += 1) {
-    const kept = tries === 1 ? descriptions.get(key) : undefined;
-    const described = kept ?? (await shards.describe(parsed.tables));
+    const kept = tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
+    const described = await shards.describe(parsed.tables, kept).catch((error: unknown) => {
+      if (tries === maxTries || !(error instanceof Stale)) throw error;
+    });
+    if (!described) continue;
     if (kept === undefined) descriptions.set(key, described, serialize(described).length);
     const engine = await Engine.of(ctx, { ...declaration.settings, ...described[0]?.settings }, { isSealed: true });
     using session = await engine.connect(ctx.signal);
@@ -62,13 +66,15 @@ export async function* lastStage(
         ctx,
       });
       const fragments = plan.fetches.map(({ fragment }) => fragment);
-      fetched = await shards.gather(parsed.tables, kept ?? described.map(withoutSamples), fragments);
+      fetched = await shards.gather(parsed.tables, described, kept === undefined, fragments);
     } catch (error) {
       ctx.signal.throwIfAborted();
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
       const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
       if (tries === maxTries || !(mayBeOutdated || isFault))
-        throw error instanceof ClusterError && error.code === 'limit' ? (fault ?? error) : error;
+        throw error instanceof ClusterError && error.code === 'limit'
+          ? (fault ?? error)
+          : withAdvice(error, parsed.tables, described);
       if (isFault) fault = error;
       continue;
     }

@@ -5,6 +5,7 @@
 //                                  <─ written, bytes… | stale | failed
 //           <─ rows… | failed
 import { ClusterError, type ErrorCode, messageOf } from '@muster/base';
+import type { FileKind, ReaderOptions } from './file-options.ts';
 
 export type ShardId = number | string;
 
@@ -30,14 +31,55 @@ export interface LastRequest {
   readonly without?: readonly Rewrite[];
 }
 
+export interface ListedFile {
+  readonly name: string;
+  /** How many of its first bytes are read. 0: it is unfinished, or has no rows. */
+  readonly length: number;
+  /** Of CSV and JSON: its place in `layouts`. */
+  readonly layout?: number | undefined;
+  /** Of a large Parquet file: how many rows each row group has. */
+  readonly groups?: readonly number[] | undefined;
+}
+
+/** The files of a table as one statement reads them. It holds on every node. */
+export interface FileList {
+  readonly kind: FileKind;
+  readonly files: readonly ListedFile[];
+  readonly layouts: readonly Layout[];
+  readonly columns: readonly Typed[];
+  /** The columns that come from folders such as year=2025. */
+  readonly partitions: readonly Typed[];
+}
+
+/** How a file of CSV or JSON is written. */
+export interface Layout {
+  readonly dialect: ReaderOptions;
+  readonly columns: readonly Typed[];
+  /** The formats that fit all its dates or timestamps, DuckDB's choice first. Absent: ISO, or the user's. */
+  readonly formats: { readonly dateformat?: readonly string[]; readonly timestampformat?: readonly string[] };
+}
+
+/** What the last stage knows about a table of files. */
+export interface KnownFiles {
+  readonly table: string;
+  /** Of files that all nodes see. */
+  readonly list?: FileList | undefined;
+  readonly listedAt?: number | undefined;
+  /** Of each replica's own files: the formats of days that some shard has proven. */
+  readonly proven?: readonly string[] | undefined;
+}
+
 export interface DescribeRequest {
   readonly stage: 'describe';
   readonly tables: readonly string[];
+  readonly files?: FragmentsRequest['files'];
 }
 
 export interface FragmentsRequest {
   readonly stage: 'fragments';
   readonly tables: readonly string[];
+  /** Undefined: some node is of version 0.5, so each shard lists the files itself and takes every nth. */
+  readonly files?: readonly KnownFiles[] | undefined;
   /** All shards, each with a digest of the description for which the statement was planned. */
   readonly known: readonly (readonly [ShardId, string])[];
   readonly fragments: readonly Fragment[];
@@ -87,8 +129,17 @@ export interface TableFacts {
   readonly followsRing?: boolean | 'mostly' | undefined;
   /** If it follows another rule: the hashes of some values, which no other shard may have. */
   readonly hashes?: readonly number[] | undefined;
-  /** Files that all nodes see, and of which each shard takes its share. */
+  /** Files that all nodes see, and of which each shard takes its share. Empty if the request has listed them. */
   readonly sharedFiles?: readonly string[];
+  readonly reading?: Reading | undefined;
+}
+
+/** How the files of a table are read. */
+export interface Reading {
+  readonly kind: FileKind;
+  readonly options: string;
+  /** The formats of days that one of them has no alternative to. */
+  readonly proven: readonly string[];
 }
 
 export interface Description {
@@ -124,7 +175,8 @@ export type ShardReply = { readonly isLast?: boolean } & (
   | { readonly is: 'description'; readonly description: Description }
   | { readonly is: 'written'; readonly shard: ShardId; readonly files: readonly (Sent | undefined)[] }
   | { readonly is: 'bytes'; readonly shard: ShardId; readonly fragment: number; readonly bytes: Uint8Array }
-  | { readonly is: 'stale' }
+  // Version 0.5 knows no lists of files, and finds every request with one stale.
+  | { readonly is: 'stale'; readonly knowsLists?: true }
   | Failed
 );
 
@@ -153,6 +205,16 @@ export const isFaultOfStatement = (error: unknown): boolean =>
   /^(Binder|Catalog|Conversion|Divide by Zero|Invalid( Input| Type)?|Mismatch Type|Not implemented|Out of Range|Parameter[\w ]*|Parser|Permission|Syntax) Error/i.test(
     messageOf(error),
   );
+
+/** The shards or their tables are no longer those for which the statement was planned. */
+export class Stale extends ClusterError {
+  constructor() {
+    super(
+      'unavailable',
+      'The shards or their tables keep changing, or differ between nodes; repeat the request. If each node has its own files, make their path a function.',
+    );
+  }
+}
 
 export function failed(error: unknown): Failed {
   if (error instanceof ClusterError)

@@ -37,7 +37,7 @@ export function digestOf(description: Description): string {
 /** Samples may differ between replicas, and with each write. So a description that was just fetched holds whatever they are. */
 export const withoutSamples = (description: Description): Description => ({
   ...description,
-  tables: description.tables.map((facts) => ({ ...facts, hashes: undefined })),
+  tables: description.tables.map((facts) => ({ ...facts, hashes: undefined, reading: undefined })),
 });
 
 export const isInteger = (type: string): boolean => /^(U?(TINYINT|SMALLINT|INTEGER|BIGINT)|HUGEINT)$/.test(type);

@@ -10,7 +10,7 @@ import type { Declaration } from './declaration.ts';
 import { Engine, Session } from './engine.ts';
 import { FileTables } from './file-tables.ts';
 import { ForeignTables } from './foreign-tables.ts';
-import type { Description, ShardId, TableFacts, Typed } from './messages.ts';
+import type { Description, KnownFiles, ShardId, TableFacts, Typed } from './messages.ts';
 import { postgresDialect, sqliteDialect } from './foreign-dialects.ts';
 import { type Found, inspect, type Tables } from './storage.ts';
 import { folded, literal, quoted } from './tree.ts';
@@ -44,10 +44,10 @@ function remember<T>(owner: object, key: string, ask: () => Promise<T>): Promise
 export class ShardData implements AsyncDisposable {
   readonly id: ShardId;
   readonly session: Session;
+  readonly files: FileTables;
   readonly #declaration: Declaration;
   readonly #range: Description['range'];
   readonly #transaction: Transaction | undefined;
-  readonly #files: Tables;
   readonly #database: Tables;
   /** Its settings last as long as this does. */
   readonly #owner: object;
@@ -57,6 +57,7 @@ export class ShardData implements AsyncDisposable {
     ctx: JobContext,
     session: Session,
     owner: object,
+    known: readonly KnownFiles[] | undefined,
     transaction?: Transaction,
   ) {
     this.id = ctx.shard?.id ?? (ctx.part as number | undefined) ?? 0;
@@ -65,7 +66,7 @@ export class ShardData implements AsyncDisposable {
     this.#range = ctx.shard?.range;
     this.#transaction = transaction;
     this.#owner = owner;
-    this.#files = new FileTables(declaration, ctx, session);
+    this.files = new FileTables(declaration, ctx, session, known);
     const dialect = { postgres: postgresDialect, sqlite: sqliteDialect, duckdb: undefined }[
       transaction?.driver.dialect ?? 'duckdb'
     ];
@@ -75,7 +76,7 @@ export class ShardData implements AsyncDisposable {
         : ownTables(session);
   }
 
-  static async open(declaration: Declaration, ctx: JobContext): Promise<ShardData> {
+  static async open(declaration: Declaration, ctx: JobContext, known?: readonly KnownFiles[]): Promise<ShardData> {
     const transaction = await declaration.connections?.begin(ctx, 'read');
     const engine = await engineOf(declaration, ctx, transaction).catch(async (error: unknown) => {
       await transaction?.[Symbol.asyncDispose]();
@@ -83,7 +84,7 @@ export class ShardData implements AsyncDisposable {
     });
     const handle = transaction?.connection.handle as Api.DuckDBConnection | undefined;
     const session = handle ? new Session(engine.api, handle) : await engine.connect(ctx.signal);
-    return new ShardData(declaration, ctx, session, handle ?? engine, transaction);
+    return new ShardData(declaration, ctx, session, handle ?? engine, known, transaction);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -103,7 +104,7 @@ export class ShardData implements AsyncDisposable {
   of(table: string): Tables {
     if (!this.#declaration.tables.has(table))
       throw badOptions(`The node of shard ${this.id} does not declare the table "${table}".`);
-    return this.#declaration.files.has(table) ? this.#files : this.#database;
+    return this.#declaration.files.has(table) ? this.files : this.#database;
   }
 
   async describe(names: readonly string[]): Promise<Description> {

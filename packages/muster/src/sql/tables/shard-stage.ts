@@ -6,8 +6,8 @@ import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import { Engine } from './engine.ts';
 import { check } from './guard.ts';
-import type { Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
-import { isFaultOfStatement, overBudget } from './messages.ts';
+import type { DescribeRequest, Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
+import { isFaultOfStatement, overBudget, Stale } from './messages.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { ShardData } from './shard-data.ts';
 import { literal, nodesIn, quoted } from './tree.ts';
@@ -19,10 +19,10 @@ const allowed = new LruCache<string, true>(2 ** 22);
 
 export async function describeShard(
   declaration: Declaration,
-  tables: readonly string[],
+  { tables, files }: Pick<DescribeRequest, 'tables' | 'files'>,
   ctx: JobContext,
 ): Promise<Description> {
-  await using data = await ShardData.open(declaration, ctx);
+  await using data = await ShardData.open(declaration, ctx, files);
   return await data.describe(tables);
 }
 
@@ -49,11 +49,11 @@ const fileOf = (ctx: JobContext, fragment: number): string => join(ctx.tmpDir, `
 /** All fragments see the same state of the replica, and it is free again before the first byte travels. */
 async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx: JobContext): Promise<ShardReply> {
   const { tables, known, fragments, maxBytes } = request;
-  await using data = await ShardData.open(declaration, ctx);
+  await using data = await ShardData.open(declaration, ctx, request.files);
   const index = known.findIndex(([shard]) => shard === data.id);
   const description = await data.describe(tables);
   if (![description, withoutSamples(description)].some((each) => digestOf(each) === known[index]?.[1]))
-    return { is: 'stale', isLast: true };
+    throw new Stale();
   await data.moveSpills(ctx);
   const files: (Sent | undefined)[] = [];
   let budget = maxBytes;
@@ -93,7 +93,7 @@ async function checkFragment(declaration: Declaration, { text }: Fragment, ctx: 
 
 /** Undefined: the file has outgrown the budget, and was not finished. A file without rows counts as empty. */
 async function copy(
-  { session }: ShardData,
+  { session, files }: ShardData,
   { text, values }: Fragment,
   file: string,
   budget: number,
@@ -110,6 +110,7 @@ async function copy(
     return bytes > budget ? undefined : { rows, bytes };
   } catch (error) {
     if (isOver) return undefined;
+    if (files.hasChanged()) throw new Stale();
     throw isFaultOfStatement(error) ? badOptions(messageOf(error), { cause: error, detail: 'sql' }) : error;
   } finally {
     clearInterval(watch);

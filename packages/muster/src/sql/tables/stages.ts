@@ -3,7 +3,7 @@ import { badOptions, ClusterError, isObject } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import { lastStage } from './last-stage.ts';
-import { failed, type Reply, type Request } from './messages.ts';
+import { failed, type Reply, type Request, Stale } from './messages.ts';
 import { describeShard, shardStage } from './shard-stage.ts';
 
 export async function* runStage(
@@ -18,9 +18,10 @@ export async function* runStage(
     if (stage === undefined) throw badOptions('This job answers statements; send one with query of muster/sql.');
     if (request.stage === 'last') yield* lastStage(declaration, request, ctx);
     else if (request.stage === 'fragments') yield* shardStage(declaration, request, ctx);
-    else yield { is: 'description', description: await describeShard(declaration, request.tables, ctx), isLast: true };
+    else yield { is: 'description', description: await describeShard(declaration, request, ctx), isLast: true };
   } catch (error) {
     ctx.signal.throwIfAborted();
+    if (error instanceof Stale && stage !== 'last') return yield { is: 'stale', knowsLists: true, isLast: true };
     // Another replica may have what this one lacks.
     const isFinal = stage === 'last' || (error instanceof ClusterError && /^(bad_options|limit)$/.test(error.code));
     if (!isFinal) throw error;

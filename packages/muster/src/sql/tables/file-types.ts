@@ -1,0 +1,88 @@
+// Asks DuckDB for the columns, layouts and row groups of a table's files.
+import { LruCache } from '@muster/base';
+import type { Session } from './engine.ts';
+import { isBeingWritten } from './file-ends.ts';
+import { sniff, type Sniffed } from './file-layouts.ts';
+import { partitioning, shareBytes, sum } from './file-list.ts';
+import { escaped, kindOf, printed, readerOf, type ReaderOptions } from './file-options.ts';
+import type { LocalFile } from './file-paths.ts';
+import type { FileList, Layout, ListedFile, Typed } from './messages.ts';
+
+/** `source`: the file, or a copy of its first `length` bytes. */
+export type Measured = LocalFile & { readonly length: number; readonly source: string };
+
+/** So a file that grows or arrives costs no look at the others. Null: it has no rows. */
+const sniffed = new LruCache<string, Sniffed | null>(2 ** 25);
+
+export async function listOf(session: Session, all: readonly Measured[], given: ReaderOptions): Promise<FileList> {
+  const kind = kindOf(all[0]?.path ?? '');
+  const files: ListedFile[] = [];
+  const layouts = new Map<string, { at: number; layout: Layout }>();
+  /** Enough files to give the table its columns and types. */
+  const examples = new Map<string, string>();
+  const total = sum(all.map(({ length }) => length));
+  for (const file of all) {
+    const { name, length, source } = file;
+    const found = kind !== 'parquet' && length > 0 && (await sniffOnce(session, file, given));
+    if (found) {
+      const key = JSON.stringify(found.layout);
+      if (!layouts.has(key)) layouts.set(key, { at: layouts.size, layout: found.layout });
+      if (!examples.has(found.signature)) examples.set(found.signature, source);
+      files.push({ name, length, layout: layouts.get(key)?.at });
+    } else if (kind === 'parquet' && !isLeftOut(file)) {
+      examples.set(name, source);
+      const isLarge = length > Math.max(shareBytes, total / 64);
+      files.push({ name, length, groups: isLarge ? await groupsOf(session, source) : undefined });
+    } else files.push({ name, length: 0 });
+  }
+  const hasRows = examples.size > 0;
+  const sources = hasRows ? [...examples.values()] : all.flatMap((file) => (isLeftOut(file) ? [] : file.source));
+  const partitions = await partitionsOf(session, all, given);
+  const reader = readerOf(kind, sources, { union_by_name: true, ...given, ...partitioning(partitions) });
+  const columns = sources.length === 0 ? [] : await session.describe(`FROM ${reader}`);
+  // A column of that name hides the numbers by which a share finds its row groups.
+  const hidesRowNumber = !given['file_row_number'] && columns.some(({ name }) => /^file_row_number$/i.test(name));
+  return {
+    kind,
+    files: hidesRowNumber ? files.map((file) => ({ ...file, groups: undefined })) : files,
+    layouts: [...layouts.values()].map(({ layout }) => layout),
+    columns: hasRows ? columns : columns.map(({ name }) => ({ name, type: '"NULL"' })),
+    partitions,
+  };
+}
+
+/** An empty Parquet file that nobody writes is damaged, and DuckDB says so. */
+const isLeftOut = (file: Measured): boolean => file.length === 0 && (file.size > 0 || isBeingWritten(file));
+
+async function sniffOnce(session: Session, file: Measured, given: ReaderOptions): Promise<Sniffed | null> {
+  const key = JSON.stringify([file.path, file.length, file.ctimeMs, printed(given)]);
+  let found = sniffed.get(key);
+  if (found === undefined) {
+    found = (await sniff(session, kindOf(file.path), file.source, given)) ?? null;
+    sniffed.set(key, found, key.length + JSON.stringify(found).length);
+  }
+  return found;
+}
+
+async function groupsOf(session: Session, path: string): Promise<number[]> {
+  const groups = await session.rows<{ rows: number }>(
+    'SELECT any_value(row_group_num_rows)::DOUBLE AS rows FROM parquet_metadata($1) GROUP BY row_group_id ORDER BY row_group_id',
+    [escaped(path)],
+  );
+  return groups.map(({ rows }) => rows);
+}
+
+/** All paths decide which partitions there are, and their types. With given columns, DuckDB looks at nothing else. */
+async function partitionsOf(session: Session, files: readonly Measured[], given: ReaderOptions): Promise<Typed[]> {
+  const paths = files.map(({ path }) => path);
+  if (!paths.some((path) => path.includes('='))) return [];
+  const { hive_partitioning, hive_types, hive_types_autocast } = given;
+  const options = {
+    auto_detect: false,
+    columns: { muster: 'VARCHAR' },
+    hive_partitioning,
+    hive_types,
+    hive_types_autocast,
+  };
+  return (await session.describe(`FROM ${readerOf('csv', paths, options)}`)).slice(1);
+}
