@@ -31,6 +31,8 @@ describe('muster sql', () => {
     cluster = await Cluster.local({ jobs, nodes: 1, executors: 3, shards, dataDir: join(dir, 'data') });
     reach = ['--nodes', cluster.nodes()[0]?.address ?? ''];
     await cluster.all('run', 'CREATE TABLE sales (id bigint, item text, price decimal(9, 2))');
+    // Only the shards can read a view, so they send their rows.
+    await cluster.all('run', 'CREATE VIEW viewed AS FROM sales');
     await cluster.call('run', `INSERT INTO sales VALUES (1, 'lamp', 1), (2, 'lamp', 1), (3, 'a "b",c', NULL)`, {
       shard: 0,
     });
@@ -69,7 +71,7 @@ describe('muster sql', () => {
     const write = (text: string): void => void (screen += text);
     await onTerminal('SELECT count(*) AS n FROM sales', { out: write, err: write, isErrorScreen: true });
     expect(screen.replaceAll('\u001b[K', '|')).toMatch(/\r\d of 2 shards, 0\.0 MB\|\r\|n\n5\n$/);
-    const { output, errors } = await muster('sql', ...reach, 'SELECT count(*) AS n FROM sales', '--csv', '--explain');
+    const { output, errors } = await muster('sql', ...reach, 'SELECT count(*) AS n FROM viewed', '--csv', '--explain');
     expect([output, errors]).toEqual([
       'n\n5\n',
       expect.stringMatching(/^[^\r]*shard 1 on n1: 1 rows?, \d+ bytes[^\r]*$/),
@@ -93,7 +95,7 @@ describe('muster sql', () => {
     expect(await sql('SELECT 1', '--csv', '--json')).toMatch(/^2 .*one of the two/);
     expect(await sql('DELETE FROM sales')).toMatch(/^2 .*SELECT/);
     expect(await sql('SELECT 1', '--tables', 'absent')).toMatch(/^1 .*declares no tables/);
-    expect(await sql('FROM sales', '--max-bytes', '1')).toMatch(/^1 .*sales/);
+    expect(await sql('FROM viewed', '--max-bytes', '1')).toMatch(/^1 .*viewed/);
   });
 
   it('sends no statement with the key of an observer or operator', async () => {

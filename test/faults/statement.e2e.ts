@@ -100,15 +100,20 @@ class Shop {
       await this.cluster.quorum('write', scriptOf(at), { shard, read: nodes.length });
   }
 
-  /** `without` names rewrites, which only the request itself can turn off. */
+  /** `without` names rewrites, which only the request itself can turn off. With any list, the statement does not run in one executor. */
   ask({ text, values = [] }: Asked, { without, ...options }: Options & { without?: string[] } = {}) {
     const stream = (job: string, request: unknown, more: object) =>
       this.cluster.stream(job, { ...(request as object), without }, more);
+    const { cluster } = this;
     const parts = Object.assign(text.split(/\$\d+/), { raw: [] });
-    return query(without ? { stream } : this.cluster, sql(parts, ...values), options);
+    return query(
+      without ? { stream, nodes: () => cluster.nodes(), shards: cluster.shards } : cluster,
+      sql(parts, ...values),
+      options,
+    );
   }
 
-  rows(text: string, options?: Options): Promise<Record<string, unknown>[]> {
+  rows(text: string, options?: Options & { without?: string[] }): Promise<Record<string, unknown>[]> {
     return this.ask({ text }, options).toArray();
   }
 
@@ -164,6 +169,15 @@ async function expectSame(shop: Shop, asked: Asked, options?: Options & { withou
   return rows.plan?.queries.flatMap(({ shards }) => shards.map((sent) => sent.rows)) ?? [];
 }
 
+const onShards = { without: [] };
+
+async function expectSameBothWays(shop: Shop, asked: Asked, options?: Options): Promise<void> {
+  let way;
+  await expectSame(shop, asked, { ...options, explain: (plan) => (way = plan.reason ?? plan.way) });
+  expect(way, asked.text).toBe('one executor');
+  await expectSame(shop, asked, { ...options, ...onShards });
+}
+
 const sum = (numbers: number[]): number => numbers.reduce((all, each) => all + each, 0);
 
 /** Row 3 has a `price` that is refused, so a filter passes only if the database has applied it. */
@@ -211,6 +225,7 @@ describe('A statement over shards in DuckDB', () => {
       let round = 0;
       for await (const statement of shop.statements(rounds(100, 25), 1)) {
         await expectSame(shop, statement);
+        await expectSame(shop, statement, onShards);
         await expectSame(shop, statement, { without: [[...rewrites, 'all'][round++ % 6] ?? ''] });
       }
     },
@@ -220,7 +235,10 @@ describe('A statement over shards in DuckDB', () => {
     'gives them from Parquet files too: %s',
     { timeout: 3_600_000 },
     async (tables) => {
-      for await (const statement of shop.statements(rounds(20, 4), 2)) await expectSame(shop, statement, { tables });
+      for await (const statement of shop.statements(rounds(20, 4), 2)) {
+        await expectSame(shop, statement, { tables });
+        await expectSame(shop, statement, { tables, ...onShards });
+      }
     },
   );
 
@@ -271,7 +289,7 @@ describe('A statement over shards in DuckDB', () => {
     'SELECT min(mood), max(mood), sum(huge), max(span)::VARCHAR FROM odd',
     'SELECT COLUMNS(*)::VARCHAR, typeof(COLUMNS(*)), random() < 2 FROM odd',
   ])('gives the rows of one DuckDB for %s', async (text) => {
-    await expectSame(shop, { text });
+    await expectSameBothWays(shop, { text });
   });
 
   it.each([
@@ -284,11 +302,14 @@ describe('A statement over shards in DuckDB', () => {
     ['SELECT median(n) FROM a WHERE n > 99 AND now() > make_date(2000 + k, 1, 1)', 0],
     ['SELECT median(n) FROM a WHERE now() < make_date(2000 + k, 1, 1)', 0],
   ])('lets few rows travel for %s', async (text, most) => {
-    expect(sum(await expectSame(shop, { text }))).toBeLessThanOrEqual(most);
+    expect(sum(await expectSame(shop, { text }, onShards))).toBeLessThanOrEqual(most);
   });
 
   it('asks only the shard of a key, and says what that has run', async () => {
-    const rows = query(shop.cluster, sql`SELECT count(*) AS n FROM a WHERE k = ${3}`, { explain: true });
+    const rows = shop.ask(
+      { text: 'SELECT count(*) AS n FROM a WHERE k = $1', values: [3] },
+      { explain: true, ...onShards },
+    );
     await rows.toArray();
     const { id } = shardOf(shop.map, '3');
     expect(String(rows.plan)).toMatch(
@@ -330,23 +351,27 @@ describe('A statement over shards in DuckDB', () => {
       ).toEqual([{ price }]);
   });
 
-  it('unifies columns that differ, follows changes, and asks all shards if the keys do not follow the ring', async () => {
-    await shop.write(
-      (at) =>
-        `CREATE TABLE uneven AS SELECT ${at} AS k, ${['1', '2.5', '3::BIGINT', '4'][at]} AS x ${at === 2 ? ", 'new' AS y" : ''}`,
-    );
-    expect(await shop.rows('SELECT sum(x) AS x, count(y) AS y FROM uneven')).toEqual([{ x: '10.5', y: 1n }]);
-    for (const k of [0, 1, 2, 3]) expect(await shop.rows(`SELECT k FROM uneven WHERE k = ${k}`)).toEqual([{ k }]);
-    await shop.write(
-      (at) =>
-        `ALTER TABLE uneven ADD z INTEGER DEFAULT 1; ALTER TABLE uneven ALTER x TYPE ${at ? 'DOUBLE' : 'INTEGER'}`,
-    );
-    expect(await shop.rows('SELECT sum(x) AS x, count(y) AS y FROM uneven')).toEqual([{ x: 10.5, y: 1n }]);
-    await shop.write((at) => `ALTER TABLE uneven ADD name VARCHAR ${at ? '' : 'COLLATE nocase'}`);
-    await expect(shop.rows('SELECT name FROM uneven')).rejects.toThrow(
-      /"name" of "uneven" is VARCHAR COLLATE nocase on shard/,
-    );
-  });
+  it.each([{}, onShards])(
+    'unifies columns that differ, follows changes, and asks all shards if the keys do not follow the ring: %j',
+    async (way) => {
+      await shop.write(
+        (at) =>
+          `CREATE OR REPLACE TABLE uneven AS SELECT ${at} AS k, ${['1', '2.5', '3::BIGINT', '4'][at]} AS x ${at === 2 ? ", 'new' AS y" : ''}`,
+      );
+      expect(await shop.rows('SELECT sum(x) AS x, count(y) AS y FROM uneven', way)).toEqual([{ x: '10.5', y: 1n }]);
+      for (const k of [0, 1, 2, 3])
+        expect(await shop.rows(`SELECT k FROM uneven WHERE k = ${k}`, way)).toEqual([{ k }]);
+      await shop.write(
+        (at) =>
+          `ALTER TABLE uneven ADD z INTEGER DEFAULT 1; ALTER TABLE uneven ALTER x TYPE ${at ? 'DOUBLE' : 'INTEGER'}`,
+      );
+      expect(await shop.rows('SELECT sum(x) AS x, count(y) AS y FROM uneven', way)).toEqual([{ x: 10.5, y: 1n }]);
+      await shop.write((at) => `ALTER TABLE uneven ADD name VARCHAR ${at ? '' : 'COLLATE nocase'}`);
+      await expect(shop.rows('SELECT name FROM uneven', way)).rejects.toThrow(
+        /"name" of "uneven" is VARCHAR COLLATE nocase on shard/,
+      );
+    },
+  );
 
   it('uses a shard column that follows any rule, but none whose rows are astray', async () => {
     const keys = Array.from({ length: 4_000 }, (_, k) => k);
@@ -356,7 +381,7 @@ describe('A statement over shards in DuckDB', () => {
           `CREATE OR REPLACE TABLE astray AS SELECT unnest([${keys.filter((k) => shardsOf(k).includes(at)).join()}]) AS k`,
       );
     const count = async () => {
-      const rows = shop.ask({ text: 'SELECT count(DISTINCT k) AS n FROM astray' }, { explain: true });
+      const rows = shop.ask({ text: 'SELECT count(DISTINCT k) AS n FROM astray' }, { explain: true, ...onShards });
       expect(await rows.toArray()).toEqual([{ n: 4_000n }]);
       return sum(rows.plan?.queries.flatMap(({ shards }) => shards.map((sent) => sent.rows)) ?? []);
     };
@@ -408,6 +433,10 @@ describe('A statement over shards in DuckDB', () => {
     `FROM read_parquet('${shop.folder}/w.parquet')`,
     "SELECT current_setting('temp_directory') FROM a",
     'SELECT peek() FROM a',
+    'SELECT muster_file_0.peek() FROM a',
+    'SELECT NULL::muster_file_0.mood FROM a',
+    'FROM muster_file_0.secret, a',
+    'SELECT rowid FROM a',
     'SELECT nothing FROM a',
     'SELEC 1',
   ];
@@ -423,16 +452,21 @@ describe('A statement over shards in DuckDB', () => {
   });
 
   it('is refused with the table and the way out if it would gather too much', async () => {
-    await expect(shop.rows('SELECT median(n) FROM a', { maxBytes: 600 })).rejects.toThrow(/from a\. .*raise maxBytes/);
+    await expect(shop.rows('SELECT median(n) FROM a', { maxBytes: 600, ...onShards })).rejects.toThrow(
+      /from a\. .*raise maxBytes/,
+    );
     const huge = 'SELECT * FROM a, range(10_000_000_000)';
-    await expect(shop.rows(huge, { maxBytes: 1e5 })).rejects.toMatchObject({ code: 'limit', detail: 'maxBytes' });
+    await expect(shop.rows(huge, { maxBytes: 1e5, ...onShards })).rejects.toMatchObject({
+      code: 'limit',
+      detail: 'maxBytes',
+    });
   });
 
   const endless = 'SELECT count(*) FROM (SELECT median(n) AS m FROM a), range(1e12::BIGINT) AS r(i) WHERE i % 7 > m';
 
   it('ends every stage and leaves no file when it is cancelled', async () => {
     const stop = new AbortController();
-    const rows = shop.rows(endless, { signal: stop.signal });
+    const rows = shop.rows(endless, { signal: stop.signal, ...onShards });
     await until('rows were gathered', () => shop.leftovers().some((path) => /rows-.*parquet$/.test(path)));
     stop.abort();
     await expect(rows).rejects.toMatchObject({ code: 'cancelled' });
@@ -443,7 +477,9 @@ describe('A statement over shards in DuckDB', () => {
   it('ends every stage and leaves no file when its service is killed', async () => {
     const options = shop.lab.options([shop.nodes[0]?.address ?? ''], { shards: shop.map });
     const program = `import { connect } from 'muster'; import { query, sql } from 'muster/sql';
-      await query(await connect(${JSON.stringify(options)}), sql.raw('${endless}')).toArray();`;
+      const cluster = await connect(${JSON.stringify(options)});
+      // Without the shard map, the last stage must ask the shards.
+      await query({ stream: (...all) => cluster.stream(...all) }, sql.raw('${endless}')).toArray();`;
     const service = spawn(process.execPath, ['--input-type=module'], { cwd: dirname(jobs), env: shop.lab.env });
     service.stdin.end(program);
     await until('rows were gathered', () => shop.leftovers().some((path) => /rows-.*parquet$/.test(path))).finally(() =>
@@ -461,7 +497,9 @@ describe('A statement over shards in DuckDB', () => {
   });
 
   it('answers a burst of more statements than a node has places for waiting jobs', async () => {
-    const all = await Promise.all(Array.from({ length: 70 }, () => shop.rows('SELECT count(*) AS n FROM w')));
+    const all = await Promise.all(
+      Array.from({ length: 70 }, (_, at) => shop.rows('SELECT count(*) AS n FROM w', at % 2 ? onShards : {})),
+    );
     expect(new Set(all.map(([row]) => row?.['n']))).toEqual(new Set([8n]));
   });
 });

@@ -195,6 +195,7 @@ export type { Roster, RosterEntry } from './roster.ts';
 export { droppedResult, isQueuedPart, queuedOf, queuedPart, runsAlone, whenToAsk } from './parts/queued-part.ts';
 export type { Queued, QueuedPart } from './parts/queued-part.ts';
 export {
+  holdingsFileName,
   mayBeStoredPart,
   replicatedPart,
   replicasKey,

@@ -28,18 +28,18 @@ const warn = (ctx: JobContext, { code, text }: Warning): void => ctx.log(text, w
 
 /** The connections of one process. Jobs wait only briefly for each other here: two merges could each hold what the other needs. */
 export class Connections {
-  readonly #driver: Driver;
+  readonly driver: Driver;
   readonly #idle = new Map<Connection, { readonly key: string; readonly timer: NodeJS.Timeout }>();
   /** How many jobs have or want a connection, by key. */
   readonly #users = new Map<string, number>();
 
   constructor(driver: Driver) {
-    this.#driver = driver;
+    this.driver = driver;
   }
 
   /** `takesTurns`: the job may run again, so it gives up soon. Its merge then frees the connections of its other parts, and asks again. */
   async begin(ctx: JobContext, access: Access, { takesTurns = false } = {}): Promise<Transaction> {
-    const [driver, replica, { signal }] = [this.#driver, replicaOf(ctx), ctx];
+    const [driver, replica, { signal }] = [this.driver, replicaOf(ctx), ctx];
     const key = JSON.stringify([replica, access]);
     // What starts in this scope belongs to the process, and is no leftover of the job.
     const scope = await ctx.local('muster/sql', () => new AsyncResource('muster/sql'));
@@ -121,7 +121,7 @@ export class Connections {
 
   #keep(key: string, connection: Connection): void {
     // Another process may be waiting for the place of a spare one.
-    const idleTime = this.#hasIdle(key) ? 1_000 : this.#driver.idleTime;
+    const idleTime = this.#hasIdle(key) ? 1_000 : this.driver.idleTime;
     const timer = setTimeout(() => this.#remove(connection).close(), idleTime).unref();
     this.#idle.set(connection, { key, timer });
   }

@@ -72,6 +72,8 @@ export interface Driver {
   readonly binary: string;
   /** How many values a statement can bind. */
   readonly maxValues: number;
+  /** What the user has set for each DuckDB that opens a shard. */
+  readonly settings?: Readonly<Record<string, string>> | undefined;
   /** A query for the `schema` and `name` of each table. */
   readonly tables: Sql;
   /** How long an unused connection is kept, in ms. */

@@ -41,6 +41,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
   return new Database({
     ...files,
     dialect: 'duckdb',
+    settings: options.settings,
     // File locks belong to a process, so each writer needs its own. A statement holds one of the four threads of its process, so each reader does too.
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'last', desc: 'last' },

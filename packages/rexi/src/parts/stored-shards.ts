@@ -36,6 +36,9 @@ export interface Holdings {
   readonly guardsWrites?: boolean;
 }
 
+/** The file in a node's data directory that has its `Holdings` as JSON. */
+export const holdingsFileName = 'muster-shards';
+
 /** What a mover tells a node. */
 export type ShardOrder =
   | { readonly do: 'claim' | 'release' | 'readers' }

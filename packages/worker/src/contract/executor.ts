@@ -52,6 +52,11 @@ export interface JobEntry {
   readonly ranged?: boolean | undefined;
   /** Declared: it changes its shard. Default: no. */
   readonly writes?: boolean | 'commutative' | undefined;
+  /**
+   * An exclusive stream that ends by itself while it is read, so it waits for processors and memory as a function does. Only its jobs
+   * without a part may request others. Default: no.
+   */
+  readonly isFinite?: boolean | undefined;
 }
 
 /** Limits that can only be set at the start of an executor. Absent: no limit. */

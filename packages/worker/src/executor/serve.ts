@@ -256,9 +256,9 @@ async function keep(dir: string, entry: string, named?: string): Promise<Pick<Lo
 const patience = Symbol.for('muster.debugged') in globalThis && { startMs: 86_400_000 };
 
 function entryOf(job: LoadedJob): object {
-  const { name, stream, isolation, lane, limits, idempotent, resumable, ranged, writes } = job;
+  const { name, stream, isolation, lane, limits, idempotent, resumable, ranged, writes, isFinite } = job;
   const actor = job.actor && { ...job.actor, rules: { ...job.actor.rules, ...patience } };
-  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes };
+  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes, isFinite };
 }
 
 /** The stack frame of a module that is being loaded, which is outside any function. A source map makes a path of its URL. */

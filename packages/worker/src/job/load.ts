@@ -4,7 +4,7 @@ import { resolveRefs } from '@muster/store';
 import type { Isolation, JobEntry } from '../contract/executor.ts';
 import type { JobContext } from './context.ts';
 import type { Job, RefArgs } from './job.ts';
-import { jobMark } from './job.ts';
+import { finiteMark, jobMark } from './job.ts';
 import type { JobLimits } from '../contract/limits.ts';
 import { checkLimits, ofProcesses } from '../contract/limits.ts';
 import type { Place, Placed } from './place.ts';
@@ -139,6 +139,7 @@ export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>):
     resumable: resumable === true,
     ranged: ranged === true,
     ...(writes && { writes }),
+    ...(finiteMark in described && { isFinite: true }),
     schema: typeof args === 'object' ? args : undefined,
     refs,
     run: refs === 'values' ? withValues(streamed, stream) : streamed,

@@ -6,7 +6,7 @@ import type { Load } from './load.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { Run } from './run.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { executorsFor, isIdle, isStream, roomOf } from './slots.ts';
+import { executorsFor, isIdle, roomOf, waitsForMemory } from './slots.ts';
 
 /** How many free executors a pool needs, for each set of start options. */
 export class Demand {
@@ -88,13 +88,13 @@ export class Demand {
 
   /** The executors without the spares in which this function would outgrow the memory, while it can wait for another one. */
   usableBy(wish: ExecutorRequest): Iterable<PoolSlot> {
-    const { name, make } = wish;
+    const { make } = wish;
     const budget = this.#budget;
-    if (budget?.isTight !== true || name === undefined || isStream(wish)) return this.#slots;
+    if (budget?.isTight !== true || !waitsForMemory(wish)) return this.#slots;
     const running = this.#functions(make);
     const isStalled = (): boolean => running.every(({ isOverdue }) => isOverdue);
     if (running.length === 0) return this.#slots;
-    return [...this.#slots].filter((slot) => slot.state.is !== 'spare' || budget.allows(name, slot, isStalled));
+    return [...this.#slots].filter((slot) => slot.state.is !== 'spare' || budget.allows(wish.name, slot, isStalled));
   }
 
   /** Whether there are spares, but this request may use none of them. */
@@ -109,15 +109,19 @@ export class Demand {
     return this.#budget?.mustShrink(() => this.#functions(make).length > 1) === true;
   }
 
-  /** Only functions wait for memory, and only while another one runs. `used`: spares that are of no use to these requests. */
+  /** Only functions and finite streams wait for memory, and only while another one runs. `used`: spares that are of no use to these requests. */
   #withinBudget(make: string, wishes: readonly ExecutorRequest[], used: number): number {
     const wanted = Math.max(used, this.#sparesNow(make)) + executorsFor(wishes);
     const coming = this.coming(make);
     if (this.#budget === undefined || wanted <= coming) return wanted;
-    const others = wishes.filter((wish) => wish.name === undefined || isStream(wish));
-    const names = [...new Set(wishes.flatMap((wish) => (isStream(wish) ? [] : (wish.name ?? []))))];
+    const others = wishes.filter((wish) => !waitsForMemory(wish));
+    const bounded = wishes.filter(waitsForMemory);
+    const names = [...new Set(bounded.map(({ name }) => name))];
     const running = this.#functions(make);
-    const alone = running.length > 0 ? 0 : names.length > 0 ? 1 : this.sparesOf(make);
+    // A finite stream that waits for its parts will end too. Those must get a process, but further parents need none.
+    const hasParent = [...this.#load.runs].some(({ slot, waiter }) => waiter.wish.isFinite && slot.suspended > 0);
+    const mayWait = running.length > 0 || (hasParent && bounded.every(({ mayRequest }) => mayRequest));
+    const alone = mayWait ? 0 : names.length > 0 ? 1 : this.sparesOf(make);
     const needed = executorsFor(others) + Math.max(used, alone);
     if (wanted <= needed) return wanted;
     // Overdue jobs may be waiting for these.

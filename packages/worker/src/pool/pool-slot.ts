@@ -98,6 +98,7 @@ export class PoolSlot implements Slot {
   wasComputing = false;
   /** The name of the exclusive job that it was last lent to. */
   job: string | undefined;
+  warmFor: string | undefined;
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;

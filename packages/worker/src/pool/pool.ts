@@ -185,12 +185,15 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       waitsForProcessor,
     }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
+    const isFinite = name !== undefined && this.jobs.get(name)?.isFinite === true;
     const wish: ExecutorRequest = {
       name,
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
       parks,
-      isRead,
+      isRead: isFinite || isRead,
+      isFinite,
+      mayRequest: isFinite && isRead !== true,
       fresh,
       aside,
       leavesRoom,
@@ -411,6 +414,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (state.is !== 'shared') executor.lend(isolation);
     slot.verdict = undefined;
     slot.job = wish.name;
+    if (wish.isFinite === true) slot.warmFor = wish.name;
     slot.yields = yields;
     if (this.#settings.leftovers === 'keep' && this.#settings.outlivesClients === true) slot.clients.add(incarnation);
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };

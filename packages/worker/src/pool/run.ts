@@ -83,9 +83,11 @@ export class Run {
     return this.#seen !== undefined && this.#seen.sleeps >= 2;
   }
 
-  /** Whether it is a function that will end without any other job. */
+  /** Whether it will end without any other job: a function, or a finite stream that is being read. */
   get endsAlone(): boolean {
-    return this.waiter.job !== undefined && this.slot.suspended === 0;
+    const { state, suspended } = this.slot;
+    const isRead = this.waiter.wish.isFinite === true && state.is === 'exclusive' && state.isRead === true;
+    return (this.waiter.job !== undefined || isRead) && suspended === 0;
   }
 
   /** Whether it is long, and no job of its name has ended since it began. */
@@ -147,7 +149,7 @@ export class Run {
 
   #hasRunLong(age: number, { isStalled, isUsual }: Company): boolean {
     // The reader of a stream may need a row of every other part first.
-    if (this.waiter.job === undefined) return age >= longMs.computed;
+    if (this.waiter.job === undefined && this.waiter.wish.isFinite !== true) return age >= longMs.computed;
     const { ends, usualMs, shortestMs } = this.habit;
     if (isStalled && age >= longMs.stalled) return true;
     if (isUsual && ends > 0 && this.#computedMs >= 15 + 5 * usualMs) return true;

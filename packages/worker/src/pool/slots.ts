@@ -36,6 +36,8 @@ export interface Slot {
   readonly isAside?: boolean;
   /** Default: no. */
   readonly hasRunJobs?: boolean;
+  /** The last finite stream that it has run. */
+  warmFor?: string | undefined;
   /** It has a lower priority, which only root could raise again. Default: no. */
   readonly isLowered?: boolean;
   /** Number of aborted jobs that still run. If one does not end, the whole executor is killed. */
@@ -65,6 +67,10 @@ export interface ExecutorRequest {
   readonly parks: boolean;
   /** As in `AcquireOptions`. */
   readonly isRead?: boolean | undefined;
+  /** See `JobEntry`. Default: no. */
+  readonly isFinite?: boolean;
+  /** It is finite, and no job of its kind waits for it. Default: no. */
+  readonly mayRequest?: boolean;
   /** It takes no spare that has run jobs. Default: no. */
   readonly fresh?: boolean;
   /** See `AcquireOptions`. Default: no. */
@@ -146,16 +152,18 @@ export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorReques
   return busy >= mostShared(wish, limits) ? least : (idle ?? findSpare(all, wish) ?? least);
 }
 
-/** The oldest spare that fits, if possible one with the normal priority. */
-function findSpare<S extends Slot>(all: readonly S[], { make, fresh }: ExecutorRequest): S | undefined {
+/** The oldest spare that fits, if possible one with the normal priority, and one that this finite stream has warmed up. */
+function findSpare<S extends Slot>(all: readonly S[], { make, fresh, isFinite, name }: ExecutorRequest): S | undefined {
+  let cold: S | undefined;
   let lowered: S | undefined;
   for (const slot of all) {
     if (slot.state.is !== 'spare' || slot.spoiled || slot.make !== make || (fresh === true && slot.hasRunJobs === true))
       continue;
-    if (slot.isLowered !== true) return slot;
-    lowered ??= slot;
+    if (slot.isLowered === true) lowered ??= slot;
+    else if (isFinite === true && slot.warmFor !== name) cold ??= slot;
+    else return slot;
   }
-  return lowered;
+  return cold ?? lowered;
 }
 
 function mostShared({ aside, leavesRoom }: ExecutorRequest, { shared, executors }: Limits): number {
@@ -234,6 +242,11 @@ function takesTurns(all: readonly Slot[], waiting: () => readonly ExecutorReques
 /** Whether it is for an exclusive stream. */
 export function isStream({ name, parks }: ExecutorRequest): boolean {
   return name !== undefined && parks;
+}
+
+/** Whether it is for a function, or waits for memory like one. */
+export function waitsForMemory(wish: ExecutorRequest): wish is ExecutorRequest & { readonly name: string } {
+  return wish.name !== undefined && (!wish.parks || wish.isFinite === true);
 }
 
 function hasNewStream({ state, suspended }: Slot): boolean {

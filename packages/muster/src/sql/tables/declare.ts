@@ -1,5 +1,5 @@
 import { anInteger, anObject, aText, badOptions, checkOptions, isObject, type Rules } from '@muster/base';
-import { job, type Job, type JobContext } from '@muster/worker/jobs';
+import { finiteMark, job, type Job, type JobContext } from '@muster/worker/jobs';
 import { Database } from '../database.ts';
 import type { Declaration, FileSource } from './declaration.ts';
 import { checkedOptions } from './file-options.ts';
@@ -88,6 +88,7 @@ export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerat
     isolation: 'exclusive',
     idempotent: true,
     resumable: true,
+    ...{ [finiteMark]: true },
     async *run(request: unknown, ctx: JobContext) {
       const { runStage } = await import('./stages.ts');
       yield* runStage(declaration, request as Request, ctx);

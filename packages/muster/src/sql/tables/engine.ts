@@ -10,7 +10,10 @@ import { type FunctionRow, Functions, functionsQuery } from './functions.ts';
 import type { Bound, Typed } from './messages.ts';
 import { type Expression, literal, type Query, replaced, type Select } from './tree.ts';
 
-type Settings = Readonly<Record<string, string>>;
+export type Settings = Readonly<Record<string, string>>;
+
+/** How long an idle process keeps what statements have opened, in ms. */
+export const warmMs = 60_000;
 
 /** They do not change within a process. */
 let functions: Functions | undefined;
@@ -29,16 +32,22 @@ export class Engine {
 
   /** `isSealed`: it can open only the temporary files of this process, and no setting can be changed. */
   static of(ctx: JobContext, settings: Settings, { isSealed }: { isSealed: boolean }): Promise<Engine> {
-    return ctx.local(`muster/sql ${JSON.stringify([settings, isSealed])}`, () => Engine.#open(ctx, settings, isSealed));
+    const open = (): Promise<Engine> => Engine.open(ctx, settings, isSealed ? { allowedPaths: [] } : {});
+    return ctx.local(`muster/sql ${JSON.stringify([settings, isSealed])}`, open, { warmMs });
   }
 
-  static async #open(ctx: JobContext, settings: Settings, isSealed: boolean): Promise<Engine> {
+  /** With `allowedPaths` it is sealed, and can also open those. `isParallel`: unless `settings` say otherwise, it uses all processors. */
+  static async open(
+    ctx: JobContext,
+    settings: Settings,
+    { allowedPaths, isParallel }: { allowedPaths?: readonly string[]; isParallel?: boolean },
+  ): Promise<Engine> {
     const api = await load();
     // The node removes this directory with the process, also after a kill.
     const scratch = dirname(ctx.tmpDir);
     const instance = await api.DuckDBInstance.create(':memory:', {
       // With one thread, the same files give the same order of rows, so that another node can continue a result.
-      threads: settings['threads'] ?? '1',
+      ...(!isParallel && { threads: '1' }),
       autoinstall_known_extensions: 'false',
       autoload_known_extensions: 'false',
       temp_directory: `${ctx.tmpDir}-spills-${crypto.randomUUID()}`,
@@ -48,13 +57,18 @@ export class Engine {
     const all = Object.entries({ TimeZone: 'UTC', ...settings }).map(([name, to]) => `GLOBAL ${name} = ${literal(to)}`);
     const seal = [
       `allowed_directories = [${literal(join(scratch, '/'))}]`,
+      `allowed_paths = [${allowedPaths?.map(literal).join(', ')}]`,
       'enable_external_access = false',
       'lock_configuration = true',
     ];
     const engine = new Engine(api, instance);
     using session = await engine.connect();
-    await session.run([...all, ...(isSealed ? seal : [])].map((setting) => `SET ${setting}`).join('; '));
+    await session.run([...all, ...(allowedPaths ? seal : [])].map((setting) => `SET ${setting}`).join('; '));
     return engine;
+  }
+
+  close(): void {
+    this.#instance.closeSync();
   }
 
   /** An abort of `signal` interrupts what runs in the session. */

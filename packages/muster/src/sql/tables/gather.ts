@@ -8,8 +8,19 @@ import type { Declaration } from './declaration.ts';
 import { Engine } from './engine.ts';
 import { shareCount } from './file-list.ts';
 import { FileTables, isShared, withProofs } from './file-tables.ts';
-import type { Description, Fragment, KnownFiles, LastRequest, Request, Sent, ShardId, ShardReply } from './messages.ts';
+import type {
+  Description,
+  Fragment,
+  KnownFiles,
+  LastRequest,
+  Request,
+  Sent,
+  Shard,
+  ShardId,
+  ShardReply,
+} from './messages.ts';
 import { errorOf, overBudget, Stale } from './messages.ts';
+import { compareIds, groupsOf } from './placement.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { describeShard } from './shard-stage.ts';
 
@@ -23,17 +34,23 @@ interface Asker {
   unordered(job: string, args: Request, options: object): AsyncIterable<ShardReply>;
 }
 
+/** The processors of the nodes that have described a shard. */
+const processors = new Map<string, number>();
+
 export class Shards {
   readonly #declaration: Declaration;
   readonly #request: LastRequest;
   readonly #ctx: JobContext;
   /** Undefined: each shard lists the files itself. */
   #files: readonly KnownFiles[] | undefined = [];
+  /** Empty: it is unknown or outdated, so each shard gets a job of its own. */
+  #map: readonly Shard[];
 
   constructor(declaration: Declaration, request: LastRequest, ctx: JobContext) {
     this.#declaration = declaration;
     this.#request = request;
     this.#ctx = ctx;
+    this.#map = (declaration.needsShards && request.placement?.shards) || [];
   }
 
   /** Lists the files that all nodes see. `kept`: what the shards have said before, which they will check. */
@@ -49,14 +66,18 @@ export class Shards {
       return Array.from({ length }, (_, shard) => ({ ...description, shard }));
     }
     if (kept) return kept;
-    const all: Description[] = [];
-    for await (const reply of this.#ask({ stage: 'describe', tables, files }))
-      if (reply.is === 'description') all.push(reply.description);
+    // A replica that takes over repeats its group.
+    const found = new Map<ShardId, Description>();
+    for await (const reply of this.#ask({ stage: 'describe', tables, files })) {
+      if (reply.is !== 'description') continue;
+      found.set(reply.description.shard, reply.description);
+      if (reply.host) processors.set(reply.host.node, reply.host.processors);
+    }
+    const all = [...found.values()].sort((a, b) => compareIds(a.shard, b.shard));
     if (files && all.some((each) => each.tables.some(({ sharedFiles }) => sharedFiles?.length))) {
       this.#files = undefined;
       return this.describe(tables);
     }
-    all.sort((a, b) => String(a.shard).localeCompare(String(b.shard), 'en', { numeric: true }));
     for (const { shard, settings } of all)
       for (const [name, value] of Object.entries(all[0]?.settings ?? {}))
         if (settings[name] !== value)
@@ -127,11 +148,12 @@ export class Shards {
         if (written.has(reply.shard))
           for (const at of fragments.keys()) rmSync(fileOf(reply.shard, at), { force: true });
         written.set(reply.shard, reply.files);
+        done.delete(reply.shard);
         const sizes = fragments.map((_, at) => sentOf(at).reduce((sum, { bytes }) => sum + bytes, 0));
         if (sizes.reduce((sum, size) => sum + size) > maxBytes)
           throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, maxBytes);
       } else throw new Stale();
-      if (reply.isLast) done.add(reply.shard);
+      if (reply.isLast || reply.isDone) done.add(reply.shard);
       report();
     }
     if (!asked.every((id) => done.has(id))) throw new Stale();
@@ -143,14 +165,42 @@ export class Shards {
 
   /** `some`: these shards, and not all that the map has by now. */
   async *#ask(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
-    const options = some && (this.#declaration.needsShards ? { over: some } : { parts: some });
+    for await (const reply of this.#sendInGroups(request, some)) {
+      if (reply.is === 'failed') throw errorOf(reply);
+      if (reply.is === 'stale' && !reply.knowsLists) this.#files = undefined;
+      if (reply.is === 'stale') throw new Stale();
+      yield reply;
+    }
+  }
+
+  async *#sendInGroups(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
+    const wanted = this.#map.filter(({ id }) => some?.includes(id) ?? true);
+    const groups = groupsOf(wanted, (node) => processors.get(node) ?? availableParallelism());
+    if (groups.length === wanted.length) return yield* this.#send(request, some);
+    const left = new Set(some ?? wanted.map(({ id }) => id));
     try {
-      for await (const reply of (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options ?? {})) {
-        if (reply.is === 'failed') throw errorOf(reply);
-        if (reply.is === 'stale' && !reply.knowsLists) this.#files = undefined;
-        if (reply.is === 'stale') throw new Stale();
+      const firsts = groups.map(([first]) => first?.id as ShardId);
+      for await (const reply of this.#send({ ...request, groups } as Request, firsts)) {
+        const shard = reply.is === 'description' ? reply.description.shard : (reply as Sent & ShardReply).shard;
+        if (reply.is === 'written') left.add(shard);
+        if (reply.isLast || reply.isDone) left.delete(shard);
         yield reply;
       }
+      if (left.size > 0) yield* this.#send(request, [...left]);
+    } catch (error) {
+      // The map may have changed since the statement began.
+      if (!(error instanceof ClusterError) || error.code !== 'unavailable') throw error;
+      this.#map = [];
+      yield* this.#send(request, some);
+    }
+  }
+
+  async *#send(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
+    const over = some && (this.#declaration.needsShards ? { over: some } : { parts: some });
+    // They go before statements that have not begun, each of which would hold a process while it waits.
+    const options = { ...over, priority: Math.min(255, (this.#request.priority ?? 128) + 1) };
+    try {
+      yield* (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options);
     } catch (error) {
       // The map no longer has one of them.
       throw some && error instanceof ClusterError && error.code === 'bad_options' && error.shard !== undefined

@@ -3,32 +3,25 @@ import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import { ClusterError, LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
-import { bindingOf, hasDate } from '../duckdb-parameters.ts';
-import { numbered, Sql } from '../statement.ts';
-import { Binder } from './binder.ts';
-import { readsClock, withTime } from './clock.ts';
+import { numbered } from '../statement.ts';
+import { type Asked, bind, parse } from './binding.ts';
+import { withTime } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
 import { type Gathered, Shards } from './gather.ts';
 import { withAdvice } from './file-advice.ts';
 import { check } from './guard.ts';
-import { type Description, type LastRequest, type Rows, Stale, type TableFacts, type Typed } from './messages.ts';
+import { runInPlace } from './in-place.ts';
+import { type Description, type LastRequest, type Rows, Stale, type Typed } from './messages.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
-import { digestOf, noRows, projection, type Table, unified } from './schema.ts';
+import { digestOf, noRows, projection } from './schema.ts';
 import { gathered } from './splits.ts';
-import { literal, type Query, quoted } from './tree.ts';
-
-interface Parsed {
-  readonly tree: Query;
-  readonly tables: readonly string[];
-  readonly readsClock: boolean;
-}
+import { literal, quoted } from './tree.ts';
 
 type Planned = Plan & { readonly columns: readonly Typed[] };
 
 // What this process has found out. Each shard checks that its description still holds before it runs a fragment.
-const statements = new LruCache<string, Parsed>(2 ** 19);
 const descriptions = new LruCache<string, readonly Description[]>(2 ** 22, 2 ** 22);
 const plans = new LruCache<string, Planned>(2 ** 22);
 
@@ -39,7 +32,13 @@ export async function* lastStage(
   request: LastRequest,
   ctx: JobContext,
 ): AsyncGenerator<Rows, void> {
-  const parsed = await parse(declaration, numbered(request), ctx);
+  const asked = { declaration, request, parsed: await parse(declaration, numbered(request), ctx), ctx };
+  const reason = yield* runInPlace(asked);
+  if (reason !== undefined) yield* runOnShards(asked, reason);
+}
+
+async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, void> {
+  const { declaration, request, parsed, ctx } = asked;
   const shards = new Shards(declaration, request, ctx);
   const key = JSON.stringify([declaration.id, parsed.tables]);
   /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
@@ -55,16 +54,7 @@ export async function* lastStage(
     using session = await engine.connect(ctx.signal);
     let [plan, fetched]: [Planned | undefined, Gathered[]] = [undefined, []];
     try {
-      plan = await planOf({
-        declaration,
-        request,
-        parsed,
-        described,
-        engine,
-        session,
-        isPlain: fault !== undefined,
-        ctx,
-      });
+      plan = await planOf({ ...asked, described, engine, session, isPlain: fault !== undefined });
       const fragments = plan.fetches.map(({ fragment }) => fragment);
       fetched = await shards.gather(parsed.tables, described, kept === undefined, fragments);
     } catch (error) {
@@ -91,32 +81,19 @@ export async function* lastStage(
             (own, recursive = '') => `WITH${recursive} ${ctes}${own ? ',' : ''} `,
           );
     const queries = fetches.map(({ view: name, sql }, at) => ({ name, sql, shards: fetched[at]?.shards ?? [] }));
-    const explanation = request.explain ? { queries, last: { node: ctx.node, sql: last.text } } : undefined;
+    const explanation = request.explain
+      ? { way: 'shards' as const, reason, queries, last: { node: ctx.node, sql: last.text } }
+      : undefined;
     return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, ctx);
   }
 }
 
-async function parse({ id, settings, tables }: Declaration, text: string, ctx: JobContext): Promise<Parsed> {
-  let parsed = statements.get(id + text);
-  if (parsed === undefined) {
-    using session = await (await Engine.of(ctx, settings, { isSealed: false })).connect();
-    const tree = await session.parse(text);
-    parsed = { tree, tables: check(tree, [...tables.keys()]).tables, readsClock: readsClock(tree) };
-    statements.set(id + text, parsed, 100 + text.length);
-  }
-  return parsed;
-}
-
-interface Situation {
-  readonly declaration: Declaration;
-  readonly request: LastRequest;
-  readonly parsed: Parsed;
+interface Situation extends Asked {
   readonly described: readonly Description[];
   readonly engine: Engine;
   /** It will run the last stage. */
   readonly session: Session;
   readonly isPlain: boolean;
-  readonly ctx: JobContext;
 }
 
 async function planOf(situation: Situation): Promise<Planned> {
@@ -137,22 +114,11 @@ async function planOf(situation: Situation): Promise<Planned> {
 }
 
 async function makePlan(situation: Situation): Promise<Planned> {
-  const { declaration, request, parsed, described, engine, session: running, isPlain, ctx } = situation;
-  const [text, { values, without = [] }] = [numbered(request), request];
+  const { declaration, request, described, engine, session: running, isPlain } = situation;
+  const { without = [] } = request;
   // A statement that does not bind would spoil the transaction of the other session.
   using session = await engine.connect();
-  const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
-  const tables = new Map<string, Table>();
-  for (const [at, name] of parsed.tables.entries()) {
-    const facts = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
-    const table = await unified(session, name, declaration.tables.get(name), facts);
-    binder.declare(name, table.columns);
-    tables.set(name, table);
-  }
-  const exact = await withInstants(request, session, binder);
-  if (exact) return makePlan({ ...situation, request: exact, parsed: await parse(declaration, numbered(exact), ctx) });
-  // DuckDB finds its own errors before any row is sent.
-  const columns = await binder.describe({ text, values });
+  const { text, values, parsed, binder, tables, columns } = await bind(situation, described, session);
   let { tree } = parsed;
   if (parsed.readsClock) {
     await running.run('BEGIN');
@@ -174,27 +140,6 @@ async function makePlan(situation: Situation): Promise<Planned> {
   };
   const rewritten = isPlain || without.includes('all') ? undefined : await new Planner(planning).rewritten(columns);
   return { ...(rewritten ?? (await new Planner(planning).plain())), columns };
-}
-
-/** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, it becomes a text with a cast. Undefined: none does. */
-async function withInstants(
-  request: LastRequest,
-  { api, handle }: Session,
-  binder: Binder,
-): Promise<LastRequest | undefined> {
-  const { texts, values } = request;
-  if (!values.some(hasDate)) return undefined;
-  await binder.flush();
-  const [, , types = []] = await bindingOf(api, handle, new Sql(texts, values));
-  const casts = types.map((type) => (String(type).startsWith(String(api.TIMESTAMPTZ)) ? `::${String(type)} ` : ''));
-  if (casts.every((cast) => cast === '')) return undefined;
-  const textOf = (value: unknown): unknown =>
-    Array.isArray(value) ? value.map(textOf) : ((value as Date | null)?.toISOString() ?? null);
-  return {
-    ...request,
-    texts: texts.map((text, at) => (casts[at - 1] ?? '') + text),
-    values: values.map((value, at) => (casts[at] === '' ? value : textOf(value))),
-  };
 }
 
 function rowsOf({ columns, sent }: Fetch, files: readonly string[]): string {

@@ -1,5 +1,7 @@
 // What the three sides of a statement tell each other. All requests go to the one job that `declareTables` makes.
 //
+// A last stage that can read all the data itself asks nobody.
+//
 //   service ── last ──> last stage ── describe ──> shards      once, and again after `stale`
 //                                  ── fragments ─> shards
 //                                  <─ written, bytes… | stale | failed
@@ -17,6 +19,19 @@ export interface Bound {
   readonly values: readonly unknown[];
 }
 
+export interface Shard {
+  readonly id: ShardId;
+  readonly range?: readonly [unknown, unknown] | undefined;
+  readonly nodes: readonly string[];
+}
+
+/** The cluster as the service knows it when the statement begins. */
+export interface Placement {
+  readonly nodeCount: number;
+  /** Empty: there is no map, or its shards overlap. */
+  readonly shards: readonly Shard[];
+}
+
 export interface LastRequest {
   readonly stage: 'last';
   /** The text around the values. */
@@ -27,7 +42,10 @@ export interface LastRequest {
   readonly maxBytes?: number | undefined;
   readonly explain?: boolean;
   readonly reportsProgress?: boolean;
-  /** For tests, which compare the rewrites with the plain way. */
+  /** Undefined: the statement comes from a job, or from an older service. */
+  readonly placement?: Placement | undefined;
+  readonly priority?: number | undefined;
+  /** For tests, which compare the rewrites with the plain way. With any list, the shards are asked. */
   readonly without?: readonly Rewrite[];
 }
 
@@ -69,13 +87,18 @@ export interface KnownFiles {
   readonly proven?: readonly string[] | undefined;
 }
 
-export interface DescribeRequest {
+interface Grouped {
+  /** The job of the first shard of each list answers for the others too, as far as it can. Older nodes answer for none of those. */
+  readonly groups?: readonly (readonly Shard[])[];
+}
+
+export interface DescribeRequest extends Grouped {
   readonly stage: 'describe';
   readonly tables: readonly string[];
   readonly files?: FragmentsRequest['files'];
 }
 
-export interface FragmentsRequest {
+export interface FragmentsRequest extends Grouped {
   readonly stage: 'fragments';
   readonly tables: readonly string[];
   /** Undefined: some node is of version 0.5, so each shard lists the files itself and takes every nth. */
@@ -161,6 +184,11 @@ export interface Sent {
   readonly ms: number;
 }
 
+export interface Host {
+  readonly node: string;
+  readonly processors: number;
+}
+
 /** An error that another replica would have too. It is a row, since a job that throws is repeated. */
 export interface Failed {
   readonly is: 'failed';
@@ -170,9 +198,9 @@ export interface Failed {
   readonly cause: unknown;
 }
 
-/** A replica that takes over begins again with `written`. */
-export type ShardReply = { readonly isLast?: boolean } & (
-  | { readonly is: 'description'; readonly description: Description }
+/** `isLast` ends a job, and `isDone` an earlier shard of its group. A replica that takes over begins again with `written`. */
+export type ShardReply = { readonly isLast?: boolean; readonly isDone?: boolean } & (
+  | { readonly is: 'description'; readonly description: Description; readonly host?: Host }
   | { readonly is: 'written'; readonly shard: ShardId; readonly files: readonly (Sent | undefined)[] }
   | { readonly is: 'bytes'; readonly shard: ShardId; readonly fragment: number; readonly bytes: Uint8Array }
   // Version 0.5 knows no lists of files, and finds every request with one stale.
@@ -182,9 +210,14 @@ export type ShardReply = { readonly isLast?: boolean } & (
 
 /** What a statement has done. */
 export interface Explanation {
+  /** Whether one executor has read all the data and run the statement's own text, or the shards have sent rows to it. */
+  readonly way: 'one executor' | 'shards';
+  /** Why it did not run in one executor. */
+  readonly reason?: string;
   /** The queries that shards have run. The last stage reads their rows under `name`. */
   readonly queries: readonly { readonly name: string; readonly sql: string; readonly shards: readonly Sent[] }[];
-  readonly last: { readonly node: string; readonly sql: string };
+  /** `threads`: how many one executor could use. */
+  readonly last: { readonly node: string; readonly sql: string; readonly threads?: number };
 }
 
 export interface Rows {

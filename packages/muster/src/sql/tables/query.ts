@@ -1,7 +1,18 @@
-import { anInteger, anything, aText, checkOptions, ClusterError, Slots, whenAborted } from '@muster/base';
+import {
+  anInteger,
+  anything,
+  aText,
+  checkOptions,
+  ClusterError,
+  pause,
+  Slots,
+  systemClock,
+  whenAborted,
+} from '@muster/base';
 import { RowReader, type RowSource, type Trace } from '@muster/rexi';
 import { checked, type Sql } from '../statement.ts';
-import { errorOf, type Explanation, type Failed, type LastRequest, type Rows } from './messages.ts';
+import { holderOf, placementOf, type Member } from './placement.ts';
+import { errorOf, type Explanation, type Failed, type LastRequest, type Rows, type Shard } from './messages.ts';
 
 /** What a statement has done. `String(plan)` prints it. */
 export interface QueryPlan extends Explanation {
@@ -14,7 +25,7 @@ export interface QueryOptions {
   readonly tables?: string;
   /** How many bytes the statement may gather for its last stage. Default: as the tables declare. */
   readonly maxBytes?: number;
-  /** Records what each shard ran and sent. A function gets that before the first row; with `true` it is the stream's `plan`. */
+  /** Records which way the statement took, and what each shard ran and sent. A function gets that before the first row; with `true` it is the stream's `plan`. */
   readonly explain?: true | ((plan: QueryPlan) => void);
   /** Gets how many of the shards that were asked have answered, and the bytes that have arrived. */
   readonly onProgress?: (progress: { readonly done: number; readonly total: number; readonly bytes: number }) => void;
@@ -32,6 +43,7 @@ export interface QueryOptions {
 interface Streams {
   stream(job: string, args: unknown, options: never): AsyncIterableIterator<unknown>;
   nodes?(): readonly unknown[];
+  readonly shards?: unknown;
 }
 
 const rules = {
@@ -85,6 +97,9 @@ export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
 /** A last stage holds a process while it waits for the shards. So a burst of statements waits here, where that costs nothing. */
 const turns = new WeakMap<Streams, Slots>();
 
+/** A slow statement passes its turn on after so many ms. The nodes then decide whether they have room for the next one. */
+const turnMs = 400;
+
 class Statement<Row> implements RowSource<Row> {
   readonly job: string;
   columns: QueryRows['columns'] = [];
@@ -93,7 +108,12 @@ class Statement<Row> implements RowSource<Row> {
   readonly #statement: Sql;
   readonly #options: QueryOptions;
   readonly #ended = new AbortController();
-  #replies: AsyncIterableIterator<unknown> | undefined;
+  #replies: (AsyncIterableIterator<unknown> & { readonly bookmark?: unknown }) | undefined;
+  #began: number | undefined;
+  /** The node to which it was sent, because that has all shards. */
+  #holder: string | undefined;
+  /** Set once the holder has failed: any node may continue from here. */
+  #takeOver: { readonly startAfter: unknown } | undefined;
 
   constructor(cluster: Streams, statement: Sql, options: QueryOptions) {
     this.job = options.tables ?? 'tables';
@@ -105,10 +125,8 @@ class Statement<Row> implements RowSource<Row> {
   async pull(): Promise<readonly Row[] | undefined> {
     if (this.#ended.signal.aborted) return undefined;
     try {
-      const next = await (this.#replies?.next() ?? this.#begin());
-      if (next.done) return undefined;
-      const reply = next.value as Rows | Failed;
-      if (reply.is === 'failed') throw errorOf(reply);
+      const reply = await this.#next();
+      if (reply === undefined) return undefined;
       if (reply.head !== undefined) this.#learn(reply.head);
       return reply.rows.length > 0 ? reply.rows.map((values) => this.#rowOf(values)) : await this.pull();
     } catch (error) {
@@ -128,34 +146,73 @@ class Statement<Row> implements RowSource<Row> {
     void this.#replies?.return?.();
   }
 
-  async #begin(): Promise<IteratorResult<unknown>> {
-    const { tables: _, maxBytes, explain, timeout, ...passed } = this.#options;
-    const slots = turns.get(this.#cluster) ?? new Slots(Math.max(4, 2 * (this.#cluster.nodes?.().length ?? 0)));
-    turns.set(this.#cluster, slots);
-    const began = performance.now();
-    if (!slots.tryTake()) await this.#awaitTurn(slots);
-    try {
-      const { texts, values } = this.#statement;
-      const wishes = { maxBytes, explain: explain !== undefined, reportsProgress: passed.onProgress !== undefined };
-      const request: LastRequest = { stage: 'last', job: this.job, texts, values, ...wishes };
-      const left =
-        timeout === undefined ? {} : { timeout: Math.max(1, Math.ceil(timeout - (performance.now() - began))) };
-      this.#ended.signal.throwIfAborted();
-      this.#replies = this.#cluster.stream(this.job, request, { ...passed, ...left } as never);
-      return await this.#replies.next();
-    } finally {
-      slots.give();
+  async #next(): Promise<Rows | undefined> {
+    for (; ; this.#replies = undefined) {
+      let reply;
+      try {
+        reply = (await (this.#replies?.next() ?? this.#begin())).value as Rows | Failed | undefined;
+      } catch (error) {
+        if (this.#holder === undefined || /^(cancelled|deadline)$/.test((error as ClusterError).code)) throw error;
+        this.#holder = undefined;
+        this.#takeOver = { startAfter: this.#replies?.bookmark };
+        continue;
+      }
+      if (reply?.is !== 'failed') return reply;
+      // The node has too many jobs that wait for others. A job may be one of those itself, but a service can wait.
+      const mayWait = reply.detail === 'parents' && this.columns.length === 0 && this.#cluster.nodes !== undefined;
+      if (!mayWait) throw errorOf(reply);
+      void this.#replies?.return?.();
+      await pause(turnMs, { clock: systemClock });
     }
   }
 
-  async #awaitTurn(slots: Slots): Promise<void> {
-    const { signal, timeout = Infinity } = this.#options;
+  async #begin(): Promise<IteratorResult<unknown>> {
+    const { tables: _, maxBytes, explain, timeout = Infinity, ...passed } = this.#options;
+    const nodes = this.#cluster.nodes?.() as readonly Member[] | undefined;
+    const slots = turns.get(this.#cluster) ?? new Slots(Math.max(4, 2 * (nodes?.length ?? 0)));
+    turns.set(this.#cluster, slots);
+    const deadline = (this.#began ??= performance.now()) + timeout;
+    if (!slots.tryTake()) await this.#awaitTurn(slots, deadline - performance.now());
+    let hasTurn = true;
+    const passOn = (): void => {
+      if (hasTurn) slots.give();
+      hasTurn = false;
+    };
+    const timer = setTimeout(passOn, turnMs);
+    try {
+      const { texts, values } = this.#statement;
+      const placement = nodes && placementOf(nodes, (this.#cluster.shards ?? []) as readonly Shard[]);
+      const wishes = { maxBytes, explain: explain !== undefined, reportsProgress: passed.onProgress !== undefined };
+      const { job } = this;
+      const request: LastRequest = {
+        stage: 'last',
+        job,
+        texts,
+        values,
+        placement,
+        priority: passed.priority,
+        ...wishes,
+      };
+      this.#holder = placement && this.#takeOver === undefined ? holderOf(nodes, placement.shards) : undefined;
+      const left = timeout === Infinity ? undefined : Math.max(1, Math.ceil(deadline - performance.now()));
+      this.#ended.signal.throwIfAborted();
+      const options = { ...passed, timeout: left, node: this.#holder, ...this.#takeOver };
+      this.#replies = this.#cluster.stream(job, request, options as never);
+      return await this.#replies.next();
+    } finally {
+      clearTimeout(timer);
+      passOn();
+    }
+  }
+
+  async #awaitTurn(slots: Slots, ms: number): Promise<void> {
+    const { signal, timeout } = this.#options;
     const waiting = new AbortController();
     const cancel = (): void =>
       waiting.abort(new ClusterError('cancelled', 'The statement was cancelled.', { cause: signal?.reason }));
     const late = (): void =>
       waiting.abort(new ClusterError('deadline', `The statement has waited ${timeout} ms behind others.`));
-    const timer = timeout < 2 ** 31 ? setTimeout(late, timeout) : undefined;
+    const timer = ms < 2 ** 31 ? setTimeout(late, ms) : undefined;
     const listeners = [whenAborted(signal, cancel), whenAborted(this.#ended.signal, cancel)];
     await slots.take(waiting.signal).finally(() => {
       clearTimeout(timer);
@@ -172,7 +229,9 @@ class Statement<Row> implements RowSource<Row> {
       return { name: unique, type };
     });
     if (explanation === undefined) return;
-    this.plan = Object.defineProperty(explanation, 'toString', { value: () => printed(explanation) });
+    // An older node knows only one way.
+    const plan = { ...explanation, way: (explanation as Partial<Explanation>).way ?? 'shards' };
+    this.plan = Object.defineProperty(plan, 'toString', { value: () => printed(plan) });
     if (typeof this.#options.explain === 'function') this.#options.explain(this.plan);
   }
 
@@ -188,7 +247,8 @@ class Statement<Row> implements RowSource<Row> {
   }
 }
 
-function printed({ queries, last }: Explanation): string {
+function printed({ way, reason, queries, last }: Explanation): string {
+  if (way === 'one executor') return `one executor on ${last.node}, threads = ${last.threads}: ${last.sql}`;
   const lines = queries.flatMap(({ name, sql, shards }) => [
     `${name}: ${sql}`,
     ...shards.map(
@@ -196,5 +256,7 @@ function printed({ queries, last }: Explanation): string {
         `  shard ${shard} on ${node}: ${rows} rows, ${bytes} bytes, ${Math.round(ms)} ms`,
     ),
   ]);
-  return [...lines, `last stage on ${last.node}: ${last.sql}`].join('\n');
+  return [...lines, `last stage on ${last.node}: ${last.sql}`, ...(reason ? [`not in place: ${reason}`] : [])].join(
+    '\n',
+  );
 }

@@ -1,5 +1,6 @@
 // The tables of one replica, as DuckDB reads them.
 import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type * as Api from '@duckdb/node-api';
 import { badOptions, ClusterError } from '@muster/base';
 import { placeOf } from '@muster/rexi';
@@ -39,6 +40,11 @@ function remember<T>(owner: object, key: string, ask: () => Promise<T>): Promise
       ask().catch((error: unknown) => (answers.delete(key), Promise.reject(error as Error))),
     );
   return answers.get(key) as Promise<T>;
+}
+
+export interface Stored {
+  readonly path: string;
+  readonly schema: string;
 }
 
 export class ShardData implements AsyncDisposable {
@@ -99,6 +105,25 @@ export class ShardData implements AsyncDisposable {
       if (!/duckdb-[\w-]{36}\.tmp$/.test(directory) || existsSync(directory)) return;
       await this.session.run(`SET temp_directory = ${literal(`${ctx.tmpDir}-spills-${crypto.randomUUID()}`)}`);
     });
+  }
+
+  /** Where DuckDB keeps the rows of this table of the database. Undefined: it is a view, or in no file. */
+  locate(table: string): Promise<Stored | undefined> {
+    return remember(this.#owner, `stored ${table}`, async () => {
+      const [plan] = await planOf(this.session, `FROM ${quoted(table)}`, false);
+      const { catalog, schema = '', table: found = '' } = plan?.children?.[0]?.function_data ?? {};
+      if (folded(found) !== folded(table)) return undefined;
+      const path = await this.session.value<string | null>(
+        "SELECT path FROM duckdb_databases() WHERE database_name = $1 AND type = 'duckdb'",
+        [catalog],
+      );
+      return path ? { path: resolve(path), schema } : undefined;
+    });
+  }
+
+  /** Whether a writer has replaced the file that this has open. */
+  get isReplaced(): boolean {
+    return this.#transaction?.connection.isUsable() === false;
   }
 
   of(table: string): Tables {
@@ -162,14 +187,29 @@ function ownTables(session: Session): Tables {
   };
 }
 
+interface PlanType {
+  readonly type_info?: { readonly collation?: string } | null;
+}
+
+interface PlanNode {
+  readonly return_types?: PlanType[];
+  readonly expressions?: { readonly return_type: PlanType }[];
+  readonly children?: PlanNode[];
+  readonly function_data?: { readonly catalog?: string; readonly schema?: string; readonly table?: string };
+}
+
+async function planOf(
+  session: Session,
+  query: string,
+  optimize: boolean,
+): Promise<[PlanNode | undefined, json: string]> {
+  const json = await session.value(`json_serialize_plan($1::VARCHAR, optimize := ${optimize})`, [query]);
+  return [(JSON.parse(json) as { plans?: PlanNode[] }).plans?.[0], json];
+}
+
 /** Only a plan shows the collations of a view's columns. */
 async function withCollations(session: Session, table: string, columns: readonly Typed[]): Promise<Typed[]> {
-  const json = await session.value('json_serialize_plan($1::VARCHAR, optimize := true)', [
-    `FROM ${quoted(table)} WHERE false`,
-  ]);
-  type Type = { type_info?: { collation?: string } | null };
-  const [plan] =
-    (JSON.parse(json) as { plans?: { return_types?: Type[]; expressions?: { return_type: Type }[] }[] }).plans ?? [];
+  const [plan, json] = await planOf(session, `FROM ${quoted(table)} WHERE false`, true);
   const types = plan?.return_types ?? plan?.expressions?.map((expression) => expression.return_type);
   if (types?.length !== columns.length)
     throw new ClusterError('unavailable', `DuckDB does not tell the collations of "${table}": ${json.slice(0, 200)}`);

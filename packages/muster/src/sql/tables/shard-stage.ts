@@ -1,5 +1,6 @@
 // Runs fragments on one replica, and sends their rows as the bytes of Parquet files. So no value passes through JavaScript.
 import { createReadStream, readFileSync, statSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { badOptions, LruCache, messageOf } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
@@ -8,6 +9,7 @@ import { Engine } from './engine.ts';
 import { check } from './guard.ts';
 import type { DescribeRequest, Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
 import { isFaultOfStatement, overBudget, Stale } from './messages.ts';
+import { atShard, checkHeld } from './other-shards.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { ShardData } from './shard-data.ts';
 import { literal, nodesIn, quoted } from './tree.ts';
@@ -26,7 +28,37 @@ export async function describeShard(
   return await data.describe(tables);
 }
 
-export async function* shardStage(
+export async function* answerForGroup(
+  declaration: Declaration,
+  request: DescribeRequest | FragmentsRequest,
+  ctx: JobContext,
+): AsyncGenerator<ShardReply, void> {
+  const [, ...others] = request.groups?.find(([first]) => first?.id === ctx.shard?.id) ?? [];
+  for (const shard of others) {
+    try {
+      for await (const { isLast = false, ...reply } of answer(declaration, request, atShard(ctx, shard))) {
+        checkHeld(ctx, [shard]);
+        yield { ...reply, isDone: isLast };
+      }
+    } catch {
+      // The last stage gives this shard a job of its own, which may go to another replica.
+      ctx.signal.throwIfAborted();
+    }
+  }
+  yield* answer(declaration, request, ctx);
+}
+
+async function* answer(
+  declaration: Declaration,
+  request: DescribeRequest | FragmentsRequest,
+  ctx: JobContext,
+): AsyncGenerator<ShardReply, void> {
+  if (request.stage === 'fragments') return yield* sendFragments(declaration, request, ctx);
+  const description = await describeShard(declaration, request, ctx);
+  yield { is: 'description', description, host: { node: ctx.node, processors: availableParallelism() }, isLast: true };
+}
+
+async function* sendFragments(
   declaration: Declaration,
   request: FragmentsRequest,
   ctx: JobContext,

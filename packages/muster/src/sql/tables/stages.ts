@@ -4,7 +4,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import { lastStage } from './last-stage.ts';
 import { failed, type Reply, type Request, Stale } from './messages.ts';
-import { describeShard, shardStage } from './shard-stage.ts';
+import { answerForGroup } from './shard-stage.ts';
 
 export async function* runStage(
   declaration: Declaration,
@@ -17,8 +17,7 @@ export async function* runStage(
   try {
     if (stage === undefined) throw badOptions('This job answers statements; send one with query of muster/sql.');
     if (request.stage === 'last') yield* lastStage(declaration, request, ctx);
-    else if (request.stage === 'fragments') yield* shardStage(declaration, request, ctx);
-    else yield { is: 'description', description: await describeShard(declaration, request, ctx), isLast: true };
+    else yield* answerForGroup(declaration, request, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (error instanceof Stale && stage !== 'last') return yield { is: 'stale', knowsLists: true, isLast: true };

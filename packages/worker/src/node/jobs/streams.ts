@@ -97,7 +97,7 @@ export class Streams {
   park(job: Job): void {
     releaseSlot(job);
     const { executor } = job;
-    if (executor === undefined || !takesTurns(job)) return;
+    if (executor === undefined || !(takesTurns(job) || job.entry.isFinite === true)) return;
     job.stall ??= this.#jobs.clock.after(stallMs, () => this.#jobs.executors.setRead?.(executor, false));
   }
 

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClusterError } from '@muster/base';
 import { replaceFile } from '@muster/base/files';
-import type { Holdings } from '@muster/rexi';
+import { type Holdings, holdingsFileName } from '@muster/rexi';
 
 /** Where a node keeps the shard map, and what it knows of its replicas. */
 export interface HoldingsStore {
@@ -20,7 +20,7 @@ interface Written extends Omit<Holdings, 'map'> {
 
 /** The file `muster-shards` of the data directory. @throws ClusterError `unavailable` if it cannot be understood */
 export async function holdingsFile(dataDir: string): Promise<HoldingsStore> {
-  const path = join(dataDir, 'muster-shards');
+  const path = join(dataDir, holdingsFileName);
   return {
     found: existsSync(path) ? parse(path, await readFile(path, 'utf8')) : undefined,
     async write({ map, ...rest }) {

@@ -1,0 +1,89 @@
+// Checks a statement against the declared tables, in a DuckDB without their rows. Both ways to run it begin here.
+import { LruCache } from '@muster/base';
+import type { JobContext } from '@muster/worker/jobs';
+import { bindingOf, hasDate } from '../duckdb-parameters.ts';
+import { numbered, Sql } from '../statement.ts';
+import { Binder } from './binder.ts';
+import { readsClock } from './clock.ts';
+import type { Declaration } from './declaration.ts';
+import { Engine, type Session } from './engine.ts';
+import { check } from './guard.ts';
+import type { Bound, Description, LastRequest, TableFacts, Typed } from './messages.ts';
+import { type Table, unified } from './schema.ts';
+import type { Query } from './tree.ts';
+
+interface Parsed {
+  readonly tree: Query;
+  readonly tables: readonly string[];
+  readonly readsClock: boolean;
+}
+
+export interface Asked {
+  readonly declaration: Declaration;
+  readonly request: LastRequest;
+  readonly parsed: Parsed;
+  readonly ctx: JobContext;
+}
+
+interface Binding extends Bound {
+  readonly parsed: Parsed;
+  readonly binder: Binder;
+  readonly tables: ReadonlyMap<string, Table>;
+  readonly columns: readonly Typed[];
+}
+
+const statements = new LruCache<string, Parsed>(2 ** 19);
+
+export async function parse({ id, settings, tables }: Declaration, text: string, ctx: JobContext): Promise<Parsed> {
+  let parsed = statements.get(id + text);
+  if (parsed === undefined) {
+    using session = await (await Engine.of(ctx, settings, { isSealed: false })).connect();
+    const tree = await session.parse(text);
+    parsed = { tree, tables: check(tree, [...tables.keys()]).tables, readsClock: readsClock(tree) };
+    statements.set(id + text, parsed, 100 + text.length);
+  }
+  return parsed;
+}
+
+/** @throws DuckDB's own errors, before any row is read */
+export async function bind(asked: Asked, described: readonly Description[], session: Session): Promise<Binding> {
+  const { declaration, request, parsed, ctx } = asked;
+  const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
+  const tables = new Map<string, Table>();
+  for (const [at, name] of parsed.tables.entries()) {
+    const facts = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
+    const table = await unified(session, name, declaration.tables.get(name), facts);
+    binder.declare(name, table.columns);
+    tables.set(name, table);
+  }
+  const exact = await withInstants(request, session, binder);
+  if (exact)
+    return bind(
+      { ...asked, request: exact, parsed: await parse(declaration, numbered(exact), ctx) },
+      described,
+      session,
+    );
+  const statement = { text: numbered(request), values: request.values };
+  return { ...statement, parsed, binder, tables, columns: await binder.describe(statement) };
+}
+
+/** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, it becomes a text with a cast. Undefined: none does. */
+async function withInstants(
+  request: LastRequest,
+  { api, handle }: Session,
+  binder: Binder,
+): Promise<LastRequest | undefined> {
+  const { texts, values } = request;
+  if (!values.some(hasDate)) return undefined;
+  await binder.flush();
+  const [, , types = []] = await bindingOf(api, handle, new Sql(texts, values));
+  const casts = types.map((type) => (String(type).startsWith(String(api.TIMESTAMPTZ)) ? `::${String(type)} ` : ''));
+  if (casts.every((cast) => cast === '')) return undefined;
+  const textOf = (value: unknown): unknown =>
+    Array.isArray(value) ? value.map(textOf) : ((value as Date | null)?.toISOString() ?? null);
+  return {
+    ...request,
+    texts: texts.map((text, at) => (casts[at - 1] ?? '') + text),
+    values: values.map((value, at) => (casts[at] === '' ? value : textOf(value))),
+  };
+}

@@ -1,0 +1,141 @@
+// Runs the statement's own text in this executor, over views of all the data. Whatever fails before the first row is left to the shards.
+import { statSync } from 'node:fs';
+import { messageOf } from '@muster/base';
+import { type Asked, bind } from './binding.ts';
+import type { Declaration } from './declaration.ts';
+import { Engine, type Session } from './engine.ts';
+import { compareIds, hasAll } from './placement.ts';
+import { isShared, withProofs } from './file-tables.ts';
+import type { Description, KnownFiles, Rows } from './messages.ts';
+import { atShard, checkHeld } from './other-shards.ts';
+import { Reader } from './reader.ts';
+import { batchesOf } from './results.ts';
+import { asUnified, projection, type Table } from './schema.ts';
+import { ShardData, type Stored } from './shard-data.ts';
+import { quoted } from './tree.ts';
+
+/** Up to so many bytes of files, other nodes would not save the time that it takes to ask them. */
+const smallBytes = 2 ** 23;
+
+/** The settings of a database that bound what DuckDB uses. */
+const resources = /^((worker_)?threads|memory_limit|max_memory|temp_directory|max_temp_directory_size)$/i;
+
+/** The rows of a table at one replica. */
+interface Source {
+  readonly table: string;
+  readonly data: ShardData;
+  /** Undefined: the table is declared as files. */
+  readonly stored: Stored | undefined;
+}
+
+/** Returns why it has not run the statement. Undefined: it has. */
+export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | undefined> {
+  let hasBegun = false;
+  try {
+    for await (const rows of run(asked)) {
+      hasBegun = true;
+      yield rows;
+    }
+    return undefined;
+  } catch (error) {
+    asked.ctx.signal.throwIfAborted();
+    if (hasBegun) throw error;
+    return messageOf(error).split('\n')[0];
+  }
+}
+
+async function* run(asked: Asked): AsyncGenerator<Rows, void> {
+  const { request, ctx } = asked;
+  const opened: ShardData[] = [];
+  const { reader, statement } = await prepare(asked, opened).finally(async () => {
+    for (const data of opened) await data[Symbol.asyncDispose]();
+  });
+  const report = (done: number): unknown =>
+    request.reportsProgress && ctx.progress({ done, total: opened.length, bytes: 0 });
+  using session = await reader.engine.connect(ctx.signal);
+  const threads = request.explain ? await session.value<number>("current_setting('threads')::INTEGER") : 0;
+  const last = { node: ctx.node, sql: statement.text, threads };
+  const explanation = request.explain ? { way: 'one executor' as const, queries: [], last } : undefined;
+  report(0);
+  const result = await session.stream(statement);
+  report(opened.length);
+  for await (const rows of batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx)) {
+    if (rows.count === 1 && opened.some(({ files }) => files.hasChanged()))
+      throw new Error('a file has changed meanwhile');
+    yield rows;
+  }
+}
+
+/** Makes the views. It adds the replicas that it opens to `opened`. @throws the reason why the shards must run the statement */
+async function prepare(asked: Asked, opened: ShardData[]) {
+  const { declaration, request, parsed, ctx } = asked;
+  const { needsShards, connections } = declaration;
+  const { dialect = 'duckdb', settings: ofDatabase = {} } = connections?.driver ?? {};
+  const shards = (needsShards ? (request.placement?.shards ?? []) : []).toSorted((a, b) => compareIds(a.id, b.id));
+  if (request.without !== undefined) throw new Error('the request forbids it');
+  if (dialect !== 'duckdb') throw new Error(`the shards are in ${dialect}`);
+  if (needsShards && (shards.length === 0 || !hasAll(ctx.node, shards)))
+    throw new Error(`${ctx.node} is not known to have all shards`);
+  const isAlone = needsShards ? shards.every(({ nodes }) => nodes.length === 1) : request.placement?.nodeCount === 1;
+
+  const described: Description[] = [];
+  const known: KnownFiles[] = [];
+  const sources: Source[] = [];
+  const sizes = new Map<string, number>();
+  for (const context of needsShards ? shards.map((shard) => atShard(ctx, shard)) : [ctx]) {
+    const data = await ShardData.open(withoutKeys(declaration), context, known);
+    opened.push(data);
+    const description = await data.describe(parsed.tables);
+    described.push(description);
+    if (JSON.stringify(description.settings) !== JSON.stringify(described[0]?.settings))
+      throw new Error('the settings of the shards differ');
+    for (const table of parsed.tables) {
+      const isSameEverywhere = declaration.tables.get(table) === undefined || isShared(declaration, table);
+      if (isSameEverywhere && opened.length > 1) continue;
+      const stored = declaration.files.has(table) ? undefined : await data.locate(table);
+      const files = stored ? [{ path: stored.path, size: statSync(stored.path).size }] : data.files.filesOf(table);
+      // Only the node can tell a replica without rows from one whose disk was lost.
+      if (files.length === 0) throw new Error(`"${table}" is a view, or has no file on shard ${data.id}`);
+      for (const { path, size } of files) sizes.set(path, size);
+      sources.push({ table, data, stored });
+    }
+    if (!isAlone && [...sizes.values()].reduce((sum, size) => sum + size, 0) > smallBytes)
+      throw new Error('other nodes can share the work');
+  }
+  // One replica's files may prove the format of another one's dates.
+  known.push(...withProofs([], parsed.tables, described));
+
+  const meaning = { ...declaration.settings, ...described[0]?.settings };
+  const bounds = Object.entries(ofDatabase).filter(([name]) => resources.test(name));
+  const settings = { ...Object.fromEntries(bounds), ...meaning };
+  const reader = await Reader.of(ctx, declaration.id, { settings, paths: [...sizes.keys()], isParallel: isAlone });
+  // A database has more than its declared tables, such as macros. So the statement must bind where none is attached.
+  const empty = connections ? await Engine.of(ctx, meaning, { isSealed: true }) : reader.engine;
+  using binding = await empty.connect();
+  const statement = await bind(asked, described, binding);
+  using session = await reader.engine.connect(ctx.signal);
+  for (const table of statement.tables.values()) {
+    const queries = [];
+    for (const source of sources)
+      if (source.table === table.name) queries.push(await queryOf(source, table, reader, session));
+    const rows = `${projection(table.columns, ({ name }) => quoted(name))} FROM (${queries.join(' UNION ALL ')})`;
+    await reader.define(session, table.name, rows);
+  }
+  if (opened.some((data) => data.isReplaced)) throw new Error('a shard was written meanwhile');
+  checkHeld(ctx, shards);
+  return { reader, statement };
+}
+
+/** No sample of a shard column is needed here. */
+const withoutKeys = (declaration: Declaration): Declaration => ({
+  ...declaration,
+  tables: new Map(Array.from(declaration.tables, ([name, key]) => [name, key && null])),
+});
+
+async function queryOf({ data, stored }: Source, table: Table, reader: Reader, session: Session): Promise<string> {
+  const { name, columns, isUniform } = table;
+  const own = stored
+    ? `FROM ${await reader.attach(session, stored.path)}.${quoted(stored.schema)}.${quoted(name)}`
+    : await data.files.provide(name, [{ table: name, columns, conditions: [] }], [0, 1]);
+  return isUniform ? `(${own})` : `(WITH ${quoted(name)} AS NOT MATERIALIZED (${own}) ${asUnified(table)})`;
+}

@@ -1,0 +1,72 @@
+// A sealed DuckDB that can open the files of the declared tables, and no others. It stays, with what it has cached, for the next statement.
+import { existsSync, statSync } from 'node:fs';
+import type { JobContext } from '@muster/worker/jobs';
+import { Engine, type Session, type Settings, warmMs } from './engine.ts';
+import { literal, quoted } from './tree.ts';
+
+interface Needs {
+  readonly settings: Settings;
+  readonly paths: readonly string[];
+  readonly isParallel: boolean;
+}
+
+export class Reader {
+  readonly engine: Engine;
+  readonly #manner: string;
+  readonly #paths: ReadonlySet<string>;
+  /** What each view and each attached database was made from. */
+  readonly #made = new Map<string, string>();
+  /** A process may stay for good, but must not keep files open. */
+  readonly #expiry = setTimeout(() => this.#close(), warmMs).unref();
+  #isClosed = false;
+
+  private constructor(engine: Engine, manner: string, paths: readonly string[]) {
+    this.engine = engine;
+    this.#manner = manner;
+    this.#paths = new Set(paths);
+  }
+
+  /** A seal cannot be widened. So a further file needs a new reader, which may open the earlier ones too. */
+  static async of(ctx: JobContext, declaration: string, { settings, paths, isParallel }: Needs): Promise<Reader> {
+    const manner = JSON.stringify([settings, isParallel]);
+    let earlier: Iterable<string> = [];
+    const open = async (): Promise<Reader> => {
+      const all = [...new Set([...paths, ...[...earlier].filter(existsSync)])];
+      const allowedPaths = all.flatMap((path) => [path, `${path}.wal`]);
+      return new Reader(await Engine.open(ctx, settings, { allowedPaths, isParallel }), manner, all);
+    };
+    const valid = (kept: Reader): boolean => {
+      earlier = kept.#paths;
+      return !kept.#isClosed && kept.#manner === manner && paths.every((path) => kept.#paths.has(path));
+    };
+    const reader = await ctx.local(`muster/sql ${declaration}`, open, { valid, close: (kept) => kept.#close() });
+    reader.#expiry.refresh();
+    return reader;
+  }
+
+  /** Returns the name of the database in this file. A write replaces the file, which is then attached again. */
+  async attach(session: Session, path: string): Promise<string> {
+    const name = `muster_file_${[...this.#paths].indexOf(path)}`;
+    const { ino, mtimeMs } = statSync(path);
+    const statement = `DETACH DATABASE IF EXISTS ${name}; ATTACH ${literal(path)} AS ${name} (READ_ONLY)`;
+    await this.#make(session, `DATABASE ${name}`, `${statement} -- ${ino} ${mtimeMs}`);
+    return name;
+  }
+
+  define(session: Session, view: string, query: string): Promise<void> {
+    return this.#make(session, `VIEW ${view}`, `CREATE OR REPLACE VIEW ${quoted(view)} AS ${query}`);
+  }
+
+  async #make(session: Session, key: string, statement: string): Promise<void> {
+    if (this.#made.get(key) === statement) return;
+    this.#made.delete(key);
+    await session.run(statement);
+    this.#made.set(key, statement);
+  }
+
+  #close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#expiry);
+    this.engine.close();
+  }
+}
