@@ -1,2 +1,2 @@
-export { NodeProcess } from './node-process.ts';
-export type { HistoryLine, NodeProcessOptions } from './node-process.ts';
+export { NodeProcess } from '../managed/node-process.ts';
+export type { HistoryLine, NodeProcessOptions } from '../managed/node-process.ts';

@@ -27,16 +27,16 @@ import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expectNoSelfStart } from '../self-start.ts';
-import { announcement, announcementFile, announceShards, temporaryDirectory } from './announcement.ts';
-import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from './kept-directory.ts';
-import { hasSourceMap, moduleOf } from './jobs-module.ts';
-import { LocalQueues } from './local-queues.ts';
-import type { NodeProcessOptions } from './node-process.ts';
-import { NodeProcess } from './node-process.ts';
-import type { Logger } from './report.ts';
-import { CallersLogger, print, report } from './report.ts';
-import { superviseNode } from './supervise-node.ts';
-import { reloadOnSave } from './watcher.ts';
+import { announcement, announcementFile, announceShards, temporaryDirectory } from '../managed/announcement.ts';
+import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from '../managed/kept-directory.ts';
+import { hasSourceMap, moduleOf } from '../managed/jobs-module.ts';
+import { LocalQueues } from '../managed/local-queues.ts';
+import type { NodeProcessOptions } from '../managed/node-process.ts';
+import { NodeProcess } from '../managed/node-process.ts';
+import type { Logger } from '../managed/log.ts';
+import { CallersLogger, print, report } from '../managed/log.ts';
+import { superviseNode } from '../managed/supervise-node.ts';
+import { reloadOnSave } from '../managed/watcher.ts';
 
 /** Options of `Cluster.local`. */
 export interface LocalOptions extends ReuseOptions {
@@ -178,7 +178,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   const sweep = process.env['MUSTER_CHAOS'];
   if (sweep) {
     const { module, args } = await commandOf(options);
-    const { connectUnderChaos } = await import('./under-chaos.ts');
+    const { connectUnderChaos } = await import('../managed/under-chaos.ts');
     return connectUnderChaos<Jobs>(sweep, { jobs: resolve(module), nodes: count, args }, options);
   }
   // A sweep also kills a service with real local nodes, which must not get its real data.

@@ -7,7 +7,7 @@
 import { ignoreSignals } from '@muster/worker';
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { mark, markedIn, markEndIn } from './marks.ts';
+import { mark, markedIn, markEndIn } from '../managed/marks.ts';
 
 const [temporary = ''] = process.argv.splice(2, 1);
 const [hasEnded, hasLeftQueues] = [mark(temporary, 'running'), mark(temporary, 'serving')];

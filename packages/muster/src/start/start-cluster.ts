@@ -140,5 +140,5 @@ export async function startCluster<Jobs = Record<string, never>>(
   expectNoSelfStart('Cluster.start', jobs);
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };
-  return (await connectionCode(import('./embed.ts'))).embed<Jobs>(jobs, own) as Promise<Started<Jobs>>;
+  return (await connectionCode(import('../managed/embed.ts'))).embed<Jobs>(jobs, own) as Promise<Started<Jobs>>;
 }

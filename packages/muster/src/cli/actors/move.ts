@@ -6,7 +6,7 @@ import { LogError, openLogs } from '@muster/log';
 import { isStoreFile, readStoreFile } from '@muster/store';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { movedFile, nodesIn, sharedSnapshots } from '../../local/kept-directory.ts';
+import { movedFile, nodesIn, sharedSnapshots } from '../../managed/kept-directory.ts';
 import type { Action } from './action.ts';
 
 export const move: Action = {

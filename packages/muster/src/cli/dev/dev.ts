@@ -13,11 +13,11 @@ import { join, resolve, sep } from 'node:path';
 import { command, type Terminal } from '../command.ts';
 import { clusterSecret } from '../looking.ts';
 import { announceDev } from '../whereabouts.ts';
-import { keptDirectory, neededNodes } from '../../local/kept-directory.ts';
+import { keptDirectory, neededNodes } from '../../managed/kept-directory.ts';
 import type { Inspector } from './inspector.ts';
 import { LocalNodes } from './local-nodes.ts';
 import { jobList, loadError, shortPath } from './messages.ts';
-import { savesOf } from '../../local/sources.ts';
+import { savesOf } from '../../managed/sources.ts';
 import { TypeCheck } from './type-check.ts';
 
 export const dev = command({

@@ -16,18 +16,18 @@ import { loadServicePool, removeTree } from '@muster/worker';
 import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import { announcement, announcementFile, announceShards, temporaryDirectory } from '../local/announcement.ts';
-import { hasSourceMap, moduleOf } from '../local/jobs-module.ts';
+import { announcement, announcementFile, announceShards, temporaryDirectory } from './announcement.ts';
+import { hasSourceMap, moduleOf } from './jobs-module.ts';
 import { absolute, commandOf } from '../local/local-cluster.ts';
-import { LocalQueues } from '../local/local-queues.ts';
-import { mark } from '../local/marks.ts';
-import { CallersLogger, report } from '../local/report.ts';
-import { reloadOnSave } from '../local/watcher.ts';
+import { LocalQueues } from './local-queues.ts';
+import { mark } from './marks.ts';
+import { CallersLogger, report } from './log.ts';
+import { reloadOnSave } from './watcher.ts';
 import type { Inside } from '../runner/node-runner.ts';
 import { InsideRunner } from './inside-runner.ts';
 import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
 import { beforeFatalSignal } from './signals.ts';
-import type { StartOptions } from './start-cluster.ts';
+import type { StartOptions } from '../start/start-cluster.ts';
 import type { State } from './state.ts';
 import {
   databaseState,
@@ -76,7 +76,7 @@ async function connectToSweep<Jobs>(sweep: string, jobs: string, options: StartO
     execArgv,
     ...defined({ lanes, env, executors, objectBudget, constants, leftovers, recycle }),
   });
-  const { connectUnderChaos } = await import('../local/under-chaos.ts');
+  const { connectUnderChaos } = await import('./under-chaos.ts');
   const settings = {
     ...defined({ shards, timeout, constants }),
     httpErrors: options.httpErrors ?? true,

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { report } from './report.ts';
+import { report } from './log.ts';
 
 it('A warning about a queue does not advise giving up a local node', () => {
   const warn = vi.fn();

@@ -10,8 +10,8 @@ import { initOfChildren } from '@muster/worker';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Latest } from './latest.ts';
-import type { Logger, LogLine } from './report.ts';
-import { report } from './report.ts';
+import type { Logger, LogLine } from './log.ts';
+import { report } from './log.ts';
 
 /** One line of a node's history, as `muster-worker --json` prints it. */
 export interface HistoryLine {
@@ -46,7 +46,7 @@ export interface NodeProcessOptions {
   };
 }
 
-const command = new URL('./node-main.js', import.meta.url);
+const command = new URL('../local/node-main.js', import.meta.url);
 
 /** The node's descriptor for its history and log. Jobs, and agents that NODE_OPTIONS loads, print elsewhere. */
 const jsonFd = 4;

@@ -3,9 +3,9 @@ import type { JobEntry, NodeOptions } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
 import { existsSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { sourceProjectOf } from '../local/announcement.ts';
-import { keptDirectory, movedFile, sharedSnapshots } from '../local/kept-directory.ts';
-import type { StartOptions } from './start-cluster.ts';
+import { sourceProjectOf } from './announcement.ts';
+import { keptDirectory, movedFile, sharedSnapshots } from './kept-directory.ts';
+import type { StartOptions } from '../start/start-cluster.ts';
 
 /** The name of the node, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
 export const nodeId = 'n1';
