@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { ClusterError, isInteger } from '@muster/base';
 import type { FlagHelp } from './help.ts';
 
+export { defined } from '@muster/base';
 export { helpText, type Help } from './help.ts';
 
 // A command declares each flag once, in a table. Its parser, the types of its values and its help all come from there:
@@ -91,11 +92,6 @@ export function needed<Values, Name extends keyof Values & string>(
 ): NonNullable<Values[Name]> {
   if (values[name] === undefined) throw badUsage(`--${name} is missing${advice} (see --help).`);
   return values[name] as NonNullable<Values[Name]>;
-}
-
-/** Leaves out the values of flags that were not given, so that the defaults of a function apply. */
-export function defined<T extends object>(values: T): { [Name in keyof T]?: Exclude<T[Name], undefined> } {
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as never;
 }
 
 export function badUsage(message: string): ClusterError {

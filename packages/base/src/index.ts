@@ -26,6 +26,7 @@ export {
   aText,
   checkOptions,
   isInteger,
+  defined,
   isObject,
   oneOf,
   shown,

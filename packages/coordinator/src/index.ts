@@ -5,6 +5,7 @@ export type { ShutdownOptions } from './api/shutdown.ts';
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';
 export type { AcceptOptions, ConnectOptions, Seams } from './hub/connect-options.ts';
+export type { NodeOwner } from './hub/node-owner.ts';
 export { nodesFromDns } from './members/dns-source.ts';
 export type { DnsSourceOptions } from './members/dns-source.ts';
 export { nodesFromFile } from './members/file-source.ts';

@@ -184,7 +184,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     if (!(next.version > version))
       throw badOptions(`The shard map has version ${next.version}; there is ${version} already.`);
     coordinator.placement = coordinator.placementOf(next);
-    coordinator.seams.resharded?.(next);
+    coordinator.nodeOwner.resharded?.(next);
   }
 
   /**

@@ -49,7 +49,7 @@ it('A cancelled job gets no time for the work of ctx.waitUntil, although it retu
 it('A shutdown turns to the background jobs in time, although a request never ends', async () => {
   const { world, cluster } = await up(['w1'], { module: { hang: () => new Promise(() => {}) } });
   const finishing = vi.fn(async () => {});
-  Object.assign(coordinatorOf.get(cluster)?.seams ?? {}, { finishing });
+  Object.assign(coordinatorOf.get(cluster)?.nodeOwner ?? {}, { finishing });
   cluster.call('hang').catch(() => {});
   expect(await world.run(cluster.shutdown())).toBe(false);
   expect(finishing).toHaveBeenNthCalledWith(1, 5_000);

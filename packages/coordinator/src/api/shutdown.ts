@@ -35,12 +35,12 @@ export function shutdown(
   checkOptions(options, rules, { of: 'shutdown' });
   const { timeout: ms = 20_000, server = [] } = options;
   const servers = [...new Set([server].flat().flatMap(withSiblings))];
-  const { seams, closed: signal } = coordinator;
+  const { seams, nodeOwner, closed: signal } = coordinator;
   const { clock } = seams;
   const deadline = clock.now() + ms;
   coordinator.leaving.abort();
   coordinator.shuttingDown.abort();
-  seams.willFinish?.();
+  nodeOwner.willFinish?.();
 
   // In this order, because an HTTP request may still call a job, and either may wait for a queued one.
   const finish = async (): Promise<void> => {
@@ -48,7 +48,7 @@ export function shutdown(
     const answered = drained.then(() => whenIdle(coordinator, clock));
     for (let wait = ms * requestShare, isAnswered = false; !isAnswered && !signal.aborted; wait = 10 * lookMs) {
       isAnswered = await isDoneWithin(answered, { ms: wait, clock, signal });
-      if (!signal.aborted) await seams.finishing?.(Math.max(0, deadline - clock.now()));
+      if (!signal.aborted) await nodeOwner.finishing?.(Math.max(0, deadline - clock.now()));
     }
     await whenIdle(coordinator, clock);
     while (!signal.aborted && (await hasLateWork(coordinator))) await pause(lookMs, { clock });

@@ -66,10 +66,10 @@ export class Errands {
     this.#coordinator.useShards(shards);
   }
 
-  /** From now on, requests of jobs use the shard map that nodes have stored. Without one, those that depend on a map are refused, unless there is only one node. */
+  /** From now on, requests of jobs use the shard map that nodes have stored. Without one, those that depend on a map are refused (see `needsShardMap`). */
   followShards(): void {
     this.#coordinator.follower.withoutMap = (job) => {
-      if (this.#coordinator.seams.hasOneNode === true) return;
+      if (this.#coordinator.nodeOwner.needsShardMap === false) return;
       const why = 'A queued job knows only the shard map that nodes have stored, and no node that is up has one.';
       const remedy = "Store yours with moveShards; without shards, pass over: 'nodes', parts or node.";
       throw new ClusterError('bad_options', `${why} ${remedy}`, { job });

@@ -1,4 +1,4 @@
-import type { CallerContext, Clock, Entropy, Rule, Rules } from '@muster/base';
+import type { Clock, Entropy, Rule, Rules } from '@muster/base';
 import {
   anObject,
   anything,
@@ -20,6 +20,8 @@ import type { NodeSource } from '../members/node-source.ts';
 import { checkedMapOf } from '../placement/ring.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { Note } from '../session/session.ts';
+import type { FormerSeams } from '../deprecated/former-seams.ts';
+import type { NodeOwner } from './node-owner.ts';
 
 /** Options of `connect`. */
 export interface ConnectOptions {
@@ -101,7 +103,7 @@ export interface AcceptOptions {
   readonly plaintext?: boolean;
 }
 
-export interface Seams {
+export interface Seams extends FormerSeams {
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly transport: Transport;
@@ -110,22 +112,10 @@ export interface Seams {
   readonly keyring?: Keyring;
   /** Receives the events in the coordinator's history: casts, kills, ends, sessions. Default: none. */
   readonly note?: Note;
-  /** The nodes come back by themselves, which must not repeat a request that has named one of them. @internal */
-  readonly restartsNodes?: boolean;
-  /** Called by `reshard()`. @internal */
-  readonly resharded?: (map: ShardMap) => void;
-  /** Receives the warnings of jobs. Default: they are warnings of the process. @internal */
-  readonly warn?: (text: string, code: string) => void;
-  /** Receives a function that finds the async context of a job's request. Default: contexts are not kept. @internal */
-  readonly findsCallers?: (find: (ref: string) => CallerContext | undefined) => void;
-  /** There is no other node to take over from a crashed executor, so `idempotent` and `retry` each suffice to run the job again. @internal */
-  readonly hasOneNode?: boolean;
+  /** Default: the nodes belong to somebody else. @internal */
+  readonly nodeOwner?: NodeOwner;
   /** Its requests do not keep the process alive. @internal */
   readonly isBackground?: boolean;
-  /** Called by `shutdown()` at once. @internal */
-  readonly willFinish?: () => void;
-  /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. @internal */
-  readonly finishing?: (ms: number) => Promise<void>;
   /** For a node's runner: whether it wakes the actors of this node while no service does. @internal */
   readonly standsBy?: (node: string) => boolean;
   /** Called by `close()` at once, before it waits for reminders. Default: none. */

@@ -28,6 +28,8 @@ import { Incarnation } from './incarnation.ts';
 import { jobWarnings, type WarnOfJob } from './job-warnings.ts';
 import { MapFollower } from './map-follower.ts';
 import { Callers } from './callers.ts';
+import { nodeOwnerIn } from '../deprecated/former-seams.ts';
+import type { NodeOwner } from './node-owner.ts';
 
 /** What a cluster handle emits. */
 export interface ClusterEvents {
@@ -76,6 +78,7 @@ export class Coordinator {
   /** Undefined: it was declared dead, and nothing has begun since. */
   incarnation: Incarnation | undefined;
   readonly seams: Seams;
+  readonly nodeOwner: NodeOwner;
   readonly warnOfJob: WarnOfJob;
   readonly callers: Callers | undefined;
   /** Aborted when the handle begins to shut down or close. */
@@ -100,9 +103,11 @@ export class Coordinator {
     this.#list = source === undefined ? checkNodes(options.nodes) : [];
     this.options = options;
     this.seams = seams;
-    this.warnOfJob = jobWarnings(seams.warn);
-    this.callers = seams.findsCallers && new Callers(clock, () => this.incarnation);
-    seams.findsCallers?.((ref) => this.callers?.of(ref));
+    const { nodeOwner = nodeOwnerIn(seams) } = seams;
+    this.nodeOwner = nodeOwner;
+    this.warnOfJob = jobWarnings(nodeOwner.warn);
+    this.callers = nodeOwner.findsCallers && new Callers(clock, () => this.incarnation);
+    nodeOwner.findsCallers?.((ref) => this.callers?.of(ref));
     this.#owner = owner;
     this.constants = constants({
       ...options.constants,

@@ -319,13 +319,13 @@ function isUnfinished({ over, attempts }: Part): boolean {
 
 /** An option that the job's declaration does not allow, as a sentence. */
 function undeclaredOption<T>(
-  { job, retry, startAfter, isKeyed, hasOneNode }: RequestSpec<T>,
+  { job, retry, startAfter, isKeyed, retriesCrashes }: RequestSpec<T>,
   jobs: JobFacts,
 ): string | undefined {
   if (startAfter !== undefined && !jobs.declares(job, 'resumable'))
     return `startAfter needs a job that can go on behind a row, and "${job}" is not declared resumable.`;
   // With several nodes, any job runs again after a crash. A message of an actor never does.
-  const isFree = (code: string): boolean => hasOneNode === true && code === 'executor_lost' && !job.includes('.');
+  const isFree = (code: string): boolean => retriesCrashes === true && code === 'executor_lost' && !job.includes('.');
   const again = retry !== undefined && Object.entries(retry).some(([code, times]) => times > 0 && !isFree(code));
   if (again && isKeyed !== true && !jobs.declares(job, 'idempotent'))
     return `retry needs a job that may run twice, and "${job}" is not declared idempotent.${job.includes('.') ? ' Give a message to a durable actor an idempotencyKey.' : ''}`;

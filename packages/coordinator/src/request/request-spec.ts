@@ -77,9 +77,9 @@ export interface RequestSpec<T> {
   readonly isBackground?: boolean | undefined;
   /** It is a message with an idempotency key, which earlier nodes would ignore. */
   readonly isKeyed?: boolean | undefined;
+  /** See `NodeOwner`. */
+  readonly retriesCrashes?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
-  /** See `Seams`. */
-  readonly hasOneNode?: boolean | undefined;
   readonly isChild?: boolean | undefined;
   /** That job is a queued one, or descends from one. */
   readonly ofQueue?: boolean | undefined;
@@ -203,9 +203,9 @@ export function specOf<T>(
       ? args.packed
       : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
     const escorts = escortsOf(job, packed, overrides.parts);
-    const runsOnce = coordinator.seams.restartsNodes === true && 'node' in options && options.node !== undefined;
-    const { hasOneNode } = coordinator.seams;
-    const repeatsCrash = hasOneNode === true && incarnation.members.jobs.declares(job, 'idempotent');
+    const { retriesCrashes, repeatsOnNamedNode } = coordinator.nodeOwner;
+    const runsOnce = repeatsOnNamedNode === false && 'node' in options && options.node !== undefined;
+    const repeatsCrash = retriesCrashes === true && incarnation.members.jobs.declares(job, 'idempotent');
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
@@ -215,7 +215,7 @@ export function specOf<T>(
       args: packed,
       escorts,
       isChild,
-      hasOneNode,
+      retriesCrashes,
       ofQueue: isChild && args.ofQueue,
       onCast: isChild ? args.onCast : undefined,
       onProgress,

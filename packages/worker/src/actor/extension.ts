@@ -22,7 +22,7 @@ import { type LazyActors, Messages } from './messages.ts';
 
 const logged: EventTexts = new Map([
   ['actor-up', ['debug', 'an actor has started']],
-  ['actor-crashed', ['warn', 'an actor has crashed']],
+  ['actor-crashed', ['warn', 'an actor has crashed', 'actor_crashed']],
   ['actor-gave-up', ['error', 'an actor has crashed too often, and is not restarted']],
   ['actor-over', ['debug', 'an actor has ended']],
   ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],

@@ -143,7 +143,8 @@ const flags = {
     'show-job-data': toggle('observers see the arguments and last log lines of failed jobs (default: only errors)'),
     temporary: toggle(''), // For Cluster.local.
     'local-nodes': option('JSON', '', (text) => JSON.parse(text) as LocalNodes), // The same.
-    copies: option('JSON', '', (text) => JSON.parse(text) as NonNullable<NodeOptions['copies']>), // The same.
+    'max-waiting': option('N', '', whole(1)), // For the node that a sweep starts in place of that of Cluster.start.
+    copies: option('JSON', '', (text) => JSON.parse(text) as NonNullable<NodeOptions['copies']>), // For Cluster.local.
     json: toggle("prints JSON lines: the node's history on standard output, and the log on standard error"),
     'json-fd': option('N', 'writes both to this open file descriptor instead, apart from what jobs print', descriptor),
     'log-level': option('LEVEL', 'silent, error, warn, info or debug', choice(logLevels), 'info'),
@@ -209,6 +210,7 @@ function nodeOptions(values: Values): NodeOptions {
       ...(executors !== undefined && { limits: { executors } }),
       ...defined({ spares, niceness: values.niceness, env, loadTimeout: values['load-timeout'] }),
       ...defined({ directory: values.directory, localNodes: values['local-nodes'], leftovers: values.leftovers }),
+      maxWaitingPerProcessor: values['max-waiting'],
       ...(Object.keys(recycle).length > 0 && { recycle }),
       execArgv: values['node-options'].flat(),
     },

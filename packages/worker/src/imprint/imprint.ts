@@ -29,6 +29,7 @@ export interface Imprint {
 
 /** Why an executor gives up its start. The next one loads the copies. */
 export const changedMeanwhile = 'its files have changed while it was loaded';
+export const copiesFail = 'its files have changed and their copies fail';
 
 /** The names of releases. `same` is a value of the option `release`. */
 export const releasePattern: RegExp = /^(?!same$)[\w.+@:/-]{1,128}$/;

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Imprint } from './imprint.ts';
-import { changedMeanwhile, isCurrent, readImprint, releasePattern, resolved } from './imprint.ts';
+import { changedMeanwhile, copiesFail, isCurrent, readImprint, releasePattern, resolved } from './imprint.ts';
 import { findsOtherCopy } from './own-build.ts';
 import { above, importModule } from './typescript.ts';
 
@@ -36,7 +36,7 @@ export async function loadAsBefore(jobs: string, dir: string, note?: (release?: 
     if (isDoubted) rmSync(doubt, { force: true });
     else writeFileSync(doubt, '');
     if (isDoubted || !(error instanceof Error)) throw error;
-    const text = `its files have changed and their copies fail, so the next executor tries the current files: ${error.message}`;
+    const text = `${copiesFail}, so the next executor tries the current files: ${error.message}`;
     throw new Error(text, { cause: error });
   }
 }

@@ -11,15 +11,29 @@ import type { HealthAddress } from './health/health-server.ts';
 import type { Labels } from './labels.ts';
 import type { LaneOptions } from './lanes/lanes.ts';
 
-/** What a node gets from the service in whose process it runs. @internal */
-export interface Embedding {
-  /** They were started first, since their jobs decide where the node keeps its data. The node closes them. */
-  readonly executors: Executors;
-  /** Where they count. */
-  readonly metrics: Registry;
-  readonly startRunner: () => RunnerChild;
+/** What a node does otherwise than one that stands alone. */
+export interface NodeRules {
+  /** Executors that were started before the node, which closes them. Default: it starts its own. */
+  readonly executors?: Executors;
+  /** Where it counts. Default: in a registry of its own. */
+  readonly registry?: Registry;
+  /** Default: the runner of queues is a child process. */
+  readonly startRunner?: () => RunnerChild;
   /** Called after each reload of the jobs module. */
-  readonly reloaded: () => void;
+  readonly reloaded?: () => void;
+  /** It ends when no executor starts any more, so that somebody restarts it. Default: yes. */
+  readonly endsWithPool?: boolean;
+  /** An operator may drain it. Default: yes. */
+  readonly allowsDrain?: boolean;
+  /** Its runner delivers reminders and messages of actors while no service does. Default: yes. */
+  readonly wakesActors?: boolean;
+  /** It prepares for state that its jobs module does not declare: of an earlier module, a later one or another node. Default: yes. */
+  readonly expectsOtherState?: boolean;
+}
+
+/** What the parts of a node read. */
+export interface CoreOptions extends BaseNodeOptions {
+  readonly rules?: NodeRules;
 }
 
 /** A runner of queues, as far as its node uses its process. @internal */
@@ -124,12 +138,8 @@ export interface BaseNodeOptions {
    * @internal
    */
   readonly savesAtClose?: boolean;
-  /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
-  readonly hasService?: boolean;
   /** Its data directory is removed when it ends. @internal */
   readonly isTemporary?: boolean;
-  /** The node is that of `Cluster.start`. @internal */
-  readonly embedding?: Embedding;
   /** For tests and simulation. */
   readonly seams?: {
     readonly clock?: Clock;

@@ -6,8 +6,8 @@ import type { Job } from './jobs/job.ts';
 
 type Level = Parameters<Log['has']>[0];
 
-/** The events that are logged, with level and text. */
-export type EventTexts = ReadonlyMap<string, readonly [Level, string]>;
+/** The events that are logged, with level and text, and with a code if a program looks for the line. */
+export type EventTexts = ReadonlyMap<string, readonly [Level, string, string?]>;
 
 const logged: EventTexts = new Map([
   ['session-opened', ['info', 'a coordinator has opened a session']],
@@ -30,10 +30,10 @@ const logged: EventTexts = new Map([
 
 /** A line about an event of the node's history. */
 export function recordEvent(log: Log, event: string, facts: Facts, texts: EventTexts = logged): void {
-  const [level, sentence] = texts.get(event) ?? [];
+  const [level, sentence, code] = texts.get(event) ?? [];
   if (level === undefined || sentence === undefined || !log.has(level)) return;
   const { trace, ...rest } = facts as { trace?: Trace };
-  log.write(level, sentence, { ...rest, ...traceFacts(trace) });
+  log.write(level, sentence, { ...rest, ...(code && { code }), ...traceFacts(trace) });
 }
 
 /** Logs the lines of a job. They were checked, but not decoded yet. */

@@ -42,7 +42,8 @@ import { Limits } from './jobs/limits.ts';
 import { warnOfLimits, warnOfOrphans } from './system.ts';
 import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
-import { type BaseNodeOptions, ofOption } from './options.ts';
+import { factsOfWarning } from '../pool/starts.ts';
+import { type BaseNodeOptions, type CoreOptions, ofOption } from './options.ts';
 import { Refusals } from './record.ts';
 import type { Shell } from './requests/requested-node.ts';
 import { holdingsFile } from './shards/holdings-file.ts';
@@ -84,7 +85,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   listener!: Listener;
   extensions!: Extensions;
   readonly log: Log;
-  readonly #options: BaseNodeOptions;
+  readonly #options: CoreOptions;
   readonly #assembly: Assembly<Extensions>;
   readonly #compat: Compat = readCompat();
   readonly #clock: Clock;
@@ -104,11 +105,11 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   #isClosing = false;
   #reloadFailure: string | undefined;
 
-  constructor(options: BaseNodeOptions, assembly: Assembly<Extensions>) {
+  constructor(options: CoreOptions, assembly: Assembly<Extensions>) {
     const { clock = systemClock, entropy = systemEntropy, transport } = options.seams ?? {};
     this.#options = options;
     this.#assembly = assembly;
-    this.#registry = options.embedding?.metrics ?? new Registry();
+    this.#registry = options.rules?.registry ?? new Registry();
     this.#clock = clock;
     this.#entropy = entropy;
     this.log = options.log ?? plainLog(toErrorStream());
@@ -193,7 +194,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     this.agent.announceJobs();
     await Promise.all(this.extensions.map(async (each) => each.reloaded?.()));
     this.#warnOfLimits?.();
-    this.#options.embedding?.reloaded();
+    this.#options.rules?.reloaded?.();
     this.log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()), release });
   }
 
@@ -294,8 +295,8 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   async #startExecutors(): Promise<Running> {
-    const { seams = {}, embedding, jobs, id, dataDir } = this.#options;
-    const warn = this.#options.pool?.warn ?? ((line: string) => this.log.write('warn', line));
+    const { seams = {}, rules = {}, jobs, id, dataDir } = this.#options;
+    const warn = this.#options.pool?.warn ?? ((line: string) => this.log.write('warn', line, factsOfWarning(line)));
     const { lease } = this.constants;
     const pool = {
       ...this.#options.pool,
@@ -310,7 +311,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       metrics: this.#registry,
       meanwhile: () => this.#loadRest(),
     };
-    const executors = seams.executors ?? embedding?.executors ?? (await this.#withInline(await startPool(pool), pool));
+    const executors = seams.executors ?? rules.executors ?? (await this.#withInline(await startPool(pool), pool));
     this.executors = executors;
     if (seams.executors === undefined) {
       // `Cluster.local` shows no log, but passes on the lines with this code.
@@ -319,8 +320,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       this.#warnOfLimits = () => warnOfLimits(this.#limits.names(executors.jobs.values()), lacks);
     }
     this.#warnOfLimits?.();
-    // Nobody would restart a node inside a service, so its pool keeps trying.
-    if (embedding !== undefined) return { stop: () => executors.close() };
+    if (rules.endsWithPool === false) return { stop: () => executors.close() };
     const watch = new PoolWatch(this.#clock, executors);
     return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };
   }
@@ -489,7 +489,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       log,
       tree: () => this.which(),
       drain: (ms) => {
-        if (this.#options.embedding === undefined) return void this.drain(ms);
+        if (this.#options.rules?.allowsDrain !== false) return void this.drain(ms);
         throw new ClusterError('bad_options', 'This node runs inside its service, and ends with it. Stop the service.');
       },
       reload: () => this.#reloadAll(),

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/rexi';
-import { changedMeanwhile } from '../imprint/imprint.ts';
+import { changedMeanwhile, copiesFail } from '../imprint/imprint.ts';
 import type { Demand } from './demand.ts';
 import { makeOf } from './demand.ts';
 import type { PoolSettings } from './pool-options.ts';
@@ -308,4 +308,9 @@ export class Starts<E extends PooledExecutor> {
       this.#failed(this.unavailable('An executor cannot be started.', error), slot);
     }
   }
+}
+
+/** Whoever owns the node must notice that new executors run other code from now on, so that warning has a code. */
+export function factsOfWarning(line: string): { readonly code?: string } {
+  return line.includes(copiesFail) ? { code: 'MUSTER_COPIES' } : {};
 }

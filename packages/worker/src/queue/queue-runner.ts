@@ -29,10 +29,10 @@ import { Respawner } from '../supervisor/respawner.ts';
 import { FormerQueues } from './former-queues.ts';
 import type { QueueGate } from './queue-gate.ts';
 import type { StorageOptions } from '../actor/options.ts';
-import type { BaseNodeOptions, RunnerChild } from '../node/options.ts';
+import type { CoreOptions, RunnerChild } from '../node/options.ts';
 import { temporaryWarnings, vanishing } from '../node/temporary.ts';
 
-export type RunnerOptions = BaseNodeOptions & StorageOptions;
+export type RunnerOptions = CoreOptions & StorageOptions;
 type Table = ReadonlyMap<string, JobEntry>;
 type Seen = Extract<FromRunner, { is: 'seen' }>;
 
@@ -118,7 +118,7 @@ export class QueueRunner {
     this.#around = around;
     around.keyring.watch(() => this.tell({ do: 'secrets', secrets: around.keyring.encoded }));
     // Only a node with peers can have had queues.
-    const mayHaveHad = options.peers !== undefined && !(options.embedding && options.isTemporary);
+    const mayHaveHad = options.peers !== undefined && options.rules?.expectsOtherState !== false;
     this.#former = mayHaveHad ? new FormerQueues(around.logs, around.log) : undefined;
     this.#respawner = new Respawner({
       clock: around.clock,
@@ -189,11 +189,11 @@ export class QueueRunner {
 
   /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
   async #checkWaking(table: Table): Promise<void> {
-    const { peers, hasService, snapshots, snapshotsInLogs } = this.#options;
+    const { peers, rules, snapshots, snapshotsInLogs } = this.#options;
     const kinds = [...table.values()].flatMap(({ actor }) => actor?.rules ?? []);
     // In a drain, the runner carries snapshots to the other nodes.
     const carries = peers !== 'none' && typeof snapshots !== 'object' && !snapshotsInLogs && kinds.some(hasSnapshots);
-    if (peers === undefined || hasService || !(carries || kinds.some(wakes))) return;
+    if (peers === undefined || rules?.wakesActors === false || !(carries || kinds.some(wakes))) return;
     try {
       this.#tls = await certificateOf(this.#options, '');
       this.#wakes = true;
@@ -274,10 +274,11 @@ export class QueueRunner {
   }
 
   #spawn(): RunnerProcess {
-    const child = this.#options.embedding?.startRunner() ?? forkRunner();
+    const child = this.#options.rules?.startRunner?.() ?? forkRunner();
     const { id: node, advertise = [], dataDir, peers = [] } = this.#options;
     const own = { node, address: this.#around.address(), advertise, dataDir: resolve(dataDir), tls: this.#tls };
-    const [{ constants, keyring }, wakes] = [this.#around, this.#options.hasService !== true];
+    const { constants, keyring } = this.#around;
+    const wakes = this.#options.rules?.wakesActors !== false;
     send(child, { do: 'begin', setup: { ...own, secret: keyring.encoded[0] ?? '', hasGate: true, wakes, constants } });
     send(child, { do: 'secrets', secrets: keyring.encoded });
     send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs, messages: this.#messages });

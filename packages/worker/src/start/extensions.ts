@@ -3,12 +3,18 @@ import { ClusterError } from '@muster/rexi';
 import { ActorExtension } from '../actor/extension.ts';
 import { isSharedKind, loadLogCode } from '../actor/log-code.ts';
 import type { StorageOptions } from '../actor/options.ts';
-import type { BaseNodeOptions } from '../node/options.ts';
+import type { BaseNodeOptions, CoreOptions } from '../node/options.ts';
 import type { NodeParts } from '../node/tree.ts';
 import { QueueExtension } from '../queue/extension.ts';
+import type { Embedding } from './rules.ts';
 import { vanishing } from '../node/temporary.ts';
 
-export interface NodeOptions extends BaseNodeOptions, StorageOptions {}
+export interface NodeOptions extends BaseNodeOptions, StorageOptions {
+  /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
+  readonly hasService?: boolean;
+  /** The node runs in the process of its service. @internal */
+  readonly embedding?: Embedding;
+}
 
 type Extensions = readonly [ActorExtension, QueueExtension];
 
@@ -16,7 +22,7 @@ type Extensions = readonly [ActorExtension, QueueExtension];
 const lateCodeMs = 1_000;
 
 /** @throws ClusterError `bad_options` if the stores of actors cannot be used */
-export async function extend(options: NodeOptions, node: NodeParts): Promise<Extensions> {
+export async function extend(options: CoreOptions & StorageOptions, node: NodeParts): Promise<Extensions> {
   const { logs, snapshots, snapshotsInLogs } = options;
   if (snapshotsInLogs && (snapshots !== undefined || !isSharedKind(logs?.kind ?? ''))) {
     const text =
@@ -35,8 +41,12 @@ export async function extend(options: NodeOptions, node: NodeParts): Promise<Ext
  * Loads the rest of their code soon after the start. A reload may bring the first actor, or a neighbour's drain a log, when another build is
  * installed. Neither is worth the memory in a service whose node keeps no state.
  */
-export function loadLater(options: NodeOptions, { clock }: NodeParts['jobs'], [, queues]: Extensions): void {
-  if (options.embedding !== undefined && options.isTemporary === true) return;
+export function loadLater(
+  options: CoreOptions & StorageOptions,
+  { clock }: NodeParts['jobs'],
+  [, queues]: Extensions,
+): void {
+  if (options.rules?.expectsOtherState === false) return;
   const loadLogs = (): void => loadLogCode(options.logs?.kind ?? 'lmdb');
   // If that fails, the first use says why.
   clock.after(lateCodeMs, () => void queues.loadAnyway(lateCodeMs).then(loadLogs, loadLogs));

@@ -12,7 +12,7 @@ import { processes } from '../reaper/processes.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import type { RunMessage } from '../wire/messages.ts';
 import { findJobFiles } from './check-options.ts';
-import type { Embedding } from '../node/options.ts';
+import type { Embedding } from './rules.ts';
 import type * as Start from './start.ts';
 
 export { makeIgnoredDirectory } from '../contract/ignored-directory.ts';

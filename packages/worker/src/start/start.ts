@@ -7,6 +7,7 @@ import { checkOptions, listenWarning, prepareFiles, withAbsoluteFiles } from './
 import { loadLogClient } from '../actor/log-code.ts';
 import type { NodeOptions } from './extensions.ts';
 import { executorModule } from '../pool/spawn.ts';
+import { rulesOf } from './rules.ts';
 import { NodeTree } from '../node/tree.ts';
 
 /** A running worker node. */
@@ -71,7 +72,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
   expectNode();
   checkOptions(given);
   if (given.seams?.executors === undefined) ownFile(executorModule);
-  const options = withAbsoluteFiles(given);
+  const options = { ...withAbsoluteFiles(given), rules: rulesOf(given) };
   const tree = new NodeTree(options, {
     extend: async (node) => (await import('./extensions.ts')).extend(options, node),
     loadModule: async (module) => (await import('./load-module.ts')).loadModule(module),

@@ -154,7 +154,7 @@ export class Holders {
     const doubts = holders.length === 0 ? await rosters.withoutDead(name.kind, rosters.doubts(name.kind, heard)) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
-      throw inDoubt(actor, doubts, rosters.isFixed, this.#options.patience !== undefined);
+      throw inDoubt(actor, doubts, rosters.isFixed, this.#options);
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];
@@ -189,7 +189,7 @@ export class Holders {
       return void (await this.ask('gone', name, node.name, { seen: journey }));
     }
     const silent = this.rosters.doubts(name.kind, heard).filter((doubt) => doubt.why === 'silent' && doubt.store);
-    if (silent.length > 0) throw inDoubt(actor, silent, this.rosters.isFixed, this.#options.patience !== undefined);
+    if (silent.length > 0) throw inDoubt(actor, silent, this.rosters.isFixed, this.#options);
     await this.rosters.ask('where', name, node, { doubtsImport: false });
   }
 

@@ -74,12 +74,17 @@ export function reasonOf({ node, why, cause }: Doubt): string {
   return cause === undefined ? `${node} ${explanations[why]}.` : `${node} says: ${cause.replace(/\.?$/, '.')}`;
 }
 
-/** The detail `keeper` says that waiting is in vain, because an operator must act. `givesUp`: the service does that by itself, in time. */
-export function inDoubt(actor: string, doubts: readonly Doubt[], isArray: boolean, givesUp = false): ClusterError {
+/** The detail `keeper` says that waiting is in vain, because an operator must act. With `patience`, the service does that by itself, in time. */
+export function inDoubt(
+  actor: string,
+  doubts: readonly Doubt[],
+  isArray: boolean,
+  { patience, advisesGiveUp = true }: { patience?: unknown; advisesGiveUp?: boolean | undefined } = {},
+): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
   const reasons = doubts.map(reasonOf);
   // A node that answers has said itself what to do.
-  const missing = doubts.filter(({ cause }) => cause === undefined);
+  const missing = doubts.filter(({ cause, why }) => cause === undefined && (advisesGiveUp || why !== 'silent'));
   const known = nodesOf(missing.filter(({ store }) => store !== undefined));
   const others = nodesOf(missing).filter((node) => !known.includes(node));
   const steps = [
@@ -94,7 +99,7 @@ export function inDoubt(actor: string, doubts: readonly Doubt[], isArray: boolea
     ...(steps.length > 0 ? [`Bring the logs back, or, to give up their actors, ${steps.join(', and ')}`] : []),
   ];
   const isLasting = doubts.every(({ why, isRestored }) =>
-    why === 'silent' ? isRestored : why === 'unlisted' ? isArray : !givesUp,
+    why === 'silent' ? isRestored : why === 'unlisted' ? isArray : patience === undefined,
   );
   return new ClusterError('unavailable', text.join(' '), { detail: isLasting ? 'keeper' : 'log' });
 }

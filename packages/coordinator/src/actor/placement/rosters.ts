@@ -20,6 +20,8 @@ export interface RostersOptions {
   readonly isFixed?: boolean;
   /** When the actors of a missing node are given up without an operator. Default: never. */
   readonly patience?: { readonly ms: number; readonly now: () => number } | undefined;
+  /** See `NodeOwner`. */
+  readonly advisesGiveUp?: boolean | undefined;
 }
 
 /** Other nodes that are asked before a node serves durable actors in a new session. */

@@ -1,0 +1,24 @@
+import type { CallerContext } from '@muster/base';
+import type { ShardMap } from '../placement/shard-map.ts';
+
+/** What the code that has started the nodes of a coordinator asks of it, and wants to hear. @internal */
+export interface NodeOwner {
+  /** `idempotent` and `retry` each suffice to run a job again on the node where its executor has crashed. Default: no. */
+  readonly retriesCrashes?: boolean;
+  /** A request that has named its node is sent again when that node is back. Default: yes. */
+  readonly repeatsOnNamedNode?: boolean;
+  /** Requests of queued jobs over shards are refused while no node has stored a map. Default: yes. */
+  readonly needsShardMap?: boolean;
+  /** An error advises to give up the actors of a node that does not answer. Default: yes. */
+  readonly advisesGiveUp?: boolean;
+  /** Receives the warnings of jobs. Default: they are warnings of the process. */
+  readonly warn?: (text: string, code: string) => void;
+  /** Receives a function that finds the async context of a job's request. Default: contexts are not kept. */
+  readonly findsCallers?: (find: (ref: string) => CallerContext | undefined) => void;
+  /** Called by `reshard()`. */
+  readonly resharded?: (map: ShardMap) => void;
+  /** Called by `shutdown()` at once. */
+  readonly willFinish?: () => void;
+  /** Called by `shutdown()` when the requests have finished, and repeatedly while they are late, with the milliseconds that are left. */
+  readonly finishing?: (ms: number) => Promise<void>;
+}

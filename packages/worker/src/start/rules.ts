@@ -1,0 +1,32 @@
+import type { Registry } from '@muster/metrics';
+import type { Executors } from '../contract/executor.ts';
+import type { NodeRules, RunnerChild } from '../node/options.ts';
+
+/** What a node gets from the service in whose process it runs. @internal */
+export interface Embedding {
+  /** They were started first, since their jobs decide where the node keeps its data. */
+  readonly executors: Executors;
+  readonly metrics: Registry;
+  readonly startRunner: () => RunnerChild;
+  readonly reloaded: () => void;
+}
+
+interface Place {
+  readonly embedding?: Embedding;
+  readonly hasService?: boolean;
+  readonly isTemporary?: boolean;
+}
+
+/** Turns who has started a node into what it does. Nothing below this folder knows the former. */
+export function rulesOf({ embedding, hasService, isTemporary }: Place): NodeRules {
+  if (embedding === undefined) return { wakesActors: !hasService };
+  return {
+    ...embedding,
+    registry: embedding.metrics,
+    wakesActors: !hasService,
+    // Nobody would restart it.
+    endsWithPool: false,
+    allowsDrain: false,
+    expectsOtherState: !isTemporary,
+  };
+}
