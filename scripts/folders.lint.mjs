@@ -66,7 +66,8 @@ const mayImport = {
     session: ['guardian', 'limits'],
     placement: ['contract', 'cover', 'session'],
     members: ['placement', 'session'],
-    hub: ['contract', 'explain', 'guardian', 'limits', 'members', 'metrics', 'placement', 'session'],
+    deprecated: ['type hub'], // upward: hub
+    hub: ['contract', 'deprecated', 'explain', 'guardian', 'limits', 'members', 'metrics', 'placement', 'session'],
     request: ['contract', 'cover', 'explain', 'hub', 'limits', 'members', 'placement', 'session'],
     operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
     move: ['hub', 'operations', 'placement'],
@@ -112,9 +113,10 @@ const mayImport = {
     reduce: [],
     sql: [],
     runner: [],
-    local: [],
-    start: ['local', 'runner'],
-    cli: ['local', 'sql'],
+    managed: ['runner'],
+    local: ['managed'],
+    start: ['managed'],
+    cli: ['managed', 'sql'],
     bin: ['cli'],
   },
   queue: {
@@ -214,6 +216,16 @@ const reserved = {
   worker: { backends: ['actor'], log: ['actor', 'start'], queue: ['queue'] },
 };
 
+/** Folders without the forms of plain.lint.mjs, and without long functions. Add each new folder. */
+const plain = ['muster/src/{managed,start,local}', 'coordinator/src/deprecated'];
+
+/** Nodes are started in one place, so that their defaults, logs and ends cannot drift apart. */
+const startOfNodes = {
+  regex: String.raw`/(start-node|node-process)\.ts$`,
+  message: 'Start nodes through muster/src/managed.',
+};
+const mayStartNodes = ['managed', 'local'];
+
 function restriction(files, ...patterns) {
   return { files: [files], rules: { 'eslint/no-restricted-imports': ['error', { patterns }] } };
 }
@@ -245,6 +257,7 @@ function restrictionsOf(name, at, names) {
       allowTypeImports: allowed.includes(`type ${other}`),
       message,
     }));
+    if (name === 'muster' && !mayStartNodes.includes(folder)) patterns.push(startOfNodes);
     const open = packages[name].filter((other) => reserved[name]?.[other]?.includes(folder) ?? true);
     return restriction(`${root}/src/${folder}/**`, ...onlyPackages(name, ['base', ...open]), ...patterns);
   });
@@ -260,5 +273,13 @@ function restrictionsOf(name, at, names) {
 export default {
   plugins: ['typescript'],
   categories: { correctness: 'off' },
-  overrides: Object.keys(packages).flatMap(restrictionsOf),
+  jsPlugins: ['./plain.lint.mjs'],
+  overrides: [
+    ...Object.keys(packages).flatMap(restrictionsOf),
+    {
+      files: plain.map((folder) => `**/packages/${folder}/**`),
+      rules: { 'plain/forms': 'error', 'eslint/max-lines-per-function': ['error', { max: 40 }] },
+    },
+    { files: ['**/*.test.ts'], rules: { 'eslint/max-lines-per-function': 'off' } },
+  ],
 };

@@ -35,6 +35,24 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     expect([errors, readFileSync(join(cwd, 'asked'), 'utf8')]).toEqual(['', '']);
   });
 
+  it('lets the timer of a job fire as the service does, and names the option that it cannot use', async ({
+    expect,
+  }) => {
+    const jobs = `import { writeFileSync } from 'node:fs';
+      export const order = () => void setTimeout(() => writeFileSync('audit', ''), 300);`;
+    const script = `import { existsSync, rmSync } from 'node:fs';
+      import { setTimeout as sleep } from 'node:timers/promises';
+      import { Cluster } from 'muster';
+      const cluster = await Cluster.start('jobs.mjs', { logger: console });
+      await cluster.jobs.order();
+      while (!existsSync('audit')) await sleep(20);
+      rmSync('audit');`;
+    const files = { 'jobs.mjs': jobs, 'script.mjs': script, 'check.mjs': '' };
+    const { code, output } = await sweep({ isScript: true, files, flags: only('no-fault') });
+    expect(output).toMatch(/no-fault +passed.*does not use the option logger, since its nodes write their own log/s);
+    expect(code).toBe(0);
+  });
+
   it('kills a script halfway, and skips a moment that the job does not reach', async ({ expect }) => {
     const flags = only('before-last-ack/kill,kill/mid-job:99000ms@transfer');
     const { output, errors } = await sweep({ isScript: true, flags });

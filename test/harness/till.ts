@@ -1,6 +1,6 @@
 import { freePort } from '@muster/rigs/servers';
 import { processesWith, type Child } from '@muster/testkit/chaos';
-import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
@@ -15,6 +15,8 @@ export interface TillSweep {
   readonly cluster?: 'start' | 'local' | 'connect';
   /** Sweeps `script.mjs` in place of the server. */
   readonly isScript?: boolean;
+  /** Texts that replace files of the till, by name. */
+  readonly files?: Readonly<Record<string, string>>;
   /** More flags of `muster chaos`. */
   readonly flags?: readonly string[];
   /** Presses Ctrl-C when the output matches. */
@@ -33,10 +35,11 @@ export function tillSweeper() {
     rmSync(project, { recursive: true, force: true });
   });
 
-  return async ({ bug, cluster = 'start', isScript = false, flags = [], stopAt }: TillSweep) => {
+  return async ({ bug, cluster = 'start', isScript = false, flags = [], files = {}, stopAt }: TillSweep) => {
     const cwd = mkdtempSync(join(project, 'till-'));
     for (const to of [cwd, join(cwd, 'correct')]) cpSync(join(till, 'correct'), to, { recursive: true });
     if (bug !== undefined) cpSync(join(till, 'bugs', bug), cwd, { recursive: true });
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
     const env = { ...process.env, CLUSTER: cluster, DATA: join(cwd, 'data'), PORT: String(await freePort()) };
     mkdirSync(env.DATA);
     const words = [

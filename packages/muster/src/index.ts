@@ -1,7 +1,7 @@
 // For those who submit jobs.
 export { Cluster } from './cluster.ts';
 export type { LocalOptions } from './local/local-cluster.ts';
-export type { StartOptions } from './start/start-cluster.ts';
+export type { StartOptions } from './start/options.ts';
 export type { GuardedCluster } from './start/started.ts';
 export {
   connect,

@@ -2,7 +2,7 @@ import { badUsage, byteSize, defined, option, repeated, toggle, type Given } fro
 import { readInput } from '@muster/base/os';
 import { many, printable } from '@muster/base/text';
 import { type Cluster, warnWithoutMap } from '@muster/coordinator';
-import { localShardsFile } from '../managed/announcement.ts';
+import { localShardsFile } from './local-clusters.ts';
 import { sql as tag, type Sql } from '../sql/statement.ts';
 import { query } from '../sql/tables/query.ts';
 import { command, milliseconds, type Terminal } from './command.ts';

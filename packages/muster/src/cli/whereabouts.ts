@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { badUsage } from '@muster/base/cli';
 import { livenessOf } from '@muster/base/os';
-import { localClusters } from '../managed/announcement.ts';
+import { localClusters } from './local-clusters.ts';
 
 /** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
 export interface DevNodes {

@@ -10,7 +10,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { mark, markedIn, markEndIn } from '../managed/marks.ts';
 
 const [temporary = ''] = process.argv.splice(2, 1);
-const [hasEnded, hasLeftQueues] = [mark(temporary, 'running'), mark(temporary, 'serving')];
+const hasEnded = mark(temporary, 'running');
+const hasLeftQueues = mark(temporary, 'serving');
 let isEnding = false;
 
 /** For the other nodes to leave the queues, 20 ms apart. */
@@ -26,7 +27,7 @@ function announceEnd(): void {
   if (isEnding) return;
   isEnding = true;
   mark(temporary, 'ending');
-  markEndIn(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary);
+  process.on('exit', markEndIn(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary));
 }
 
 /** As the parent would have done: all nodes give their queued jobs back before one closes, since any may have the queue. */

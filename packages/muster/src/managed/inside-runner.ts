@@ -19,7 +19,10 @@ export class InsideRunner extends EventEmitter implements RunnerChild {
   }
 
   send(order: ToRunner): void {
-    if (order.do !== 'begin') return void this.#runner?.then((runner) => runner?.obey(order));
+    if (order.do !== 'begin') {
+      void this.#runner?.then((runner) => runner?.obey(order));
+      return;
+    }
     const exit = (error?: unknown): void => this.#exit(error);
     const say = (message: unknown): void => void Promise.resolve().then(() => this.emit('message', message));
     this.#runner = import('../runner/serve.ts')

@@ -10,6 +10,7 @@ export function moduleOf(jobs: string | URL): string {
 }
 
 /** Source maps slow the start of each executor, so only a module that has one gets them. The node says what is wrong with a missing file. */
-export function hasSourceMap(module: string): boolean {
-  return /^\/\/# sourceMappingURL=/m.test(orUndefined(() => readFileSync(module, 'utf8')) ?? '');
+export function withSourceMaps(module: string, execArgv: readonly string[] = []): readonly string[] {
+  const hasMap = /^\/\/# sourceMappingURL=/m.test(orUndefined(() => readFileSync(module, 'utf8')) ?? '');
+  return hasMap ? ['--enable-source-maps', ...execArgv] : execArgv;
 }

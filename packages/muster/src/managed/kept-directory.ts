@@ -3,10 +3,10 @@ import { makeDirectory } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { readdir, readFile, realpath, rename, rm } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { markedIn } from './marks.ts';
+import { absolute } from './settings.ts';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
 const maxLooks = 100;
@@ -22,12 +22,12 @@ export const movedFile = 'moved-to-database';
  * @throws ClusterError `bad_options` if a node beyond `count` has logs there, because its actors would begin anew
  */
 export async function keptDirectory(
-  dataDir: string | URL,
+  dataDir: string,
   count: number,
   option: string = 'nodes',
   drainMs: number = constants().drain,
 ): Promise<string> {
-  const path = resolve(dataDir instanceof URL || dataDir.startsWith('file://') ? fileURLToPath(dataDir) : dataDir);
+  const path = absolute(dataDir);
   await Promise.all((await nodesIn(path)).map((name) => whenLeft(join(path, name), drainMs)));
   const needed = await neededNodes(path);
   if (needed <= count) return path;
@@ -43,7 +43,8 @@ export async function keptDirectory(
  * @throws ClusterError `unavailable` if one outlasts a drain, since actors would begin with an outdated state
  */
 export async function whenSnapshotsAreStored(temporary: string, drainMs: number): Promise<void> {
-  const [parent, store] = [dirname(temporary), await storeOf(temporary)];
+  const parent = dirname(temporary);
+  const store = await storeOf(temporary);
   for (const dir of (await namesIn(parent, /^muster-local-/)).map((name) => join(parent, name))) {
     if (dir === temporary || (await storeOf(dir)) !== store) continue;
     for (let ms = 0, pid; (pid = markedIn(dir, 'ending')) !== undefined; ms += await sleep(50, 50)) {
@@ -93,7 +94,8 @@ export async function sharedSnapshots(path: string): Promise<string> {
   for (const node of await nodesIn(path)) {
     const own = join(path, node, 'snapshots');
     for (const file of await namesIn(own, /\.snapshot$/)) {
-      const [from, to] = [join(own, file), join(shared, file)];
+      const from = join(own, file);
+      const to = join(shared, file);
       await makeDirectory(shared);
       if (existsSync(to) && statSync(to).mtimeMs > statSync(from).mtimeMs) await rm(from);
       else await rename(from, to);

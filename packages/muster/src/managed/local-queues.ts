@@ -1,17 +1,15 @@
 /* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
 import { pause, systemClock } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
+import type { Warn } from './log.ts';
 
 interface LocalQueuesOptions {
-  /** Whether their jobs outlast the nodes. */
-  readonly isKept: boolean;
-  /** What makes them do so, as the end of a warning. */
-  readonly remedy: string;
+  readonly nodes: { leaveQueues(ms: number): Promise<unknown> };
+  /** What would make their jobs outlast the nodes, as the end of a warning. Undefined: they do. */
+  readonly remedy: string | undefined;
   /** The nodes begin to stop. */
   readonly ending: AbortSignal;
-  /** Lets all nodes give their jobs back. Running ones first get `ms` to finish. */
-  readonly leave: (ms: number) => Promise<unknown>;
-  readonly warn: (message: string, facts: object) => void;
+  readonly warn: Warn;
 }
 
 const lookMs = 100;
@@ -21,9 +19,10 @@ const graceMs = 5_000;
 /** The queues of nodes that end with their service. */
 export class LocalQueues {
   readonly #options: LocalQueuesOptions;
+  #cluster: Cluster | undefined;
   /** Background jobs that would be lost with the nodes, as a shutdown has counted them last. */
   #unfinished = 0;
-  /** It is given once, and not after a shutdown, which has its own time. */
+  /** It is given once, and not after a shutdown, which has its own time, or a fatal signal. */
   #graceMs = 0;
   #left: Promise<void> | undefined;
 
@@ -33,6 +32,7 @@ export class LocalQueues {
 
   /** A program that ends for want of other work takes its queues with it, which nobody expects of a worker. */
   async watch(cluster: Cluster): Promise<void> {
+    this.#cluster = cluster;
     const names = (await import('@muster/queue/client')).queuesAt(cluster.nodes());
     if (names.length === 0) return;
     this.#graceMs = graceMs;
@@ -47,15 +47,15 @@ export class LocalQueues {
     this.#options.ending.addEventListener('abort', () => process.off('beforeExit', ends));
   }
 
-  /** A shutdown begins. */
-  willFinish(): void {
+  dropGrace(): void {
     this.#graceMs = 0;
   }
 
   /** Lets running background jobs finish. If the queues go with the nodes, those that wait run too. */
-  async finish(cluster: Cluster, ms: number): Promise<void> {
+  async finish(ms: number): Promise<void> {
+    const cluster = this.#options.remedy === undefined ? undefined : this.#cluster;
     const { queuesAt } = await import('@muster/queue/client');
-    const queues = this.#options.isKept ? [] : queuesAt(cluster.nodes()).map((name) => cluster.queue(name));
+    const queues = cluster === undefined ? [] : queuesAt(cluster.nodes()).map((name) => cluster.queue(name));
     while (!this.#options.ending.aborted) {
       const all = await Promise.all(queues.map((queue) => queue.stats())).catch(() => undefined);
       if (all) this.#unfinished = all.reduce((sum, one) => sum + one.waiting + one.delayed + one.running, 0);
@@ -68,7 +68,7 @@ export class LocalQueues {
 
   async leave(ms: number = this.#graceMs): Promise<void> {
     this.#graceMs = 0;
-    await this.#options.leave(ms);
+    await this.#options.nodes.leaveQueues(ms);
   }
 
   /** The nodes stop next. */

@@ -1,5 +1,9 @@
 import { CallerContext } from '@muster/base';
+import { warnOnce } from '@muster/base/files';
 import { printable } from '@muster/base/text';
+import type { NodeOwner } from '@muster/coordinator';
+import { logLevels } from '@muster/rexi';
+import type { Facts, Log } from '@muster/worker';
 
 /** The part of pino's interface that `Cluster.local` uses. Fastify's `app.log` and `console` have it too. */
 export interface Logger {
@@ -11,27 +15,6 @@ export interface Logger {
 /** The context in which Muster was imported. That of a pipe or socket belongs to the request that happened to start the cluster. */
 const nobody = new CallerContext();
 
-/** Calls a logger in the async context of the request that a line is about, so that it can add the id of that request. */
-export class CallersLogger implements Logger {
-  readonly #logger: Logger;
-  #find: ((ref: string) => CallerContext | undefined) | undefined;
-
-  constructor(logger: Logger) {
-    this.#logger = logger;
-  }
-
-  /** The seam of `connect`. */
-  readonly findsCallers = (find: (ref: string) => CallerContext | undefined): void => void (this.#find = find);
-  readonly info: Logger['info'] = (...line) => this.#write('info', ...line);
-  readonly warn: Logger['warn'] = (...line) => this.#write('warn', ...line);
-  readonly error: Logger['error'] = (...line) => this.#write('error', ...line);
-
-  #write(level: keyof Logger, fields: { readonly ref?: unknown }, message: string): void {
-    const context = typeof fields.ref === 'string' ? this.#find?.(fields.ref) : undefined;
-    (context ?? nobody).run(() => this.#logger[level](fields, message));
-  }
-}
-
 /** A line of a node's log, or about a node. */
 export interface LogLine {
   readonly level: string;
@@ -39,25 +22,71 @@ export interface LogLine {
   [fact: string]: unknown;
 }
 
-/** Passes on warnings and errors, and to a logger also what jobs log. */
-export function report({ level, msg, ...facts }: LogLine, logger: Logger | undefined): void {
-  delete facts['time']; // A logger adds its own.
-  const isProblem = level === 'warn' || level === 'error';
-  // The node's own line about a failed job has a reference too, and a code.
-  if (!isProblem && !('ref' in facts && !('code' in facts))) return;
-  // A local node comes back with its logs, so that advice would lose a queue for nothing.
-  if ('queue' in facts && typeof facts['why'] === 'string')
-    facts['why'] = facts['why'].split(' Bring the logs back')[0];
-  try {
-    if (logger !== undefined) return logger[isProblem ? level : 'info'](facts, msg);
-  } catch {
-    // Its stream may have ended before the cluster. That must not crash the service.
+export type Warn = (message: string, facts: object) => void;
+
+/** Passes the lines of nodes on to the logger of a service, or else to its standard error. It goes by their codes, never by their text. */
+export class ServiceLog {
+  readonly logger: Logger | undefined;
+  /** For the service's handle, which has warnings of its own, and knows whose request a line is about. */
+  readonly hooks: Pick<NodeOwner, 'warn' | 'findsCallers'>;
+  #findCaller: ((ref: string) => CallerContext | undefined) | undefined;
+
+  constructor(logger: Logger | undefined) {
+    this.logger = logger;
+    this.hooks = logger
+      ? { warn: (text, code) => this.warn(text, { code }), findsCallers: (find) => (this.#findCaller = find) }
+      : {};
   }
-  // Its callers get the error, and programs let actors crash on purpose.
-  if (msg === 'an actor has crashed' && facts['unheard'] !== true) return;
+
+  readonly warn: Warn = (msg, facts) => this.write({ level: 'warn', msg, ...facts });
+
+  /** Passes on warnings and errors, and to a logger also what jobs log. `key`: what makes two warnings of the process the same. */
+  write(line: LogLine, key: string = line.msg): void {
+    const { level, msg, ...facts } = line;
+    const { logger } = this;
+    if (logger === undefined && isWarningOfProcess(line)) return warnOnce(key, msg, line.code);
+    delete facts['time']; // A logger adds its own.
+    const isProblem = level === 'warn' || level === 'error';
+    // The node's own line about a failed job has a reference too, and a code.
+    if (!isProblem && !('ref' in facts && !('code' in facts))) return;
+    // In the context of its request, a logger can add the id of that request.
+    const caller = typeof facts['ref'] === 'string' ? this.#findCaller?.(facts['ref']) : undefined;
+    try {
+      if (logger !== undefined) return (caller ?? nobody).run(() => logger[isProblem ? level : 'info'](facts, msg));
+    } catch {
+      // Its stream may have ended before the cluster. That must not crash the service.
+    }
+    if (isProblem) printProblem(msg, facts);
+  }
+}
+
+/** Such as what this system cannot do, and files that others can read. */
+export function isWarningOfProcess(line: LogLine): line is LogLine & { readonly code: string } {
+  return typeof line['code'] === 'string' && line['code'].startsWith('MUSTER_');
+}
+
+function printProblem(message: string, facts: Record<string, unknown>): void {
+  if (facts['code'] === 'actor_crashed') {
+    // Its callers get the error, and programs let actors crash on purpose.
+    if (facts['unheard'] !== true) return;
+    delete facts['code'];
+  }
   if ('queue' in facts) delete facts['stack']; // It is unreadable in one line, and the queue keeps it.
   const details = Object.entries(facts).map(([name, value]) => ` ${name}=${JSON.stringify(value)}`);
-  if (isProblem) print(`muster: ${printable(msg + details.join(''))}\n`);
+  print(`muster: ${printable(message + details.join(''))}\n`);
+}
+
+/** The log of a node in this process. */
+export function nodeLog(least: Log['level'], write: (level: string, message: string, facts: Facts) => void): Log {
+  return {
+    level: least,
+    has(level) {
+      return logLevels.indexOf(level) >= logLevels.indexOf(this.level);
+    },
+    write(level, message, facts = {}) {
+      if (this.has(level)) write(level, message, facts);
+    },
+  };
 }
 
 /** A service whose error stream nobody reads any more goes on. Without a listener, a failed write would end it. */

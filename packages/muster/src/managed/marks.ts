@@ -14,10 +14,10 @@ export function mark(dir: string, state: State): () => void {
 }
 
 /** The same for `ending`, in the data directory of a node: the next one there waits while it takes last snapshots. */
-export function markEndIn(...dataDirs: readonly string[]): void {
+export function markEndIn(...dataDirs: readonly string[]): () => void {
   const files = dataDirs.map((dir) => join(dir, 'ending'));
   for (const file of files) orUndefined(() => writeFileSync(file, String(process.pid), { mode: 0o600 }));
-  process.on('exit', () => files.forEach((file) => orUndefined(() => rmSync(file))));
+  return () => files.forEach((file) => orUndefined(() => rmSync(file)));
 }
 
 /** The PID of a living node that shows this state. Undefined: there is none. */

@@ -10,8 +10,8 @@ import { initOfChildren } from '@muster/worker';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Latest } from './latest.ts';
-import type { Logger, LogLine } from './log.ts';
-import { report } from './log.ts';
+import type { LogLine } from './log.ts';
+import { isWarningOfProcess, ServiceLog } from './log.ts';
 
 /** One line of a node's history, as `muster-worker --json` prints it. */
 export interface HistoryLine {
@@ -40,22 +40,19 @@ export interface NodeProcessOptions {
   readonly drainMs?: number | undefined;
   /** The service that hears of its warnings, and the surroundings in which that has started its first nodes. @internal */
   readonly service?: {
-    readonly logger: Logger | undefined;
+    readonly log: Pick<ServiceLog, 'logger' | 'write'>;
     readonly cwd: string | undefined;
-    readonly env: NodeJS.ProcessEnv;
+    readonly env: NodeJS.ProcessEnv | undefined;
   };
 }
 
 const command = new URL('../local/node-main.js', import.meta.url);
 
+/** `fork` passes it on, though its types do not say so. */
+const withoutWindow = { windowsHide: true };
+
 /** The node's descriptor for its history and log. Jobs, and agents that NODE_OPTIONS loads, print elsewhere. */
 const jsonFd = 4;
-
-/**
- * How the codes of warnings begin, such as of what this system cannot do and of files that others can read. Without a logger,
- * they become warnings of this process.
- */
-const warningPrefix = 'MUSTER_';
 
 /** Lines of its history that are kept: each job that it runs has two. */
 const mostLines = 10_000;
@@ -113,10 +110,10 @@ export class NodeProcess {
     // In a process group of its own: Ctrl-C is for us, who end our nodes in order. Nor is a debugger of ours for them.
     const init = initOfChildren();
     this.#child = fork(ownFile(command), [temporary, ...own, ...args], {
+      ...withoutWindow,
       detached: true,
       cwd: service?.cwd,
       env: service?.env,
-      ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
       ...(init && { execPath: init.path }),
       execArgv: init === undefined ? [] : [init.node],
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', 'pipe'],
@@ -125,7 +122,10 @@ export class NodeProcess {
     this.#child.on('error', () => undefined); // What follows the first one says nothing new.
     this.#closed = once(this.#child, 'close')
       .catch((error: unknown) => this.#fail(error))
-      .then(() => (this.#warnOfDeath(), this.#wake()));
+      .then(() => {
+        this.#warnOfDeath();
+        this.#wake();
+      });
     this.exited = new Promise((resolve) => this.#child.once('exit', resolve));
     this.#listen();
   }
@@ -233,7 +233,10 @@ export class NodeProcess {
 
   /** As where the system has no more processes to give; or a word to one that is gone has failed. */
   async #fail(error: unknown): Promise<void> {
-    if (this.pid !== 0) return void (await once(this.#child, 'close').catch(() => undefined));
+    if (this.pid !== 0) {
+      await once(this.#child, 'close').catch(() => undefined);
+      return;
+    }
     this.#missing = true;
     this.#errors = `its process cannot be started: ${messageOf(error)}`;
   }
@@ -273,20 +276,16 @@ export class NodeProcess {
       return this.#logged(line);
     }
     if (line.event === 'ready') this.#address = line.address ?? '';
-    if (this.#savingMs > 0 && this.#service?.logger === undefined) warnOfLoss(line);
+    if (this.#savingMs > 0 && this.#service?.log.logger === undefined) warnOfLoss(line);
     // A service reads nothing else, and the lines of its jobs would take megabytes.
     if (this.#service === undefined || line.event === 'ready') this.#history.add(line);
     this.#wake();
   }
 
   /** `key`: what makes two warnings of the process the same. */
-  #logged(line: LogLine, key: string = line.msg): void {
-    const logger = this.#service?.logger;
-    // New executors run other code from now on.
-    const code = line.msg.includes('their copies fail') ? 'MUSTER_COPIES' : line['code'];
-    if (logger === undefined && typeof code === 'string' && code.startsWith(warningPrefix))
-      warnOnce(key, line.msg, code);
-    else if (this.#service !== undefined) report(line, logger);
+  #logged(line: LogLine, key?: string): void {
+    if (this.#service !== undefined) this.#service.log.write(line, key);
+    else if (isWarningOfProcess(line)) new ServiceLog(undefined).write(line, key);
   }
 
   #wake(): void {

@@ -194,7 +194,8 @@ export async function* savesOf(
   module: string,
   { pause, end }: { readonly pause: (ms: number) => Promise<unknown>; readonly end: AbortSignal },
 ): AsyncGenerator<ReadonlySet<string> | undefined> {
-  let [loaded, last] = ['', ''];
+  let loaded = '';
+  let last = '';
   let files = new Set<string>() as ReadonlySet<string>;
   const installed = receiptsFor(realPathOf(module) ?? module);
   const look = (): string => stateOf([...files, ...installed]);

@@ -1,11 +1,11 @@
-import { badOptions, checkOptions, ClusterError, orUndefined } from '@muster/base';
+import { badOptions, checkOptions, ClusterError } from '@muster/base';
 import type { JobEntry, NodeOptions } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
-import { existsSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { sourceProjectOf } from './announcement.ts';
 import { keptDirectory, movedFile, sharedSnapshots } from './kept-directory.ts';
-import type { StartOptions } from '../start/start-cluster.ts';
+import type { Settings } from './settings.ts';
 
 /** The name of the node, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
 export const nodeId = 'n1';
@@ -15,8 +15,6 @@ export interface State {
   readonly options: Pick<NodeOptions, 'dataDir' | 'logs' | 'snapshots' | 'snapshotsInLogs' | 'isTemporary'>;
   /** A digest of the database's address and schema. */
   readonly database?: string;
-  /** The next run of the service waits for this one from now on. */
-  readonly announceEnd?: () => void;
   readonly release?: () => Promise<void>;
 }
 
@@ -43,7 +41,7 @@ export function temporaryState(dataDir: string): State {
 }
 
 /** @throws ClusterError `bad_options` for a wrong address, or without the driver */
-export async function databaseState(dataDir: string, database: NonNullable<StartOptions['database']>): Promise<State> {
+export async function databaseState(dataDir: string, database: NonNullable<Settings['database']>): Promise<State> {
   const { loadClient, postgresRules } = await import('@muster/backends/postgres');
   const given = typeof database === 'string' ? { url: database } : { ...database, url: database.url ?? '' };
   checkOptions(given, postgresRules, { of: 'Cluster.start', within: 'database.' });
@@ -72,14 +70,8 @@ export async function folderState(folder: string, { jobs, drainMs, lock }: Folde
   const { makeIgnoredDirectory } = await loadServicePool();
   try {
     for (const path of [dataDir, join(folder, 'snapshots')]) makeIgnoredDirectory(path);
-    const unlock = await lock(dataDir);
-    const ending = join(dataDir, 'ending');
-    return {
-      options: { dataDir, snapshots: await sharedSnapshots(folder) },
-      // oxlint-disable-next-line no-restricted-globals -- see `markEndIn`
-      announceEnd: () => orUndefined(() => writeFileSync(ending, String(process.pid), { mode: 0o600 })),
-      release: () => (orUndefined(() => rmSync(ending)), unlock()),
-    };
+    const release = await lock(dataDir);
+    return { options: { dataDir, snapshots: await sharedSnapshots(folder) }, release };
   } catch (cause) {
     throw await unusable(folder, cause);
   }

@@ -1,15 +1,16 @@
 import { ClusterError, messageOf, systemClock, type Clock } from '@muster/base';
 import type { Running, Supervisor, SupervisorEvent } from '@muster/worker';
 import { startSupervisor } from '@muster/worker';
+import type { Warn } from './log.ts';
 import type { NodeProcess } from './node-process.ts';
 
 const backoff = { firstMs: 100, mostMs: 5_000 };
 const intensity = { maxRestarts: 10, withinMs: 600_000 };
 
-interface NodeOwner {
+interface Owner {
   /** Resolves with the next process of the node, when that is ready. */
   restart(signal: AbortSignal): Promise<NodeProcess>;
-  warn(message: string, facts: object): void;
+  readonly warn: Warn;
   gaveUp(error: ClusterError): void;
 }
 
@@ -17,7 +18,7 @@ interface NodeOwner {
  * Restarts a node that is ready whenever it exits. Each node has its own supervisor, so the others outlive one that is given up. Closing the
  * supervisor leaves the node running, because the nodes of a cluster stop together.
  */
-export function superviseNode(first: NodeProcess, owner: NodeOwner, clock: Clock = systemClock): Promise<Supervisor> {
+export function superviseNode(first: NodeProcess, owner: Owner, clock: Clock = systemClock): Promise<Supervisor> {
   const { id } = first;
   const unused = [first];
   const start = async (signal: AbortSignal): Promise<Running> => {

@@ -1,39 +1,51 @@
-/* oxlint-disable no-restricted-globals -- this shell passes the environment on */
 import { badOptions, holdProcess } from '@muster/base';
-import { defined } from '@muster/base/cli';
 import { replaceFile } from '@muster/base/files';
-import { connect, type Cluster, type ConnectOptions } from '@muster/coordinator';
+import { connect, type Cluster, type NodeOwner } from '@muster/coordinator';
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import type { Settings } from './settings.ts';
+import { exceptions, storeFiles, toConnectOptions, toFlags } from './settings.ts';
 
-type Settings = Pick<ConnectOptions, 'shards' | 'timeout' | 'httpErrors' | 'constants' | 'seams'> &
-  Partial<Record<'logs' | 'snapshots', object>>;
+/** Why a sweep cannot honour a setting, by who would read it. */
+const obstacles: Readonly<Record<string, string>> = {
+  log: 'its nodes write their own log',
+  state: 'it keeps state in a place of its own',
+  copies: 'it runs one copy',
+};
 
 /**
  * `Cluster.local` or `Cluster.start` in a service that `muster chaos` has started. The sweep must stand between the service and its nodes, so it starts them
- * itself. The first run of the service only describes them in the sweep's directory, and waits to be replaced.
+ * itself. The first run of the service only describes them in the sweep's directory, and waits to be replaced. `embedded`: what the handle
+ * does if it stands for that of `Cluster.start`.
  */
 export async function connectUnderChaos<Jobs>(
   dir: string,
-  wanted: { readonly jobs: string; readonly nodes: number; readonly args: readonly string[] },
-  { shards, timeout, httpErrors, constants, seams, logs, snapshots }: Settings,
+  settings: Settings,
+  embedded?: NodeOwner,
 ): Promise<Cluster<Jobs>> {
   const file = join(dir, 'local.json');
+  const wanted = { jobs: resolve(settings.jobs), nodes: settings.nodes ?? 1 };
   if (existsSync(file)) {
     const { jobs, nodes } = JSON.parse(readFileSync(file, 'utf8')) as typeof wanted;
     if (jobs !== wanted.jobs || nodes !== wanted.nodes)
       throw badOptions(
         `muster chaos tests one cluster, and has started ${nodes} nodes for ${jobs}; got ${wanted.nodes} for ${wanted.jobs}.`,
       );
-    return connect<Jobs>({ ...defined({ shards, timeout, httpErrors, constants, seams }), minNodes: wanted.nodes });
+    return connect<Jobs>({ ...toConnectOptions(settings), minNodes: nodes, seams: { nodeOwner: embedded ?? {} } });
   }
-  const args = [...wanted.args];
-  for (const [name, store] of Object.entries(defined({ logs, snapshots }))) {
-    await replaceFile(join(dir, `${name}.json`), JSON.stringify(store));
-    args.push(`--${name}`, join(dir, `${name}.json`));
-  }
+  for (const [name, text] of storeFiles(settings)) await replaceFile(join(dir, name), text);
+  const args = await toFlags(settings, dir);
   // Jobs see what the service has added to its environment, as with dotenv.
-  const env = { ...process.env, MUSTER_CHAOS: undefined, MUSTER_NODES: undefined, MUSTER_SECRET_FILE: undefined };
-  await replaceFile(file, JSON.stringify({ ...wanted, args, env, isEmbedded: seams?.hasOneNode }));
+  const env = {
+    ...settings.variables,
+    MUSTER_CHAOS: undefined,
+    MUSTER_NODES: undefined,
+    MUSTER_SECRET_FILE: undefined,
+  };
+  const warnings = settings.chosen.flatMap((name) => {
+    const why = obstacles[exceptions[name as keyof typeof exceptions]];
+    return why === undefined ? [] : `Warning: the sweep does not use the option ${name}, since ${why}.`;
+  });
+  await replaceFile(file, JSON.stringify({ ...wanted, args, env, warnings, isEmbedded: embedded !== undefined }));
   return new Promise(() => void holdProcess());
 }

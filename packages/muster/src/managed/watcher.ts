@@ -3,13 +3,14 @@
 import { messageOf, orUndefined, pause, systemClock } from '@muster/base';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import type { Warn } from './log.ts';
 
 const lookMs = 250;
 
 interface Reloader {
   readonly end: AbortSignal;
   readonly reload: () => void;
-  readonly warn: (message: string, facts: object) => void;
+  readonly warn: Warn;
 }
 
 /** Under a watcher, reloads the jobs whenever they are saved, until `end`. */

@@ -154,6 +154,8 @@ export class NodeRunner {
       reminders: this.#setup.wakes === true,
       seams: {
         ...this.#inside?.seams,
+        // A node that ends with its service comes back with its logs, so that advice would lose a queue for nothing.
+        nodeOwner: { ...this.#inside?.seams.nodeOwner, advisesGiveUp: this.#setup.wakes !== false },
         keyring: this.keyring,
         standsBy: (name) => name === node && this.#cluster !== undefined && this.#finished === undefined,
       },

@@ -15,7 +15,7 @@ import { clusterSecret } from '../looking.ts';
 import { announceDev } from '../whereabouts.ts';
 import { keptDirectory, neededNodes } from '../../managed/kept-directory.ts';
 import type { Inspector } from './inspector.ts';
-import { LocalNodes } from './local-nodes.ts';
+import { DevNodes } from './dev-nodes.ts';
 import { jobList, loadError, shortPath } from './messages.ts';
 import { savesOf } from '../../managed/sources.ts';
 import { TypeCheck } from './type-check.ts';
@@ -70,7 +70,7 @@ export const dev = command({
     const secretFile = args.secret ?? (await ownSecret());
     const secret = clusterSecret(secretFile);
     const inspector = debugPort === undefined ? undefined : await inspect(debugPort, jobs);
-    const nodes = new LocalNodes({ jobs, secret, debugging: inspector?.option, ...options });
+    const nodes = new DevNodes({ jobs, secret, debugging: inspector?.option, ...options });
     let page: Page | undefined;
     let withdraw: (() => void) | undefined;
     const started = async (): Promise<string> => {
@@ -99,7 +99,7 @@ export const dev = command({
  */
 async function develop(
   jobs: string,
-  nodes: LocalNodes,
+  nodes: DevNodes,
   terminal: Terminal,
   started: () => Promise<string>,
 ): Promise<void> {
@@ -153,7 +153,7 @@ async function makeOwnFolder(): Promise<void> {
 }
 
 /** In a folder that cannot be written, the nodes run all the same, and commands must name them. */
-function announce({ addresses }: LocalNodes, secretFile: string | undefined): Promise<(() => void) | undefined> {
+function announce({ addresses }: DevNodes, secretFile: string | undefined): Promise<(() => void) | undefined> {
   return makeOwnFolder()
     .then(() => announceDev(addresses, secretFile && resolve(secretFile)))
     .catch(() => undefined);
@@ -169,7 +169,7 @@ async function ownSecret(): Promise<string> {
   return secret;
 }
 
-function welcome(jobs: string, secretFile: string | undefined, nodes: LocalNodes, page: string): string {
+function welcome(jobs: string, secretFile: string | undefined, nodes: DevNodes, page: string): string {
   const list = nodes.addresses.map((address) => `'${address}'`).join(', ');
   const from = secretFile === undefined ? '' : `: readFileSync('${secretFile.replaceAll(sep, '/')}', 'utf8')`;
   return `${many(nodes.addresses.length, 'node')} with the jobs of ${shortPath(jobs)}: ${jobList(nodes.jobs)}

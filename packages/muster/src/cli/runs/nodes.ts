@@ -4,15 +4,16 @@ import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { connect } from '@muster/coordinator';
 import { ClusterError, isObject, systemClock } from '@muster/base';
-import { logLevels } from '@muster/rexi';
-import type { Log } from '@muster/worker';
 import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Terminal } from '../command.ts';
 import { clusterOf, followStoredMap, serviceFlags } from '../looking.ts';
-import { startNode } from '../../start-node.ts';
+import { InProcessNodes } from '../../managed/in-process.ts';
+import { Lifecycle } from '../../managed/lifecycle.ts';
+import { nodeLog } from '../../managed/log.ts';
+import { settingsOf } from '../../managed/settings.ts';
 
 /** The flags that say where the runs are. */
 export const placeFlags = {
@@ -149,42 +150,46 @@ async function alone<T>(
   { err }: Terminal,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<Done<T>> {
-  let isEnding = false;
-  // The owners of runs end with the connection, which the node would report as crashes. Other actors may still lose state.
-  const log = warnings((text, actor) => {
-    if (!isEnding || actor?.startsWith('runs/') === false) err(`muster: ${printable(text)}\n`);
+  const nodes = new InProcessNodes();
+  const lifecycle = new Lifecycle({ nodes, savesAtClose: true });
+  const log = nodeLog('warn', (_, message, { why, actor, cause }) => {
+    // The owners of runs end with the connection, which the node would report as crashes. Other actors may still lose state.
+    if (lifecycle.ending.aborted && (typeof actor !== 'string' || actor.startsWith('runs/'))) return;
+    const parts = [message, actor, why ?? cause].filter((part) => typeof part === 'string');
+    err(`muster: ${printable(parts.join(': '))}\n`);
   });
   const secret = randomBytes(32).toString('hex');
   makeOwn(dir);
-  const node = await startNode({
-    ...{ id: 'local', listen: 'ws://127.0.0.1:0', secret, dataDir: nodeIn(dir), log, savesAtClose: true },
-    peers: 'none',
-    jobs: jobs?.module ?? import.meta.resolve('@muster/engine/jobs'),
+  const settings = settingsOf(
     // A command that only looks needs the first executor, and no other.
-    pool: jobs === undefined ? { spares: 0, directory: dir } : { directory: jobs.directory },
-  }).catch(async (error: unknown) => {
+    jobs === undefined ? { spares: 0 } : { jobs: jobs.module, directory: jobs.directory },
+    { jobs: import.meta.resolve('@muster/engine/jobs'), directory: dir },
+  );
+  const place = {
+    id: 'local',
+    listen: 'ws://127.0.0.1:0',
+    peers: 'none',
+    secret,
+    dataDir: nodeIn(dir),
+    log,
+    savesAtClose: true,
+  };
+  const node = await nodes.start(settings, place).catch(async (error: unknown) => {
     if (!(error instanceof ClusterError && error.text.includes('is used by the running node'))) throw error;
     // Two commands that start together may both give way.
     await sleep(randomInt(3 * lookMs));
   });
   if (node === undefined) return undefined;
-  const file = fileIn(dir);
+  // Other commands would report the end as an error.
+  lifecycle.ending.addEventListener('abort', () => rmSync(fileIn(dir), { force: true }));
   try {
     // oxlint-disable-next-line no-restricted-globals -- other commands look whether this one lives
     const facts: Found = { pid: process.pid, address: node.address, secret, isBrief: jobs === undefined };
-    writeFileSync(file, JSON.stringify(facts), { mode: 0o600 });
-    await using cluster = await connect({ nodes: [node.address], secret });
-    try {
-      return { value: await work(cluster) };
-    } finally {
-      isEnding = true;
-      // Other commands would report the end as an error.
-      rmSync(file, { force: true });
-      await node.leaveQueues();
-    }
+    writeFileSync(fileIn(dir), JSON.stringify(facts), { mode: 0o600 });
+    await using cluster = await connect({ nodes: [node.address], secret, seams: lifecycle.seams() });
+    return { value: await work(cluster) };
   } finally {
-    rmSync(file, { force: true });
-    await node.close();
+    await lifecycle.close();
   }
 }
 
@@ -193,20 +198,6 @@ function makeOwn(dir: string): void {
   const isOwn = mkdirSync(dir, { recursive: true, mode: 0o700 }) !== undefined || basename(dir) === '.muster';
   const ignored = join(dir, '.gitignore');
   if (isOwn && !existsSync(ignored)) writeFileSync(ignored, '*\n');
-}
-
-function warnings(tell: (text: string, actor: string | undefined) => void): Log {
-  return {
-    level: 'warn',
-    has(level) {
-      return logLevels.indexOf(level) >= logLevels.indexOf(this.level);
-    },
-    write(level, message, { why, actor, cause } = {}) {
-      const name = typeof actor === 'string' ? actor : undefined;
-      const parts = [message, name, why ?? cause].filter((part) => typeof part === 'string');
-      if (this.has(level)) tell(parts.join(': '), name);
-    },
-  };
 }
 
 /** `pid`: of the process that has the directory. The file may be that of a killed one, also with the same id. */

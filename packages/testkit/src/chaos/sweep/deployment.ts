@@ -21,7 +21,10 @@ const settings = ['lease=2500', 'heartbeat=500', 'closedGrace=300'].flatMap((eac
 const secondSign = 5_000;
 
 /** The nodes that `Cluster.local` would have started, as `under-chaos.ts` of the package `muster` describes them. */
-type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'>> & { readonly isEmbedded?: boolean };
+type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'>> & {
+  readonly isEmbedded?: boolean;
+  readonly warnings?: readonly string[];
+};
 
 /** What a service does before its first request. Some have no port, and some connect only when they need to. */
 interface Habits {
@@ -70,6 +73,11 @@ export class Deployment {
   /** Whether the service uses `Cluster.start`. */
   get isEmbedded(): boolean {
     return this.#local?.isEmbedded === true;
+  }
+
+  /** About options of the service that its nodes do not get. */
+  get warnings(): readonly string[] {
+    return this.#local?.warnings ?? [];
   }
 
   /** These lead past the proxies, where no fault meets a connection. */

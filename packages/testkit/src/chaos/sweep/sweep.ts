@@ -149,7 +149,7 @@ class Sweep {
   /** @throws ChaosError unless the sweep has passed */
   conclude(): SweepResult {
     const [failed, passed] = [this.#with('failed'), this.#with('passed').map(({ scenario }) => scenario)];
-    for (const line of this.#warnings) this.#tell(line);
+    for (const line of [...this.#deployment.warnings, ...this.#warnings]) this.#tell(line);
     if (failed.length === 0)
       return { passed, skipped: this.#with('skipped').map(({ scenario, note }) => ({ name: scenario, why: note })) };
     const count = `${failed.length} of ${many(failed.length + passed.length, 'trial')} failed.`;

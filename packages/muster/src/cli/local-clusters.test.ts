@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { announcement, announcementFile, localClusters } from './announcement.ts';
-import { mark } from './marks.ts';
+import { announcement, announcementFile } from '../managed/announcement.ts';
+import { mark } from '../managed/marks.ts';
+import { localClusters } from './local-clusters.ts';
 
 it.runIf(process.platform === 'linux')('Commands find a local cluster only for the user who has started it', () => {
   const parent = mkdtempSync(join(tmpdir(), 'announcement-'));

@@ -1,0 +1,162 @@
+// Each entry resolves its options into `Settings` once. Its nodes, its handle and a sweep read nothing else.
+//
+// To add an option, declare it in the entry's options and rules, and here in `Settings`. The compiler then asks for its row in `forms`,
+// or for its place among the `exceptions`. A default belongs into the table of the entry: start/defaults.ts or local/local-cluster.ts.
+import { defined, messageOf, warn } from '@muster/base';
+import type { ConnectOptions } from '@muster/coordinator';
+import type { NodeOptions } from '@muster/worker';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { SharedOptions } from './options.ts';
+
+/** What an entry has decided. An absent value leaves the choice to the node. */
+export interface Settings extends SharedOptions, Pick<NodeOptions, 'jobs' | 'inline' | 'logs' | 'snapshots'> {
+  readonly nodes?: number;
+  readonly directory?: string;
+  readonly execArgv?: readonly string[];
+  /** The environment of the processes that are started. */
+  readonly variables?: NodeJS.ProcessEnv;
+  readonly executors?: number;
+  readonly spares?: number;
+  readonly loadTimeout?: number;
+  readonly maxWaitingPerProcessor?: number;
+  readonly httpErrors?: boolean;
+  readonly output?: boolean;
+  readonly dataDir?: string;
+  readonly database?: string | { readonly url: string };
+  readonly temporary?: boolean;
+  /** The names of the options that the user has set. */
+  readonly chosen: readonly string[];
+}
+
+type Given = { readonly [Name in keyof Settings]?: Settings[Name] | URL | undefined };
+
+/** An option that is missing in `Settings` is "not assignable to type never". */
+type Known<Options> = Options & Record<Exclude<keyof Options, keyof Settings>, never>;
+
+/** One of the two must have `jobs`, the path of the module. */
+export function settingsOf<Options extends Given>(options: Known<Options>, defaults: Given): Settings {
+  const given = defined<Given>(options);
+  const all = { ...defined(defaults), ...given, chosen: Object.keys(given) } as Settings;
+  const paths = { directory: all.directory && absolute(all.directory), dataDir: all.dataDir && absolute(all.dataDir) };
+  return { ...all, ...defined(paths) };
+}
+
+export function absolute(path: string | URL): string {
+  return String(path).startsWith('file://') ? fileURLToPath(path) : resolve(String(path));
+}
+
+/** The settings that are no option of a node, with who reads them. A sweep cannot honour those of `log`, `state` and `copies`. */
+export const exceptions = {
+  shards: 'handle',
+  timeout: 'handle',
+  httpErrors: 'handle',
+  jobs: 'owner',
+  nodes: 'owner',
+  variables: 'owner',
+  temporary: 'owner',
+  chosen: 'owner',
+  logger: 'log',
+  output: 'log',
+  dataDir: 'state',
+  database: 'state',
+  work: 'copies',
+  plainActors: 'copies',
+} as const;
+
+type OfNode = Exclude<keyof Settings, keyof typeof exceptions>;
+
+/** How a setting reaches a node in this process, and one in a process of its own. */
+interface Form<Name extends OfNode> {
+  /** Where `startNode` has an option of this name: at the top, in `pool`, or in `pool.limits`. */
+  readonly in: Name extends keyof NodeOptions
+    ? 'node'
+    : Name extends keyof NonNullable<NodeOptions['pool']>
+      ? 'pool'
+      : 'limits';
+  /** The arguments of `muster-worker`. `dir` has the `storeFiles`. */
+  readonly flags: (value: NonNullable<Settings[Name]>, dir: string) => string[] | Promise<string[]>;
+}
+
+const forms: { readonly [Name in OfNode]: Form<Name> } = {
+  lanes: { in: 'node', flags: laneFlags },
+  inline: { in: 'node', flags: (isOn) => (isOn ? ['--inline'] : []) },
+  objectBudget: { in: 'node', flags: flag('objects') },
+  constants: { in: 'node', flags: (changes) => Object.entries(changes).map((pair) => `--set=${pair.join('=')}`) },
+  logs: { in: 'node', flags: (_, dir) => ['--logs', join(dir, 'logs.json')] },
+  snapshots: { in: 'node', flags: (_, dir) => ['--snapshots', join(dir, 'snapshots.json')] },
+  directory: { in: 'pool', flags: flag('directory') },
+  env: { in: 'pool', flags: (names) => ['--env', names.join() || 'none'] },
+  // The command splits them at spaces.
+  execArgv: { in: 'pool', flags: (list) => list.map((one) => `--node-options=${one.replaceAll(/[\s"\\]/g, '\\$&')}`) },
+  spares: { in: 'pool', flags: flag('spares') },
+  leftovers: { in: 'pool', flags: flag('leftovers') },
+  recycle: {
+    in: 'pool',
+    flags: ({ jobs, memory }) => [...flag('recycle-jobs')(jobs), ...flag('recycle-memory')(memory)],
+  },
+  loadTimeout: { in: 'pool', flags: flag('load-timeout') },
+  maxWaitingPerProcessor: { in: 'pool', flags: flag('max-waiting') },
+  executors: { in: 'limits', flags: flag('executors') },
+};
+
+function namesIn(settings: Settings): OfNode[] {
+  return (Object.keys(forms) as OfNode[]).filter((name) => settings[name] !== undefined);
+}
+
+export function toNodeOptions(settings: Settings): Pick<NodeOptions, 'jobs' | 'pool'> {
+  const at = (place: string): object =>
+    Object.fromEntries(namesIn(settings).flatMap((name) => (forms[name].in === place ? [[name, settings[name]]] : [])));
+  return { jobs: settings.jobs, ...at('node'), pool: { ...at('pool'), limits: at('limits') } };
+}
+
+/** `dir` must get the `storeFiles`. */
+export async function toFlags(settings: Settings, dir: string): Promise<string[]> {
+  const flags = ['--log-level', settings.logger ? 'info' : 'warn', '--peers', 'parent'];
+  for (const name of namesIn(settings)) flags.push(...(await forms[name].flags(settings[name] as never, dir)));
+  return flags;
+}
+
+/** Names and texts. The options of stores are in files, because all users see a command line. */
+export function storeFiles({ logs, snapshots }: Settings): [string, string][] {
+  // Other programs read them too.
+  const replacer = (name: string, value: unknown): unknown =>
+    name === 'directory' && typeof value === 'string' && value !== '' ? absolute(value) : value;
+  return Object.entries(defined({ logs, snapshots })).map(([name, store]) => [
+    `${name}.json`,
+    JSON.stringify(store, replacer),
+  ]);
+}
+
+export function toConnectOptions({ shards, timeout, httpErrors, constants }: Settings): Partial<ConnectOptions> {
+  return { ...defined({ timeout, httpErrors, constants }), ...(shards && { shards }) };
+}
+
+function flag(name: string): (value: unknown) => string[] {
+  return (value) => (value === undefined ? [] : [`--${name}`, String(value)]);
+}
+
+async function laneFlags(lanes: NonNullable<Settings['lanes']>): Promise<string[]> {
+  const flags: string[] = [];
+  for (const [name, { concurrency = 64, queue, limits }] of Object.entries(lanes)) {
+    flags.push('--lane', `${name}=${concurrency}${queue === undefined ? '' : `,${queue}`}`);
+    if (limits) flags.push(...(await limitFlags(name, limits)));
+  }
+  return flags;
+}
+
+/** A wrong limit only gets a warning, because released versions have started with it. */
+async function limitFlags(lane: string, limits: object): Promise<string[]> {
+  // That module loads a whole node.
+  const checkLimits: (limits: unknown, whose: string) => void = (await import('@muster/worker')).checkLimits;
+  return Object.entries<number | undefined>({ ...limits }).flatMap(([name, most]) => {
+    if (most !== undefined && most > Number.MAX_SAFE_INTEGER) return []; // Infinity means no limit.
+    try {
+      checkLimits({ [name]: most }, `The lane "${lane}"`);
+    } catch (error) {
+      warn(`${messageOf(error)} The limit is ignored.`);
+      return [];
+    }
+    return most === undefined ? [] : `--limit=${lane}:${name}=${name === 'cpu' ? most : Math.floor(most)}`;
+  });
+}

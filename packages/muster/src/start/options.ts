@@ -1,0 +1,60 @@
+import { anInteger, aSwitch, isObject } from '@muster/base';
+import type { Rules } from '@muster/base';
+import type { SharedOptions } from '../managed/options.ts';
+import { sharedRules } from '../managed/options.ts';
+
+/** Options of `Cluster.start`. */
+export interface StartOptions extends SharedOptions {
+  /**
+   * The PostgreSQL in which queues, actors and runs keep their state, so that the service can have several copies. It needs the package `pg`.
+   * Different services in one database each need their own `schema`. Default: none, and state is in `dataDir`.
+   * @example
+   * database: process.env.DATABASE_URL
+   */
+  readonly database?:
+    | string
+    | {
+        readonly url: string;
+        /** Default `muster`. */
+        readonly schema?: string;
+        /** Turns TLS on. Certificates and key are texts in PEM format. */
+        readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>>>;
+      }
+    | undefined;
+  /**
+   * The folder for state, and for what jobs write to `ctx.dataDir`. It is made when it is needed, and Git ignores it. Queues and durable
+   * actors need the package `lmdb` there. Default: `.muster/state` beside the nearest `package.json` above the jobs module. One in a build
+   * folder does not count: it has no `node_modules` beside it, and no name or that of the package around it.
+   */
+  readonly dataDir?: string | URL | undefined;
+  /** For tests: state begins empty and ends with the cluster, whatever `database` and `dataDir` say. Default: false. */
+  readonly temporary?: boolean | undefined;
+  /** An error of a job keeps its HTTP status, as in `connect`. Default: true. */
+  readonly httpErrors?: boolean;
+  /** The working directory of jobs. Default: that of this process. */
+  readonly directory?: string | URL;
+  /**
+   * Options of Node for the processes that run jobs. Default: the preloads, loaders, conditions and flags for source maps and TypeScript of
+   * this process. A list replaces those, also the ones in `NODE_OPTIONS`. A preload that listens gets a free port of loopback there.
+   * @example
+   * execArgv: ['--import', './tracer.mjs']
+   */
+  readonly execArgv?: readonly string[];
+  /** The most processes for jobs. Default: as many as memory allows, at most 64, and four for each processor while jobs only wait. */
+  readonly executors?: number;
+  /** Idle processes that are kept ready. Default 1. */
+  readonly spares?: number;
+}
+
+export const startRules: Rules<StartOptions> = {
+  ...sharedRules,
+  database: {
+    holds: (given) => typeof given === 'string' || isObject(given),
+    is: 'an address such as postgres://user@127.0.0.1:5432/database, or { url, schema }',
+  },
+  temporary: aSwitch,
+  httpErrors: aSwitch,
+  executors: anInteger(1),
+  spares: anInteger(0),
+  objectBudget: anInteger(1),
+};
