@@ -564,3 +564,33 @@ it('A producer repeats a sign of life soon if the broker was away, and sends non
 it('shows a name that was shortened for its key as its beginning', () => {
   expect(decodeName(encodeName(`Orders.${'x'.repeat(200)}`))).toMatch(/^Orders\.x+…[\da-f]{8}$/);
 });
+
+describe.for(['redis-server', 'nats-server'] as const)('An ordered consumer on %s', { timeout: 60_000 }, (kind) => {
+  it.skipIf(lacks(kind)).each(['throws', 'retries'])('keeps the order while its loop %s', async (way) => {
+    const events = await open(kind);
+    const topic = `ordered-${way}`;
+    const sent = Array.from({ length: 60 }, (_, n) => n);
+    const sender = new StreamProducer({ publisher: events, groups: ['g'] });
+    await Promise.all([...sent.map((n) => sender.send(topic, n)), sender.close()]);
+    const consumer = await StreamConsumer.open<number>({
+      subscriber: events,
+      topic,
+      group: 'g',
+      ordered: true,
+      backoff: 5,
+    });
+    const done: number[] = [];
+    const loop = async (): Promise<void> => {
+      for await (const event of consumer) {
+        const n = await event.get();
+        if (n % 7 !== 3 || event.attempt > 1 + (n % 4)) done.push(n);
+        else if (way === 'throws') throw new Error('refused');
+        else void event.retry();
+      }
+    };
+    const loops = (): Promise<void> => loop().catch(loops);
+    await loops();
+    await consumer.close();
+    expect(done).toEqual(sent);
+  });
+});
