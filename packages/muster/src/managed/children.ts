@@ -5,7 +5,6 @@ import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { Supervisor } from '@muster/worker';
 import { join, resolve } from 'node:path';
 import { ClusterDirectory } from './directory.ts';
-import { keptDirectory, sharedSnapshots, whenSnapshotsAreStored } from './kept-directory.ts';
 import type { ManagedNodes } from './lifecycle.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { print, ServiceLog } from './log.ts';
@@ -85,9 +84,13 @@ class ChildNodes implements ManagedNodes {
     for (const [name, text] of storeFiles(this.#settings)) this.#directory.write(name, text);
     const flags = await toFlags(this.#settings, temporary);
     const drainMs = this.#settings.constants?.drain;
-    const kept = dataDir && (await keptDirectory(dataDir, count, 'nodes', drainMs));
-    if (kept === undefined) flags.push('--temporary');
-    else if (snapshots === undefined) flags.push('--snapshots', await sharedSnapshots(kept));
+    let kept: string | undefined;
+    if (dataDir === undefined) flags.push('--temporary');
+    else {
+      const { keptDirectory, sharedSnapshots } = await import('./kept-directory.ts');
+      kept = await keptDirectory(dataDir, count, 'nodes', drainMs);
+      if (snapshots === undefined) flags.push('--snapshots', await sharedSnapshots(kept));
+    }
     const service = { log: this.#log, cwd: orUndefined(() => process.cwd()), env };
     const secretFile = join(temporary, 'secret');
     for (let index = 0; index < count; index += 1) {
@@ -116,7 +119,10 @@ class ChildNodes implements ManagedNodes {
     const { jobs, snapshots, constants } = this.#settings;
     this.#addresses = await Promise.all(this.#nodes.map(ready));
     // By now, the nodes of the program's last run have noticed its end. No actor starts before ours know each other.
-    if (snapshots !== undefined) await whenSnapshotsAreStored(this.#directory.path, tableOf(constants).drain);
+    if (snapshots !== undefined) {
+      const { whenSnapshotsAreStored } = await import('./kept-directory.ts');
+      await whenSnapshotsAreStored(this.#directory.path, tableOf(constants).drain);
+    }
     for (const node of this.#nodes) this.#admit(node);
     this.#directory.announce(this.#addresses, resolve(jobs));
     return this.#addresses;
