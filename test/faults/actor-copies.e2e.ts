@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { lacksPostgres, newDatabase, startPostgres } from '@muster/rigs/postgres';
+import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
 import type { LocalOptions, StartOptions } from 'muster';
 import { Cluster } from 'muster';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -26,6 +26,7 @@ async function service(server?: { readonly url: string }) {
   };
   onTestFinished(() => rmSync(dir, { recursive: true }));
   return {
+    url,
     said,
     file: (name: string) => join(dir, name),
     start: (name: string, more: StartOptions = {}) =>
@@ -165,6 +166,33 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     // A stall can delay the other copy's report of the outage beyond any wait. The key covers that, but not the outage itself.
     const added = far.call('add', undefined, { idempotencyKey: 'once' });
     expect(await Promise.all([added, server.revive()])).toEqual([1, undefined]);
+  });
+
+  it.each([
+    ['create', ''],
+    [
+      'use',
+      'create table muster.relay (n bigint, version int, recipient text, at timestamptz, head bytea, body bytea)',
+    ],
+  ])('run durable actors where they are called if they may not %s the relay, and say so once', async (_, table) => {
+    const { url, start, local, said } = await service();
+    const first = await start('a');
+    await first.actor('account', 'first').call('add');
+    await first.close();
+    const role = `app_${crypto.randomUUID().slice(0, 8)}`;
+    await sql(
+      { url },
+      `drop table if exists muster.relay; create role ${role} login password 'secret'; grant usage on schema muster to ${role};
+      grant all on all tables in schema muster to ${role}; ${table}`,
+    );
+    const logs = { kind: 'postgres', url: url.replace('postgres@', `${role}:secret@`) } as const;
+    const b = await local('b', { logs, nodes: 2 });
+    await callAll(b, 'account', 'add');
+    const c = await local('c', { logs, nodes: 1 });
+    expect(await callAll(c, 'account', 'add')).toEqual(keys.map(() => 2));
+    expect(await callAll(b, 'account', 'add')).toEqual(keys.map(() => 3));
+    const warning = expect.stringMatching(/cannot reach the others.*permission denied/) as unknown;
+    await expect.poll(() => said.filter((line) => line.includes('relay')), patience).toEqual([warning, warning]);
   });
 
   it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {

@@ -16,6 +16,11 @@ export function isReadOnly(error: unknown): boolean {
   return ['25006', '0A000'].includes(stateOf(error));
 }
 
+/** Whether the user has logged in, but may not do this. */
+export function lacksRight(error: unknown): boolean {
+  return stateOf(error) === '42501' || (error instanceof BackendError && lacksRight(error.cause));
+}
+
 /** By SQLSTATE. Anything else is `refused`. */
 const codes: readonly (readonly [RegExp, BackendErrorCode])[] = [
   [/^53100/, 'full'],

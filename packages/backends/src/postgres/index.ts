@@ -1,4 +1,5 @@
 export { loadClient, PostgresConnection } from './connection.ts';
+export { lacksRight } from './errors.ts';
 export { postgresRules } from './options.ts';
 export type { PostgresOptions } from './options.ts';
 export { bytesOf, reading, sqlOf, writing } from './sql.ts';

@@ -38,6 +38,10 @@ const logged: EventTexts = new Map([
       "another copy of this service has its own actors of these kinds; choose plainActors: 'shared' or 'separate'",
     ],
   ],
+  [
+    'copies-without-relay',
+    ['warn', 'this copy cannot reach the others, so a durable actor moves to the copy that calls it'],
+  ],
   ['copy-lapsed', ['warn', 'this copy could not tell the others that it lives, and stops the handlers of its actors']],
   [
     'copy-struck-off',

@@ -58,7 +58,7 @@ async function actorsOfCopy(node: Options, options: ActorsOptions, parts: NodePa
   // Each local cluster has a secret of its own. Nodes with a list of peers are one copy, also while their list or secret changes.
   const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
   const database = logs.kind === 'postgres' ? (logs as unknown as PostgresOptions) : undefined;
-  const choices = database && copies && { ...copies, constants };
+  const choices = database && copies && { ...copies, constants, isFirst: (node.pool?.localNodes?.index ?? 0) === 0 };
   return new CopyActors({
     ...options,
     copy: isListed ? 'listed' : copy,

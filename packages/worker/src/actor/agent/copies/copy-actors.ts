@@ -1,4 +1,5 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
+import { lacksRight } from '@muster/backends/postgres';
 import { messageOf, pause, within } from '@muster/base';
 import { ClusterError, ValueCodec, workHandler, type Keyring } from '@muster/rexi';
 import type { Failure } from '../../../contract/executor.ts';
@@ -199,10 +200,12 @@ export class CopyActors extends Actors {
   }
 
   #openRelay(): Relay | undefined {
-    const { database, address, clock } = this.#options;
+    const { database, address, clock, choices, note } = this.#options;
     if (this.#relay !== undefined || database === undefined) return this.#relay;
     const failed = (error: unknown, isUnsent: boolean): void => {
       this.#failWaiting(`The copy of the service that owns the queue cannot be reached: ${messageOf(error)}`);
+      if (isUnsent && lacksRight(error) && this.#shared?.hosting.withdraw() === true && choices?.isFirst === true)
+        note('copies-without-relay', { why: messageOf(error) });
       this.#shared?.post.failed(messageOf(error), isUnsent);
     };
     const received = (head: Head, body: Uint8Array): void => this.#received(head, body);

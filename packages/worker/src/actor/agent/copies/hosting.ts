@@ -44,6 +44,8 @@ export class Hosting {
   #look: Timer | undefined;
   #isClosing = false;
   #hasWarned = false;
+  #hadOthers = false;
+  #hasWithdrawn = false;
 
   constructor(options: HostingOptions) {
     this.#options = options;
@@ -64,7 +66,7 @@ export class Hosting {
 
   /** Whether all messages go into the actors of this node, as if there were no copies. */
   get isAlone(): boolean {
-    return this.membership.isAlone && this.#options.works && !this.#isClosing;
+    return (this.membership.isAlone || this.#hasWithdrawn) && this.#options.works && !this.#isClosing;
   }
 
   /** Whether there are other nodes, so that a pin says something. */
@@ -114,6 +116,19 @@ export class Hosting {
     };
   }
 
+  /**
+   * This node may not use the relay, so it leaves the roll and runs each durable actor that is called here. Their logs fence the other
+   * copies. Nothing would fence shared plain actors, so a node with those stays, as does one that hosts none. Returns whether it leaves now.
+   */
+  withdraw(): boolean {
+    const sharesPlain = [...this.#kinds.values()].some((rules) => !rules.durable && this.shares(rules));
+    if (this.#hasWithdrawn || !this.#hadOthers || !this.#options.works || sharesPlain) return false;
+    this.#hasWithdrawn = true;
+    void this.membership.leave();
+    this.#changed(true);
+    return true;
+  }
+
   /** The node has a new jobs module. */
   renew(): void {
     this.#readKinds();
@@ -153,6 +168,7 @@ export class Hosting {
   #changed(hasMoved: boolean): void {
     if (hasMoved) this.#findStrays();
     const hasOthers = this.membership.hasJoined && !this.membership.isAlone;
+    this.#hadOthers ||= hasOthers;
     this.#options.met?.(hasOthers);
     if (this.membership.hasMetOthers) this.#warnOfPlainActors();
     this.#options.changed();

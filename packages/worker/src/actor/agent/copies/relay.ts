@@ -31,7 +31,7 @@ interface RelayOptions {
   readonly address: string;
   readonly clock: Clock;
   readonly received: (head: Head, body: Uint8Array) => void;
-  /** Letters in either direction may have been lost. `isUnsent`: it has never had its table, so none has left. */
+  /** Letters in either direction may have been lost. `isUnsent`: it has never had the use of its table, so none has left. */
   readonly failed: (error: unknown, isUnsent: boolean) => void;
 }
 
@@ -67,6 +67,7 @@ export class Relay {
   /** Ends the pause behind the present exchange. */
   #hurry: AbortController | undefined;
   #sweptAt = -Infinity;
+  #hasWorked = false;
   #isClosed = false;
 
   constructor(options: RelayOptions) {
@@ -97,8 +98,9 @@ export class Relay {
       const { signal } = (this.#hurry = new AbortController());
       const ms = await this.#exchange().catch((error: unknown) => {
         this.#unsent.length = 0;
-        failed(error, this.#connection === undefined);
-        return error instanceof BackendError && error.code === 'denied' ? rests.denied : rests.failed;
+        const isDenied = error instanceof BackendError && error.code === 'denied';
+        failed(error, this.#connection === undefined || (isDenied && !this.#hasWorked));
+        return isDenied ? rests.denied : rests.failed;
       });
       if (this.#unsent.length === 0) for (const done of this.#flushing.splice(0)) done();
       if (this.#unsent.length === 0) await pause(ms, { clock, signal });
@@ -116,6 +118,7 @@ export class Relay {
     const letters = this.#take();
     for (const { to } of letters) this.#looks.sent(to, clock.now());
     const rows: Row[] = await this.#connection.query({ text: this.#statements(this.#connection, letters) });
+    this.#hasWorked = true;
     for (const [json, body] of rows) {
       const head = JSON.parse(bytesOf(json).toString()) as Head & { readonly notifier?: string };
       this.#looks.received(head.notifier, clock.now());

@@ -148,7 +148,8 @@ export class Router {
     for (const trip of [...this.#trips.values()]) {
       if (trip.at === undefined || trip.at !== (address ?? trip.at)) continue;
       const text = `The copy of the service that runs actor ${trip.name} cannot be reached: ${why}.`;
-      if (isUnsent) this.#fail(trip, { code: 'unavailable', text: `${text} Nothing was sent.`, detail: 'copy' });
+      if (isUnsent && this.#options.hosting.isAlone) this.#again(trip);
+      else if (isUnsent) this.#fail(trip, { code: 'unavailable', text: `${text} Nothing was sent.`, detail: 'copy' });
       else if (trip.executor === undefined && (trip.repeats -= 1) >= 0) this.#again(trip);
       else
         this.#fail(trip, { code: 'executor_lost', text: `${text} The message may have taken effect.`, detail: 'copy' });
