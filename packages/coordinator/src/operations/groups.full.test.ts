@@ -37,6 +37,15 @@ async function cluster3() {
       for await (const part of partials(ctx, keys, { by: (key) => key, of: { rows: count(), best } }))
         if (part.key[0] !== 'left out') yield part;
     },
+    /** The first shard has numbers where the others have bigints. */
+    async *mixed({ customers }: { customers: number }, ctx: JobContext) {
+      const form = ctx.shard?.id === 0 ? Number : BigInt;
+      yield* partials(ctx, numbers(customers - 10 * (ctx.shard?.id as number)), {
+        by: (n) => [form(n - 50), nameOf(n, data.width)],
+        of: { rows: count() },
+        dialect: { keys: ['codepoint', 'codepoint'], nulls: { asc: 'last', desc: 'last' }, forms: { id: form.name } },
+      });
+    },
     async *custom(_: unknown, ctx: JobContext) {
       yield* partials(ctx, [1], { of: { mine: own(() => 0, Math.max) } });
     },
@@ -120,6 +129,20 @@ describe('groups', () => {
     const groups = await world.run(cluster.groups('keys', { keys }, { orderBy: [] }).toArray());
     expect(groups).toHaveLength(keys.length - 2);
     expect(groups).toEqual(await world.run(cluster.reduce('keys', { keys })));
+  });
+
+  it.each([
+    [200, { orderBy: [] }],
+    [many, { orderBy: [] }],
+    [many, {}],
+  ])('joins %i keys that a database gives as numbers and as bigints, with %o', async (customers, options) => {
+    const { world, cluster } = await cluster3();
+    const groups = await world.run(cluster.groups('mixed', { customers }, options).toArray());
+    if (!('orderBy' in options)) groups.sort((a, b) => Number(a.key[0]) - Number(b.key[0]));
+    const shardsWith = (n: number): number => Math.min(3, Math.ceil((customers - n) / 10));
+    expect(groups.map(({ key, value }) => [key[0], value['rows']])).toEqual(
+      Array.from({ length: customers }, (_, n) => [n - 50, shardsWith(n)]),
+    );
   });
 
   it('has no groups if no shard has a row', async () => {

@@ -75,6 +75,8 @@ class GroupsRequest implements RowSource<Group> {
   readonly #timer: Timer | undefined;
   readonly #unlisten: (() => void) | undefined;
   #compare: ReturnType<typeof orderOf> | undefined;
+  /** Decided once, since all reducers must use the same buckets. */
+  #isMixed = false;
   #left: number;
   #delivered = 0;
   /** When the combining began. */
@@ -181,6 +183,7 @@ class GroupsRequest implements RowSource<Group> {
     const outputs = await this.#bundles.outputs;
     this.#combinesFrom = this.#now();
     const bundles = outputs.flatMap((output) => output.bundles);
+    this.#isMixed = areMixed(bundles);
     const bytes = bundles.reduce((sum, bundle) => sum + bundle.bytes, 0);
     const fits = bytes <= fittingWindows * this.#coordinator.current().constants.windowBytes;
     const here = fits ? await this.#combinedHere(bundles) : undefined;
@@ -218,8 +221,12 @@ class GroupsRequest implements RowSource<Group> {
   }
 
   #orderOf(all: readonly Bundle[], { from, last }: Span): ReducerOrder {
-    const bundles = all.filter((one) => one.first <= last && one.last >= from.bucket);
-    return { do: 'reduce', bundles, from, last, selection: this.#selection, isOrdered: this.#isOrdered };
+    const isMixed = this.#isMixed;
+    // An older node has taken over a shard, and would not sort the bundles anew.
+    if (isMixed && !areMixed(all))
+      throw new ClusterError('incomplete', 'A node was lost. Repeat the request.', { job: this.job });
+    const bundles = all.filter((one) => isMixed || (one.first <= last && one.last >= from.bucket));
+    return { do: 'reduce', bundles, from, last, selection: this.#selection, isOrdered: this.#isOrdered, isMixed };
   }
 
   /** The groups of the buckets from `first` to `last`. */
@@ -265,6 +272,22 @@ class GroupsRequest implements RowSource<Group> {
     const text = `A node could not fetch the groups of another one; they must be able to reach each other. ${why}`;
     return new ClusterError('unreachable', text, { job: this.job });
   }
+}
+
+/** Whether the shards give a key in different forms, and their nodes can combine those. Only a database knows which instant a plain time is. */
+function areMixed(bundles: readonly Bundle[]): boolean {
+  const known = new Map<string, string>();
+  let isMixed = false;
+  for (const { forms } of bundles) {
+    if (forms === undefined) return false;
+    for (const [name, form] of Object.entries(forms)) {
+      const other = known.get(name) ?? form;
+      known.set(name, form);
+      if (other !== form && /timestamptz|time zone/.test(other + form)) return false;
+      isMixed ||= other !== form;
+    }
+  }
+  return isMixed;
 }
 
 async function* asTheyCome<T>(sources: readonly AsyncIterator<T, void>[]): AsyncGenerator<T, void> {

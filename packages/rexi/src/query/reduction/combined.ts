@@ -5,6 +5,7 @@ import type { GroupKey, KeyId } from './keys.ts';
 import { idOf } from './keys.ts';
 import type { Partial } from './measures.ts';
 import { combinerOf, isMeasure, kindOfMeasure, resultOf } from './measures.ts';
+import { compareOrdered, compareStrictly } from './order.ts';
 import type { Finished, Selection } from './selection.ts';
 import { candidatesIn, selected } from './selection.ts';
 
@@ -15,7 +16,7 @@ interface GroupsLimits {
   readonly combine?: Readonly<Record<string, unknown>>;
   readonly maxGroups?: number;
   /** The `forms` of all dialects so far. The buckets of one request share them. Equal keys in two forms may be in two buckets, so any difference is then refused. */
-  readonly forms?: Map<string, string>;
+  readonly forms?: Map<string, string> | undefined;
 }
 
 /** Combines partial groups from the nodes. They can arrive in any order, and any number per key. */
@@ -134,10 +135,27 @@ export class Groups {
     return this.#columns?.partAt(0) ?? this.#groups.values().next().value;
   }
 
+  /** Joins the groups whose keys differ only as `1` and `1n` do. @throws ClusterError `bad_options` for other forms of one key */
+  joined(): Groups {
+    if (this.#mixed === undefined) return this;
+    const groups = new Groups(this.#job, { maxGroups: this.#maxGroups }, this.#selection);
+    let key: GroupKey | undefined;
+    for (const part of this.parts.sort((a, b) => compareStrictly(a.key, b.key))) {
+      if (key === undefined || compareOrdered(key, part.key) !== 0) key = part.key;
+      groups.addPart({ ...part, key });
+    }
+    groups.#mixed = this.#mixed;
+    groups.#checkKeys();
+    return groups;
+  }
+
+  #checkKeys(): void {
+    if (this.#mixed && new Set(this.parts.map(({ key }) => idOf(formless(key)))).size < this.size) throw this.#mixed;
+  }
+
   /** The selected groups, in their order. @throws ClusterError `bad_options` if the selection does not fit them. */
   get value(): Finished[] {
-    if (this.#mixed && new Set(this.parts.map(({ key }) => idOf(key.map(formless) as GroupKey))).size < this.size)
-      throw this.#mixed;
+    this.#checkKeys();
     const [columns, selection, sample] = [this.#columns, this.#selection, this.sample as GroupPart];
     if (columns !== undefined) return selected(candidatesIn(columns, selection), () => sample, selection);
     const like = ({ key }: Finished): GroupPart => this.#groups.get(idOf(key)) as GroupPart;
@@ -195,8 +213,12 @@ export class Groups {
   }
 }
 
-/** One text for all forms in which databases give a number or a time. */
-function formless(part: unknown): unknown {
+/** One key for all forms in which databases give a number or a time. */
+export function formless(key: GroupKey): GroupKey {
+  return key.map(formlessPart) as GroupKey;
+}
+
+function formlessPart(part: unknown): unknown {
   if (typeof part === 'object') return part;
   const text = String(typeof part === 'boolean' || Number.isInteger(part) ? BigInt(part as number) : (part as string));
   if (/^-?\d+\.\d+$/.test(text)) return /\.0+$/.test(text) ? text.replace(/\.0+$/, '') : String(Number(text));

@@ -1,12 +1,12 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
-import { Groups } from './combined.ts';
+import { formless, Groups } from './combined.ts';
 import type { GroupColumns } from './group-columns.ts';
 import { mergedRuns } from './runs.ts';
 import type { Finished, GroupField } from './selection.ts';
 import { orderOf, sortFieldsOf } from './selection.ts';
 import type { Bundle, PageRow, Place, ReducerOrder } from './shuffle.ts';
-import { addSlice, groupsIn, hashOf, pagesOf } from './shuffle.ts';
+import { addSlice, groupsIn, hashOf, pagesOf, Slicer } from './shuffle.ts';
 
 export interface ReducerPort {
   readonly job: string;
@@ -68,12 +68,14 @@ export class Reducer {
   }
 
   async #groupsOf(bucket: number): Promise<Groups> {
-    const { bundles, from, selection } = this.#order;
+    const { bundles, from, selection, isMixed = false } = this.#order;
     const { job, codec } = this.#port;
-    const due = bundles.filter(({ first, last }) => Math.max(first, from.bucket) === bucket && bucket <= last);
+    const due = bundles.filter(({ first, last }) =>
+      isMixed ? bucket === from.bucket : Math.max(first, from.bucket) === bucket && bucket <= last,
+    );
     for (let at = 0; at < due.length; at += fetches)
       await Promise.all(due.slice(at, at + fetches).map(async (bundle) => this.#fetch(bundle, bucket)));
-    const groups = new Groups(job, { maxGroups: Infinity, forms: this.#forms }, selection);
+    const groups = new Groups(job, { maxGroups: Infinity, forms: isMixed ? undefined : this.#forms }, selection);
     for (const slice of this.#slices.get(bucket) ?? []) {
       addSlice(groups, slice, codec);
       this.#fields ??= groups.sample && sortFieldsOf(selection.orderBy, groups.sample);
@@ -81,13 +83,29 @@ export class Reducer {
       if (paused !== undefined) await paused;
     }
     this.#slices.delete(bucket);
-    return groups;
+    return groups.joined();
   }
 
   async #fetch(bundle: Bundle, from: number): Promise<void> {
-    const slices = await this.#port.fetch(bundle);
-    for (let bucket = from; bucket <= Math.min(bundle.last, this.#order.last); bucket += 1)
-      this.#slices.set(bucket, [...(this.#slices.get(bucket) ?? []), ...(slices[bucket - bundle.first] ?? [])]);
+    const { last, isMixed = false } = this.#order;
+    const fetched = await this.#port.fetch(bundle);
+    const slices = isMixed ? await this.#resorted(fetched.flat()) : fetched;
+    const first = isMixed ? 0 : bundle.first;
+    for (let bucket = from; bucket <= Math.min(first + slices.length - 1, last); bucket += 1)
+      this.#slices.set(bucket, [...(this.#slices.get(bucket) ?? []), ...(slices[bucket - first] ?? [])]);
+  }
+
+  /** The slices of all buckets, by a hash that is the same for all forms of a key. */
+  async #resorted(slices: readonly Uint8Array[]): Promise<Uint8Array[][]> {
+    const { job, codec } = this.#port;
+    const slicer = new Slicer(codec);
+    for (const slice of slices) {
+      const groups = new Groups(job, { maxGroups: Infinity });
+      addSlice(groups, slice, codec);
+      for (const part of groups.parts) slicer.add(part, hashOf(formless(part.key)));
+      await this.#port.pause();
+    }
+    return slicer.take();
   }
 
   /** The pages of a whole bucket, in the same order but without an object for each group. */

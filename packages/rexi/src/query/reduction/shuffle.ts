@@ -29,6 +29,8 @@ export interface Bundle {
   readonly bytes: number;
   /** Its slices may be blocks, which released nodes cannot read. */
   readonly blocks?: boolean;
+  /** Those of its dialect. Released nodes send none. */
+  readonly forms?: Dialect['forms'];
 }
 
 /** How far a reducer has come: in the run that begins with `bucket`, behind `count` groups whose hashes add up to `sum`. */
@@ -46,6 +48,8 @@ export interface ReducerOrder {
   readonly selection: Selection;
   /** Whether all its buckets are one run. Otherwise each is a run of its own. */
   readonly isOrdered: boolean;
+  /** The forms of keys differ, so equal ones may be in different buckets. It then has all bundles, and sorts them into new buckets. */
+  readonly isMixed?: boolean;
 }
 
 export type ShuffleOrder = { readonly do: 'partition'; readonly blocks?: boolean } | ReducerOrder;
@@ -139,6 +143,10 @@ export class Slicer {
     this.#codec = codec;
   }
 
+  get forms(): Dialect['forms'] {
+    return this.#heading?.dialect?.forms;
+  }
+
   /** Whether the row has the measures of the one before. */
   #isAlike(row: unknown): boolean {
     const { key, of } = (row ?? {}) as { readonly key?: unknown; readonly of?: GroupPart['of'] };
@@ -167,10 +175,10 @@ export class Slicer {
   }
 
   /** @throws ClusterError `bad_options` for what is no partial group, or none that a node can combine; `not_serializable` */
-  add(row: unknown): void {
+  add(row: unknown, hash?: number): void {
     if (!this.#isAlike(row)) this.#begin(row);
     const { key, of } = row as GroupPart;
-    const bucket = hashOf(key) % buckets;
+    const bucket = (hash ?? hashOf(key)) % buckets;
     let cells = this.#cells.get(bucket);
     if (cells === undefined) this.#cells.set(bucket, (cells = []));
     for (const part of key) cells.push(part);

@@ -21,7 +21,7 @@ export async function* partitioned(
     for (const { slices, ...about } of bundlesOf(slicer.take())) {
       const { key } = await task.context.store.put(slices);
       keys.push(key);
-      yield { bundle: { key, ...about, ...(blocks && { blocks }) } };
+      yield { bundle: { key, ...about, ...(blocks && { blocks }), forms: slicer.forms } };
     }
   }
   const asked: AsyncIterableIterator<unknown> = {
