@@ -8,7 +8,7 @@ import { lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
 import { duckdb } from 'muster/sql';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { lacksSqlite } from '../harness/sqlite.ts';
 
 type Row = Record<string, unknown>;
@@ -156,6 +156,17 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
           await expect(pagedIds(name, {})).rejects.toThrow(/type of the column "k" differs/);
         });
 
+      it('stream the groups of an integer beside a bigint', async () => {
+        const name = await table(['int', '-5', '1', '7'], ['bigint', '-5', '7', '7', '3000000000']);
+        const groups = await cluster.groups(`${kind}_grouped`, counted(name), { over, orderBy: [] }).toArray();
+        expect(groups.map(({ key, value }) => [key[0], value['n']].join(': '))).toEqual([
+          '-5: 2',
+          '1: 1',
+          '7: 3',
+          '3000000000: 1',
+        ]);
+      });
+
       it('refuse groups that the types of shards would split, and combine the others', async () => {
         const split = await table(['bigint', '5'], ['float8', '5']);
         await expect(groupsOf(split)).rejects.toThrow(/type of the column "k" differs/);
@@ -299,6 +310,37 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
         }
       });
     });
+
+  it('move a database whose settings the user may not copy, and warn with their SQL', async () => {
+    await sql(server, "CREATE ROLE app LOGIN CREATEDB PASSWORD 'secret'; CREATE ROLE analyst");
+    vi.stubEnv('SQL_SHAPES_URL', server.url.replace('postgres@', 'app:secret@'));
+    const mapAt = (version: number) => ({ version, shards: [{ id: 'shop', nodes: [`n${version}`] }] });
+    await using limited = await Cluster.local({ jobs, spares: 0, shards: mapAt(1), logger }).finally(() =>
+      vi.unstubAllEnvs(),
+    );
+    await limited.all('postgres_write', { text: 'CREATE TABLE orders (id int)' });
+    await sql(
+      server,
+      `ALTER ROLE analyst IN DATABASE postgres_n1_shop SET search_path = "it's\\?", public;
+      ALTER DATABASE postgres_n1_shop SET log_statement = ddl; ALTER DATABASE postgres_n1_shop SET work_mem = '5MB'`,
+    );
+    const settings = () =>
+      sql(
+        server,
+        `SELECT setrole, unnest(setconfig) AS setting FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase
+        WHERE datname LIKE '%shop' ORDER BY 1, 2`,
+      );
+    const before = await settings();
+    const movers = Object.fromEntries(
+      ['export', 'import', 'check', 'drop'].map((job) => [job, `postgres_${job}Shard`]),
+    );
+    await limited.moveShards({ from: mapAt(1), map: mapAt(2), moves: [] }, movers as never);
+    expect(await settings()).toEqual([{ setrole: 0, setting: 'work_mem=5MB' }]);
+    const [warning = '', ...others] = warningsOf(/without some settings/);
+    expect(others).toEqual([]);
+    await sql(server, warning.slice(warning.indexOf('\n')));
+    expect(await settings()).toEqual(before);
+  });
 
   it('move a database with its owner and rights', async () => {
     const rights = `SELECT datdba::regrole::text AS owner, datconnlimit, datallowconn,

@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { anything, aText, badOptions, checkOptions, pause, shown, systemClock } from '@muster/base';
+import { aText, anything, badOptions, checkOptions, messageOf, pause, shown, systemClock } from '@muster/base';
+import { warningFields } from '@muster/rexi';
 import { Database } from './database.ts';
 import type { Connection, Replica, Row } from './driver.ts';
 import { withIdAsName } from './names.ts';
@@ -30,8 +31,15 @@ interface About {
   readonly rights?: { readonly owner: string; readonly grants: readonly string[] };
 }
 
-const codes = { noDatabase: '3D000', tooManyClients: '53300', duplicates: ['42P04', '23505'] };
+const codes = {
+  noDatabase: '3D000',
+  tooManyClients: '53300',
+  duplicates: ['42P04', '23505'],
+  /** A missing right, role or setting, or a value that this server does not take. */
+  refusals: /^(42|22|55P02)/,
+};
 const codeOf = (error: unknown): string => String((error as { code?: unknown }).code);
+const literal = (text: string): Sql => sql.raw(`E'${text.replaceAll(/['\\]/g, '$&$&')}'`);
 const nameIn = (url: URL): string => decodeURI(url.pathname.slice(1));
 
 /**
@@ -61,10 +69,15 @@ export function postgres(options: PostgresOptions): Database {
       });
     },
     dump: (replica, file, { signal }) => dump(urlOf(options, replica), replica, file, signal),
-    async restore(replica, file, about, { signal }) {
+    async restore(replica, file, about, ctx) {
       const url = urlOf(options, replica);
-      await create(url, replica, about as About);
-      await runTool('pg_restore', url, ['--single-transaction', file], signal);
+      const refused = await create(url, replica, about as About);
+      await runTool('pg_restore', url, ['--single-transaction', file], ctx.signal);
+      if (refused.length === 0) return;
+      ctx.log(
+        `The shard ${replica.shard} was copied to ${replica.node} without some settings or rights. Let an administrator run:\n${refused.join('\n')}`,
+        warningFields({ code: 'MUSTER_SQL_SETTINGS' }),
+      );
     },
     async drop(replica, mayBeShared) {
       const url = urlOf(options, replica);
@@ -189,28 +202,34 @@ async function dump(url: URL, replica: Replica, file: string, signal: AbortSigna
   };
 }
 
-async function create(url: URL, replica: Replica, about: About): Promise<void> {
+/** Returns the SQL of the rights and settings that the server has refused. */
+async function create(url: URL, replica: Replica, about: About): Promise<string[]> {
   const { options, settings, settingsOfRoles = [], rights } = about;
   const database = identifier(nameIn(url));
-  const grants =
-    rights?.grants.map((grant) => sql`GRANT ${sql.raw(grant.replace('?', () => numbered(database)))}`) ?? [];
+  const refused: string[] = [];
+  const attempt = (...statements: Sql[]): Promise<unknown> =>
+    // It begins before a setting can make it read-only.
+    atServer(url, sql`BEGIN`, ...statements, sql`COMMIT`).catch((error: unknown) => {
+      if (!codes.refusals.test(codeOf(error))) throw error;
+      refused.push(`BEGIN; ${statements.map(numbered).join('; ')}; COMMIT; -- ${messageOf(error)}`);
+    });
   await atServer(
     url,
     // Whoever connected before the rights are set would stay.
     sql`CREATE DATABASE ${database} TEMPLATE template0 ALLOW_CONNECTIONS false ${sql.raw(options)}`,
     marking(url, replica),
-    ...(rights ? [sql`REVOKE ALL ON DATABASE ${database} FROM PUBLIC, ${identifier(rights.owner)}`, ...grants] : []),
-    sql`ALTER DATABASE ${database} ALLOW_CONNECTIONS true`,
+    ...(rights ? [sql`REVOKE ALL ON DATABASE ${database} FROM PUBLIC, ${identifier(rights.owner)}`] : []),
   );
+  for (const grant of rights?.grants ?? [])
+    await attempt(sql.raw(`GRANT ${grant.replace('?', () => numbered(database))}`));
+  await atServer(url, sql`ALTER DATABASE ${database} ALLOW_CONNECTIONS true`);
   for (const { name, value, role } of [...settings, ...settingsOfRoles])
-    await atServer(
-      url,
-      // It begins before the setting can make it read-only.
-      sql`BEGIN`,
-      sql`SELECT set_config(${name}, ${value}, false)`,
-      sql`ALTER ${role ? sql`ROLE ${identifier(role as string)} IN` : sql``} DATABASE ${database} SET ${identifier(name as string)} FROM CURRENT`,
-      sql`COMMIT`,
+    await attempt(
+      // Unlike SET, this takes a list as it is stored.
+      sql`SELECT set_config(${literal(name as string)}, ${literal(value as string)}, true)`,
+      sql`ALTER ${role ? sql`ROLE ${identifier(role as string)} IN DATABASE` : sql`DATABASE`} ${database} SET ${identifier(name as string)} FROM CURRENT`,
     );
+  return refused;
 }
 
 async function runTool(tool: string, url: URL, args: readonly string[], signal: AbortSignal): Promise<void> {
