@@ -23,6 +23,7 @@ export { moveLogs } from './actor/agent/archive/move-logs.ts';
 export { moveSnapshots } from './actor/agent/archive/stored-snapshots.ts';
 
 // For processes that start nodes as their children.
+export type { WorkerFlag } from './bin/options.ts';
 export { ownerOf } from './pool/life.ts';
 export { checkReuse } from './contract/reuse.ts';
 export type { ReuseOptions } from './contract/reuse.ts';

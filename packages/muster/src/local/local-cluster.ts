@@ -118,8 +118,11 @@ export function localSettings(options: LocalOptions): Settings {
   const jobs = moduleOf(options.jobs);
   // A sweep also kills a service with real local nodes, which must not get its real data.
   const dataDir = options.dataDir && (process.env['MUSTER_CHAOS_DATA'] || options.dataDir);
+  // These may be getters of a class.
+  const { nodes, shards, timeout, httpErrors, constants } = options;
+  const given = { ...options, jobs, dataDir, nodes, shards, timeout, httpErrors, constants };
   const execArgv = withSourceMaps(jobs, options.execArgv);
-  return settingsOf({ ...options, jobs, dataDir, execArgv }, { ...defaults, variables: { ...serviceEnvironment() } });
+  return { ...settingsOf(given, { ...defaults, variables: { ...serviceEnvironment() } }), execArgv };
 }
 
 function check(options: LocalOptions): void {

@@ -6,7 +6,7 @@ import type { Settings } from './settings.ts';
 import { toNodeOptions } from './settings.ts';
 
 /** What no user chooses: the name of a node, its address and directory, where its log goes. */
-export type Place = Omit<NodeOptions, 'jobs'>;
+export type Place = Omit<NodeOptions, 'jobs' | 'pool' | 'lanes' | 'constants'>;
 
 /** Nodes in this process, for `Cluster.start`, `muster dev` and `muster run`. Their jobs run in other processes. */
 export class InProcessNodes implements ManagedNodes {
@@ -61,12 +61,12 @@ export class InProcessNodes implements ManagedNodes {
 
   async leaveQueues(ms: number): Promise<void> {
     // A node that came up later would start actors from their old snapshots, and overwrite the last ones.
+    // If all are up, they leave in this very turn, before a fatal signal cuts the service's link.
     if (this.#unmarkEnd && this.#all.length < this.#places.length) await this.#joining;
     await Promise.all(this.#all.map((node) => node.leaveQueues(ms)));
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#all.map((node) => node.close()));
-    this.#unmarkEnd?.();
+    await Promise.all(this.#all.map((node) => node.close())).finally(this.#unmarkEnd);
   }
 }

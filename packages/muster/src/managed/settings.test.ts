@@ -6,7 +6,7 @@ import { startSettings } from '../start/defaults.ts';
 import type { StartOptions } from '../start/options.ts';
 import { startRules } from '../start/options.ts';
 import type { Settings } from './settings.ts';
-import { exceptions, storeFiles, toConnectOptions, toFlags, toNodeOptions } from './settings.ts';
+import { otherReaders, storeFiles, toConnectOptions, toFlags, toNodeOptions } from './settings.ts';
 
 const jobs = resolve('jobs.mjs');
 const redis = { kind: 'redis', url: 'redis://127.0.0.1:1' } as const;
@@ -16,7 +16,7 @@ const recycle = { jobs: 9, memory: 2 ** 28 };
 type Options = StartOptions & LocalOptions;
 
 /** For each option of a node: a value, what `startNode` gets for it, and what `muster-worker` gets. */
-const samples: { [Name in Exclude<keyof Options, keyof typeof exceptions>]: [Options[Name], object, string] } = {
+const samples: { [Name in Exclude<keyof Options, keyof typeof otherReaders>]: [Options[Name], object, string] } = {
   lanes: [lanes, { lanes }, '--lane slow=2 --limit=slow:wall=500'],
   inline: [true, { inline: true }, '--inline'],
   objectBudget: [1_000, { objectBudget: 1_000 }, '--objects 1000'],
@@ -38,7 +38,7 @@ describe.each([
   ['Cluster.start', startRules, (options: object) => startSettings(jobs, options)],
   ['Cluster.local', localRules, (options: object) => localSettings({ ...options, jobs })],
 ])('%s', (_, rules, settingsWith) => {
-  const names = Object.keys(rules).filter((name) => !(name in exceptions)) as (keyof typeof samples)[];
+  const names = Object.keys(rules).filter((name) => !(name in otherReaders)) as (keyof typeof samples)[];
 
   it.each(names)('passes its option %s on to a node in this process, and to one in another', async (name) => {
     const [value, options, flags] = samples[name];
@@ -50,7 +50,7 @@ describe.each([
   it('passes the options of its handle on', () => {
     const options = { shards: [], timeout: 5, httpErrors: false, constants: { lease: 9_000 } };
     expect(toConnectOptions(settingsWith(options))).toEqual(options);
-    const ofHandle = Object.entries(exceptions).flatMap(([name, reader]) => (reader === 'handle' ? name : []));
+    const ofHandle = Object.entries(otherReaders).flatMap(([name, reader]) => (reader === 'handle' ? name : []));
     expect(Object.keys(options)).toEqual(expect.arrayContaining(ofHandle));
   });
 });
@@ -61,6 +61,11 @@ it('The defaults of Cluster.start hold in both forms, also where an option is un
   expect(toNodeOptions(settings)).toMatchObject({ pool });
   expect(await flagsOf(settings)).toContain('--leftovers keep --max-waiting 4');
   expect(toConnectOptions(settings)).toEqual({ httpErrors: true });
+});
+
+it('Cluster.local takes the options of its handle from the getters of a class too', () => {
+  const options = Object.assign(Object.create({ nodes: 3, timeout: 5 }) as object, { jobs });
+  expect(localSettings(options)).toMatchObject({ nodes: 3, timeout: 5 });
 });
 
 it('The options of a store travel in a file, whose directory holds wherever it is read', () => {

@@ -1,10 +1,13 @@
 // Each entry resolves its options into `Settings` once. Its nodes, its handle and a sweep read nothing else.
 //
-// To add an option, declare it in the entry's options and rules, and here in `Settings`. The compiler then asks for its row in `forms`,
-// or for its place among the `exceptions`. A default belongs into the table of the entry: start/defaults.ts or local/local-cluster.ts.
+// To add an option, declare it in the entry's options and rules, and here in `Settings`. Its default belongs to the entry: start/defaults.ts
+// or local/local-cluster.ts. Then pass it on:
+//
+// - An option of the node gets a row in `forms`, and a sample in settings.test.ts.
+// - Any other gets a row in `otherReaders`. One of the handle also goes into `toConnectOptions`.
 import { defined, messageOf, warn } from '@muster/base';
 import type { ConnectOptions } from '@muster/coordinator';
-import type { NodeOptions } from '@muster/worker';
+import type { NodeOptions, WorkerFlag } from '@muster/worker';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SharedOptions } from './options.ts';
@@ -31,8 +34,8 @@ export interface Settings extends SharedOptions, Pick<NodeOptions, 'jobs' | 'inl
 
 type Given = { readonly [Name in keyof Settings]?: Settings[Name] | URL | undefined };
 
-/** An option that is missing in `Settings` is "not assignable to type never". */
-type Known<Options> = Options & Record<Exclude<keyof Options, keyof Settings>, never>;
+type Known<Options> = Options &
+  Record<Exclude<keyof Options, keyof Settings>, 'Add this option to Settings, in managed/settings.ts'>;
 
 /** One of the two must have `jobs`, the path of the module. */
 export function settingsOf<Options extends Given>(options: Known<Options>, defaults: Given): Settings {
@@ -46,8 +49,9 @@ export function absolute(path: string | URL): string {
   return String(path).startsWith('file://') ? fileURLToPath(path) : resolve(String(path));
 }
 
-/** The settings that are no option of a node, with who reads them. A sweep cannot honour those of `log`, `state` and `copies`. */
-export const exceptions = {
+/** The settings that are no option of a node, with who reads them. The `owner` is each of embed.ts, children.ts and under-chaos.ts.
+ * A sweep cannot honour those of `log`, `state` and `copies`, and says so. */
+export const otherReaders = {
   shards: 'handle',
   timeout: 'handle',
   httpErrors: 'handle',
@@ -64,16 +68,18 @@ export const exceptions = {
   plainActors: 'copies',
 } as const;
 
-type OfNode = Exclude<keyof Settings, keyof typeof exceptions>;
+type OfNode = Exclude<keyof Settings, keyof typeof otherReaders>;
 
 /** How a setting reaches a node in this process, and one in a process of its own. */
 interface Form<Name extends OfNode> {
-  /** Where `startNode` has an option of this name: at the top, in `pool`, or in `pool.limits`. */
+  /** Where `startNode` has an option of this name: at the top, in `pool`, or in `pool.limits`. If it has none, see `otherReaders`. */
   readonly in: Name extends keyof NodeOptions
     ? 'node'
     : Name extends keyof NonNullable<NodeOptions['pool']>
       ? 'pool'
-      : 'limits';
+      : Name extends 'executors'
+        ? 'limits'
+        : never;
   /** The arguments of `muster-worker`. `dir` has the `storeFiles`. */
   readonly flags: (value: NonNullable<Settings[Name]>, dir: string) => string[] | Promise<string[]>;
 }
@@ -132,7 +138,7 @@ export function toConnectOptions({ shards, timeout, httpErrors, constants }: Set
   return { ...defined({ timeout, httpErrors, constants }), ...(shards && { shards }) };
 }
 
-function flag(name: string): (value: unknown) => string[] {
+function flag(name: WorkerFlag): (value: unknown) => string[] {
   return (value) => (value === undefined ? [] : [`--${name}`, String(value)]);
 }
 

@@ -4,7 +4,7 @@ import { connect, type Cluster, type NodeOwner } from '@muster/coordinator';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Settings } from './settings.ts';
-import { exceptions, storeFiles, toConnectOptions, toFlags } from './settings.ts';
+import { otherReaders, storeFiles, toConnectOptions, toFlags } from './settings.ts';
 
 /** Why a sweep cannot honour a setting, by who would read it. */
 const obstacles: Readonly<Record<string, string>> = {
@@ -43,7 +43,7 @@ export async function connectUnderChaos<Jobs>(
     MUSTER_SECRET_FILE: undefined,
   };
   const warnings = settings.chosen.flatMap((name) => {
-    const why = obstacles[exceptions[name as keyof typeof exceptions]];
+    const why = obstacles[otherReaders[name as keyof typeof otherReaders]];
     return why === undefined ? [] : `Warning: the sweep does not use the option ${name}, since ${why}.`;
   });
   await replaceFile(file, JSON.stringify({ ...wanted, args, env, warnings, isEmbedded: embedded !== undefined }));

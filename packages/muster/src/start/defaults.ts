@@ -32,5 +32,5 @@ export function startSettings(module: string | URL, options: StartOptions): Sett
   const sweepData = process.env['MUSTER_CHAOS_DATA'];
   const dataDir = sweepData || options.dataDir;
   const database = sweepData || options.temporary ? undefined : options.database;
-  return settingsOf({ ...options, execArgv, dataDir, database }, { ...defaults, jobs, variables });
+  return { ...settingsOf({ ...options, dataDir, database }, { ...defaults, jobs, variables }), execArgv };
 }

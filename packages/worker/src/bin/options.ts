@@ -155,6 +155,7 @@ const flags = {
 };
 
 type Values = Given<typeof flags>;
+export type WorkerFlag = keyof Values;
 
 export function usage(columns?: number): string {
   const forms = {
