@@ -14,6 +14,8 @@ export interface Work {
   readonly node?: number;
   /** It is an exclusive stream of a shard. */
   readonly isStream?: boolean;
+  /** Only with the name `finite`: it is such a stream without a shard. */
+  readonly isWhole?: boolean;
   /** It waits until so many jobs of its name have begun. */
   readonly meets?: number;
   /** It keeps a processor busy meanwhile. */
@@ -37,6 +39,8 @@ export interface MachineOptions extends Partial<PoolSettings> {
 }
 
 const startMs = 150;
+
+const finite = { name: 'finite', stream: true, isolation: 'exclusive', lane: 'default', isFinite: true } as const;
 
 interface Running {
   readonly work: Work;
@@ -76,7 +80,7 @@ class Process implements Partial<PooledExecutor> {
   tick(part: number): void {
     const { job, keeper, isComputing } = this;
     if (isComputing) [this.ran, this.waited] = [this.ran + part, this.waited + 1 - part];
-    if (job === undefined) return void (isComputing && !this.isComputing && keeper.loaded([]));
+    if (job === undefined) return void (isComputing && !this.isComputing && keeper.loaded([finite]));
     if (!this.#machine.hasMet(job.work) || job.hasChild) return;
     if (!isComputing) return void (job.waits -= 1);
     if ((job.computes -= part) > 0) return;
@@ -188,10 +192,9 @@ export class MachineBench {
     const refused = (error: Error): void => void this.warnings.push(error.message);
     const waitsForProcessor = (): void => void this.reported.set(work, this.clock.now());
     if (work.isStream === true)
-      Promise.resolve(pool.acquire('exclusive', client, { name, isRead: true, waitsForProcessor })).then(
-        granted,
-        refused,
-      );
+      Promise.resolve(
+        pool.acquire('exclusive', client, { name, priority, isRead: work.isWhole !== true, waitsForProcessor }),
+      ).then(granted, refused);
     else {
       const facts = { name, incarnation: client, lane: 'default', priority, make: undefined, isMetered: false };
       pool.request({ ...facts, task: () => undefined, granted, refused, waitsForProcessor });

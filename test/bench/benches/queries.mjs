@@ -11,7 +11,8 @@ export const about = 'queries over shards and long lists of items, beside what o
 export async function run(options) {
   /** @type {import('../harness/compare.mjs').Result[]} */
   const results = [];
-  for (const file of readdirSync(new URL('queries', import.meta.url)).toSorted()) {
+  const files = readdirSync(new URL('queries', import.meta.url), { recursive: true, encoding: 'utf8' });
+  for (const file of files.filter((name) => name.endsWith('.mjs')).toSorted()) {
     if (!isMeasured(`queries/${file.replace(/\.mjs$/, '')}`)) continue;
     const { run: measure } = await import(`./queries/${file}`);
     results.push(...(await measure(options)));

@@ -11,14 +11,10 @@ import { progress } from './report.mjs';
 export const ten = [1, 3, 5, 6, 10, 12, 13, 14, 18, 19].map((number) => `q${number}`);
 const servers = 3;
 
-/** The data of `examples/analytics` on four shards with two replicas. @param {{ quick: boolean }} options */
-export async function startTpch({ quick }) {
+/** The data of `examples/analytics` on four shards, with two replicas if there are several nodes. @param {{ quick: boolean, nodes: string[] }} options */
+export async function tpchData({ quick, nodes }) {
   const scale = quick ? 0.1 : 1;
-  const map = ring({
-    shards: 4,
-    replicas: 2,
-    nodes: Array.from({ length: servers }, (_, at) => ({ name: nameOf(at) })),
-  });
+  const map = ring({ shards: 4, replicas: Math.min(2, nodes.length), nodes });
   installExample();
   progress(`TPC-H: data of scale ${scale}`);
   const generator = await startChild(new URL('../yardsticks/duckdb.mjs', import.meta.url).href, 'generate', {
@@ -26,7 +22,12 @@ export async function startTpch({ quick }) {
     map,
   });
   await generator.close();
-  const data = { map, ...generator.ready };
+  return { map, ...generator.ready };
+}
+
+/** @param {{ quick: boolean }} options */
+export async function startTpch({ quick }) {
+  const data = await tpchData({ quick, nodes: Array.from({ length: servers }, (_, at) => nameOf(at)) });
   const muster = await startMuster({ bench: 'tpch', servers });
   await muster.client.ask('load', data);
   return { muster, data };

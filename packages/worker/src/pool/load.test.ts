@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MachineBench } from '../../test/machine-bench.ts';
+import { MachineBench, type Work } from '../../test/machine-bench.ts';
 
 const mebi = 2 ** 20;
 const systems = [
@@ -193,6 +193,43 @@ describe('Two local nodes', () => {
     await machine.pass(5_000);
     expect(machine.ended.length).toBe(machine.begun.length);
     expect(machine.begun.length).toBeGreaterThanOrEqual(7);
+  });
+
+  const part = { name: 'finite', isStream: true, priority: 129 };
+  const whole = { name: 'finite', isStream: true, isWhole: true };
+
+  it.each([
+    ['finite streams', { ...whole, waits: 3_000 }],
+    ['finite streams that wait for their own node', { ...whole, child: { ...part, waits: 1_500 } }],
+    ['finite streams that wait for the other node', { ...whole, node: 0, child: { ...part, node: 1, waits: 1_500 } }],
+  ])('stay within their container through a burst of %s', async (_, work) => {
+    const machine = await MachineBench.open({ nodes: 2, container });
+    machine.burst(20, work);
+    const wholes = (): Work[] => machine.ended.filter(({ isWhole }) => isWhole);
+    await machine.pass(60_000, () => wholes().length === 20);
+    expect(wholes()).toHaveLength(20);
+    // A part gets a process in any case, if nothing else can end.
+    expect(machine.peak.bytes).toBeLessThanOrEqual(container.limit + container.executor);
+  });
+
+  it('finish finite streams and their parts if no process fits at all', async () => {
+    const machine = await MachineBench.open({ nodes: 2, container: { ...container, limit: 100 * mebi } });
+    machine.burst(10, { ...whole, child: { ...part, priority: 128, waits: 100 } });
+    await machine.pass(30_000, () => machine.ended.length === 20);
+    expect(machine.ended).toHaveLength(20);
+  });
+
+  it('give a finite stream the process that it has warmed up, and not the oldest', async () => {
+    const machine = await MachineBench.open();
+    const busy = () => [...machine.processes].findIndex(({ job }) => job?.work.name === 'finite');
+    machine.run({ waits: 100 });
+    machine.run({ ...whole, waits: 100 });
+    await machine.pass(10);
+    expect(busy()).toBe(1);
+    await machine.pass(500);
+    machine.run({ ...whole, waits: 100 });
+    await machine.pass(10);
+    expect(busy()).toBe(1);
   });
 
   it('keep the spares that were asked for', async () => {
