@@ -12,7 +12,7 @@ export type {
 } from './actor/define/actor.ts';
 export type { ActorManner } from './actor/define/actor-rules.ts';
 export { onExecutorExit } from './job/exit-hook.ts';
-export { finiteMark, job } from './job/job.ts';
+export { job } from './job/job.ts';
 export type { Job } from './job/job.ts';
 export type { ContextTypes, JobContext } from './job/context.ts';
 // All of it, so that `muster/jobs` can extend it.

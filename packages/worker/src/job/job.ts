@@ -28,9 +28,6 @@ export interface Job<Input = unknown, Result = unknown, Args = never, Context = 
   readonly run: (args: Args, ctx: Context) => Result;
 }
 
-/** Among the options of an exclusive stream, it sets `JobEntry.isFinite`. @internal */
-export const finiteMark: unique symbol = Symbol.for('muster.finite');
-
 /** What a job gets for references in its arguments: the references, lazy values, or the values. */
 export type RefArgs = 'refs' | 'lazy' | 'values';
 

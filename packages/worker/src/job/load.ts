@@ -1,10 +1,10 @@
-import { badOptions } from '@muster/base';
+import { badOptions, finiteMark } from '@muster/base';
 import { isReservedName, rowsName } from '@muster/rexi';
 import { resolveRefs } from '@muster/store';
 import type { Isolation, JobEntry } from '../contract/executor.ts';
 import type { JobContext } from './context.ts';
 import type { Job, RefArgs } from './job.ts';
-import { finiteMark, jobMark } from './job.ts';
+import { jobMark } from './job.ts';
 import type { JobLimits } from '../contract/limits.ts';
 import { checkLimits, ofProcesses } from '../contract/limits.ts';
 import type { Place, Placed } from './place.ts';

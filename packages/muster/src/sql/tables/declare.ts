@@ -1,5 +1,5 @@
-import { anInteger, anObject, aText, badOptions, checkOptions, isObject, type Rules } from '@muster/base';
-import { finiteMark, job, type Job, type JobContext } from '@muster/worker/jobs';
+import { anInteger, anObject, aText, badOptions, checkOptions, finiteMark, isObject, type Rules } from '@muster/base';
+import { job, type Job, type JobContext } from '@muster/worker/jobs';
 import { Database } from '../database.ts';
 import type { Declaration, FileSource } from './declaration.ts';
 import { checkedOptions } from './file-options.ts';
@@ -25,7 +25,7 @@ export interface TablesOptions {
   readonly files?: Readonly<Record<string, FileSource['path'] | (Pick<FileSource, 'path'> & Partial<FileSource>)>>;
   /** How many bytes of Parquet a statement may gather for its last stage. Default 1 GiB. */
   readonly maxBytes?: number;
-  /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: one thread, and UTC. */
+  /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: UTC, and one thread unless a statement runs on the only node with its data. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 
@@ -37,6 +37,8 @@ const isSource = (source: unknown): boolean => {
 };
 const eachValue = (holds: (value: unknown) => boolean) => (value: unknown) =>
   isObject(value) && !Array.isArray(value) && Object.values(value).every(holds);
+
+const finite = { [finiteMark]: true };
 
 const rules: Rules<TablesOptions> = {
   database: { holds: (value) => value instanceof Database, is: 'what duckdb(), sqlite() or postgres() returns' },
@@ -88,7 +90,7 @@ export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerat
     isolation: 'exclusive',
     idempotent: true,
     resumable: true,
-    ...{ [finiteMark]: true },
+    ...finite,
     async *run(request: unknown, ctx: JobContext) {
       const { runStage } = await import('./stages.ts');
       yield* runStage(declaration, request as Request, ctx);
