@@ -2,6 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import type { JobContext } from '@muster/worker/jobs';
 import { Engine, type Session, type Settings, warmMs } from './engine.ts';
+import { escaped } from './file-options.ts';
 import { literal, quoted } from './tree.ts';
 
 interface Needs {
@@ -32,7 +33,7 @@ export class Reader {
     let earlier: Iterable<string> = [];
     const open = async (): Promise<Reader> => {
       const all = [...new Set([...paths, ...[...earlier].filter(existsSync)])];
-      const allowedPaths = all.flatMap((path) => [path, `${path}.wal`]);
+      const allowedPaths = all.flatMap((path) => [path, escaped(path), `${path}.wal`]);
       return new Reader(await Engine.open(ctx, settings, { allowedPaths, isParallel }), manner, all);
     };
     const valid = (kept: Reader): boolean => {
