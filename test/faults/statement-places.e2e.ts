@@ -55,7 +55,7 @@ class Site {
   }
 
   /** Each shard has one sale, whose `n` is its id. */
-  async fill(shards: Shards, more = ''): Promise<Cluster> {
+  async load(shards: Shards, more = ''): Promise<Cluster> {
     for (const { id, nodes } of shards)
       for (const node of nodes)
         await inDuckDb(
@@ -84,7 +84,7 @@ describe('A statement on the only node', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     await site.open(['n1'], ['--executors', '5']);
-    cluster = await site.fill(shardsOn([10, 2, 3], 'n1'));
+    cluster = await site.load(shardsOn([10, 2, 3], 'n1'));
   }, 120_000);
   afterAll(() => site.lab.close());
 
@@ -168,7 +168,7 @@ describe('A statement on one of three nodes', () => {
   afterAll(() => site.lab.close());
 
   it('goes to the only node that has the shards, however large they are', async () => {
-    const cluster = await site.fill(shardsOn([1], 'n2'), `CREATE TABLE large AS ${manyRows}`);
+    const cluster = await site.load(shardsOn([1], 'n2'), `CREATE TABLE large AS ${manyRows}`);
     for (let round = 0; round < 3; round += 1)
       expect((await site.ask(cluster, 'SELECT count(*) FROM large')).plan).toMatchObject({
         way: 'one executor',
@@ -186,7 +186,7 @@ describe('A statement on one of three nodes', () => {
 
   it('makes a job for each processor, and asks another replica for a shard that one lacks', async () => {
     const ids = Array.from({ length: 2 * availableParallelism() + 6 }, (_, at) => 100 + at);
-    const cluster = await site.fill([...shardsOn(ids, 'n1', 'n2'), ...shardsOn([0], 'n3')]);
+    const cluster = await site.load([...shardsOn(ids, 'n1', 'n2'), ...shardsOn([0], 'n3')]);
     const all = [0, ...ids].map((n) => ({ n }));
     const { rows, jobs: begun } = await site.ask(cluster, 'FROM sales');
     expect(rows).toEqual(all);
@@ -197,7 +197,7 @@ describe('A statement on one of three nodes', () => {
   });
 
   it('continues on another node if the one with all shards is killed', async () => {
-    const cluster = await site.fill(shardsOn([5, 6], 'n1', 'n2'));
+    const cluster = await site.load(shardsOn([5, 6], 'n1', 'n2'));
     const rows = query(
       cluster,
       sql`SELECT i, (SELECT sum(n) FROM sales) AS n, repeat('x', 200) FROM range(100_000) AS r(i)`,
@@ -222,7 +222,7 @@ describe('A statement beside a move', () => {
     const ids = Array.from({ length: availableParallelism() + 1 }, (_, id) => id);
     const [moved = 0] = ids.slice(-1);
     const shards = shardsOn(ids, 'n1');
-    const mover = await site.fill(shards);
+    const mover = await site.load(shards);
     const outdated = await site.connect(shards);
     const waiting = query(outdated, sql`SELECT n, i FROM sales, range(1e9::BIGINT) AS r(i)`);
     await waiting.next();
