@@ -126,7 +126,10 @@ export interface Processes {
   readonly writesDirectly: boolean;
   /** Whether a child may inherit a socket that this process has used. */
   readonly handsOnSockets: boolean;
-  /** Makes a tree of a child that was just started with `leading`. It must be killed in the end. `scratch`: its own folder, in one of the parent's. @throws */
+  /**
+   * Makes a tree of a child that was just started with `leading`. It must be killed in the end. When memory runs out, Linux
+   * kills a process of the tree first. `scratch`: its own folder, in one of the parent's. @throws
+   */
   adopt(child: ChildProcess & { readonly pid: number }, marker: string, scratch: string): ProcessTree;
   /** The tree of this process, which its parent has adopted with the same arguments. */
   ownTree(marker: string, scratch: string): ProcessTree;
@@ -139,6 +142,8 @@ export interface Processes {
   meter(tree: ProcessTree): UsageMeter;
   /** Resident bytes of a process and its descendants that belong to no file. Undefined: that is not known. */
   privateMemory?(pid: number): number | undefined;
+  /** The result tells whether the kernel has killed any process of the machine for lack of memory since this call. */
+  watchMemory?(): () => boolean;
   view(): ProcessView;
   /** The least time between two regular views, in ms. */
   readonly viewPauseMs: number;

@@ -23,7 +23,7 @@ import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
 import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
-import { explainMissingFile } from './tasks/missing-file.ts';
+import { addHint } from './tasks/hints.ts';
 import type { Directories } from './working-directory.ts';
 import { findLostFiles, findUnreadEnv, hasLoadedDotenv, useDirectories } from './working-directory.ts';
 import { Turn } from './turn.ts';
@@ -266,7 +266,7 @@ const loadingFrame = /^ +at (?:<anonymous> \()?((?:file:|(?!.*node_modules)(?:\/
 
 /** Adds the line that threw to the message, because a reload shows only the message. */
 function brokenMessage(error: unknown): FromExecutor {
-  explainMissingFile(error);
+  addHint(error);
   const { message, stack } = described(error);
   const [, where] = loadingFrame.exec(stack) ?? [];
   const placed = where === undefined ? message : `${message} (${where})`;

@@ -4,6 +4,7 @@ import type { Clock, Reader } from '@muster/rexi';
 import { largeMemory, writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../contract/limits.ts';
 import { describeBreach } from '../contract/limits.ts';
+import { outOfMemory } from '../contract/out-of-memory.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
 import type { ProcessorTimes, ProcessTree, TreeKiller, UsageMeter } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
@@ -315,10 +316,12 @@ export class ExecutorProcess implements PooledExecutor {
     socket.on('error', () => undefined);
     this.#readRequests();
     const closed = new Promise<void>((resolve) => void socket.once('end', resolve).once('close', resolve));
+    const hasRunOutOfMemory = processes.watchMemory?.();
     const cause = await new Promise<string>((resolve) => {
       child.once('exit', (code, signal) => {
         if (this.#fault === 'died') this.#fault = this.#breach(code, signal) ?? 'died';
-        resolve(causeOf(code, signal));
+        const isUnexplained = signal === 'SIGKILL' && this.#fault === 'died' && !this.ending;
+        resolve(causeOf(code, signal) + (isUnexplained && hasRunOutOfMemory?.() === true ? `: ${outOfMemory}` : ''));
       });
     });
     this.resume();

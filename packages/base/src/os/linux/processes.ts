@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { orUndefined } from '../../values.ts';
 import type { Processes, ProcessTree, ProcessView } from '../processes.ts';
 import { childrenOfThreads, Forks } from './forks.ts';
@@ -30,13 +30,21 @@ export function linuxProcesses(): Processes {
     variables: {},
     writesDirectly: true,
     handsOnSockets: true,
-    adopt: ({ pid }, marker) => ({ pid, start: startOf(pid), marker }),
+    adopt({ pid }, marker) {
+      // The maximum outweighs any difference in size. Programs inherit it, and raising it needs no privilege.
+      orUndefined(() => writeFileSync(`/proc/${pid}/oom_score_adj`, '1000'));
+      return { pid, start: startOf(pid), marker };
+    },
     ownTree: (marker) => ({ pid: process.pid, start: startOf(process.pid), marker }),
     detached: () => undefined,
     killer: (clock) => new TreeKiller(clock),
     killOwn: killOwnTree,
     meter: (tree) => new UsageMeter(tree),
     privateMemory: privateMemoryOf,
+    watchMemory() {
+      const before = memoryKills();
+      return () => memoryKills() > before;
+    },
     view: () => view,
     viewPauseMs: 0,
     forks: () => new Forks(),
@@ -77,6 +85,11 @@ function marked(variable: string, ending: string): ProcessTree[] {
     const stat = marker === undefined ? undefined : statOf(pid);
     return marker !== undefined && stat !== undefined && isAlive(stat) ? [{ pid, start: stat.start, marker }] : [];
   });
+}
+
+/** It includes the kills in all cgroups. NaN: the kernel does not tell. */
+function memoryKills(): number {
+  return Number(/^oom_kill (\d+)$/m.exec(readOr('/proc/vmstat') ?? '')?.[1]);
 }
 
 function readOr(path: string): string | undefined {

@@ -3,7 +3,7 @@ import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { handOver } from '@muster/store';
 import type { Failure } from '../../contract/executor.ts';
-import { explainMissingFile } from './missing-file.ts';
+import { addHint } from './hints.ts';
 
 /** Maximum length of a message as text. The packed error contains the full one. */
 const maxText = 1_000;
@@ -34,7 +34,7 @@ export interface Thrown extends Failure {
 
 /** Converts whatever a job has thrown. It may not be an error, and reading it may throw. */
 export function thrown(value: unknown, codec: ValueCodec): Thrown {
-  explainMissingFile(value);
+  addHint(value);
   const error = asError(value);
   const message = textOf(error, 'message', '') || messageOf(error);
   return { ...failure('job_failed', message, textOf(error, 'name', 'Error')), ...packError(error, codec) };

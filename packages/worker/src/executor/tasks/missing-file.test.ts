@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { explainMissingFile } from './missing-file.ts';
+import { addHint } from './hints.ts';
 import { useDirectories } from '../working-directory.ts';
 
 useDirectories({ scratch: resolve(), project: tmpdir(), isTemporary: true });
@@ -23,7 +23,7 @@ describe('A file that a job does not find', () => {
     ['readFileSync', () => readFileSync('cities.csv')],
   ])('is named with the place where %s has looked for it, and with what to use instead', async (_what, read) => {
     const error = await failureOf(read);
-    explainMissingFile(error);
+    addHint(error);
     expect(error).toMatchObject({ code: 'ENOENT', path: expect.stringMatching(/cities\.csv$/) });
     for (const said of [error.message, error.stack]) {
       expect(said).toContain(`this is ${resolve('cities.csv')}`);
@@ -33,7 +33,7 @@ describe('A file that a job does not find', () => {
 
   it('is also named where the job has put another error around it', async () => {
     const cause = await failureOf(() => readFile('cities.csv'));
-    explainMissingFile(new Error('No cities.', { cause }));
+    addHint(new Error('No cities.', { cause }));
     expect(cause.message).toContain(resolve('cities.csv'));
   });
 
@@ -43,7 +43,7 @@ describe('A file that a job does not find', () => {
     ['another error', new Error('x')],
     ['an error that cannot be changed', Object.freeze(Object.assign(new Error('x'), { code: 'ENOENT', path: 'a' }))],
   ])('leaves %s as it is', (_what, error) => {
-    explainMissingFile(error);
+    addHint(error);
     expect((error as Error).message).toBe('x');
   });
 });

@@ -1,0 +1,28 @@
+import { killedProgramHint } from './killed-program.ts';
+import { missingFileHint } from './missing-file.ts';
+
+/** Causes of causes that are looked at. */
+const mostCauses = 4;
+
+/** Adds to a message what the job's author cannot know. The error is changed in place, and is otherwise what the job has thrown. */
+export function addHint(error: unknown): void {
+  try {
+    let cause = error;
+    for (let step = 0; cause instanceof Error && step < mostCauses; step += 1) {
+      const hint = missingFileHint(cause) ?? killedProgramHint(cause);
+      if (hint !== undefined) return append(cause, hint);
+      cause = cause.cause;
+    }
+  } catch {
+    // It cannot be read or changed, and goes as it is.
+  }
+}
+
+function append(error: Error, hint: string): void {
+  const { message, stack } = error;
+  // A module may keep an error, and throw it for each job.
+  if (message.endsWith(hint)) return;
+  error.message = message + hint;
+  // What is printed of an error is its stack.
+  if (stack?.includes(message)) error.stack = stack.replace(message, () => message + hint);
+}
