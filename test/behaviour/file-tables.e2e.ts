@@ -9,6 +9,7 @@ import { query, sql } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
+import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/file-jobs.mjs', import.meta.url));
 const lab = new Lab({ spares: 0 });
@@ -92,7 +93,7 @@ describe('tables of files', () => {
     const text = `SELECT list(n) = range(${logRows}) AS ordered FROM logs WHERE n >= 0`;
     const rows = query(cluster, sql.raw(text), { explain: true });
     expect(await rows.toArray()).toEqual([{ ordered: true }]);
-    expect(rows.plan?.queries[0]?.shards).toHaveLength(3);
+    expect(rows.plan?.queries[0]?.shards).toHaveLength(4);
   });
 
   it('reads one large Parquet file on every node', async () => {
@@ -101,6 +102,27 @@ describe('tables of files', () => {
     const rows = query(cluster, sql`SELECT count(h) AS rows, sum(n) AS sum FROM large`, { explain: true });
     expect(await rows.toArray()).toEqual([{ rows: 2_000_000n, sum: 1_999_999_000_000n }]);
     expect(new Set(rows.plan?.queries[0]?.shards.map(({ node }) => node))).toEqual(new Set(['a', 'b']));
+  });
+
+  it('lets another node read the share of one that is lost, or does not see the files', async () => {
+    const own = new Lab({ spares: 0, timeouts: 'real' });
+    onTestFinished(() => own.close());
+    const env = { ...own.env, FILES: folder };
+    const [a, blind, lost] = await Promise.all([
+      own.node('a', { jobs, env }),
+      own.node('blind', { jobs }),
+      own.node('lost', { jobs, env }),
+    ]);
+    const all = await own.cluster([a.address, blind.address, lost.address]);
+    await until('all nodes are up', () => all.nodes().every(({ state }) => state === 'up'));
+    const nodes = all.nodes();
+    lost.signal('SIGKILL');
+    await lost.ended;
+    const stream = (job: string, request: unknown, options: object) =>
+      all.stream(job, request, { ...options, node: 'a' });
+    const rows = query({ stream, nodes: () => nodes }, sql`SELECT count(h) AS rows FROM large`, { explain: true });
+    expect(await rows.toArray()).toEqual([{ rows: 2_000_000n }]);
+    expect(new Set(rows.plan?.queries[0]?.shards.map(({ node }) => node))).toEqual(new Set(['a']));
   });
 
   it.each(['a', 'b'])("reads a shard's dates in the format that a shard on node %s proves", async (node) => {

@@ -17,9 +17,11 @@ export const shareBytes = 2 ** 22;
 
 export const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
-export function shareCount({ files }: FileList): number {
+/** Work for more than two shares is spread evenly over all nodes. */
+export function shareCount({ files }: FileList, nodeCount = 1): number {
   const pieces = sum(files.map(({ length, groups }) => groups?.length ?? Math.sign(length)));
-  return Math.min(pieces, Math.ceil(sum(files.map(({ length }) => length)) / shareBytes));
+  const byBytes = Math.ceil(sum(files.map(({ length }) => length)) / shareBytes);
+  return Math.min(pieces, byBytes > 2 ? Math.ceil(byBytes / nodeCount) * nodeCount : byBytes);
 }
 
 /** Shares are consecutive, so their rows together have the order of the files. A file or row group belongs to the share that has its middle. */

@@ -147,6 +147,12 @@ describe('files that are being written', () => {
     }
   });
 
+  it('has no rows while its only file is still empty', async () => {
+    write({ 'a.csv': '' }, 0);
+    expect(await read()).toEqual([]);
+    expect((await tablesOf({}).list('t')).columns).not.toEqual([]);
+  });
+
   it('fails for a new file that is damaged in another way', async () => {
     write({ 'a.parquet': await parquet('SELECT 1'), 'b.parquet': 'this has never been Parquet' }, 0);
     await expect(read()).rejects.toThrow(/b\.parquet.*\nA file counts as Parquet unless/s);

@@ -1,7 +1,7 @@
 // Asks DuckDB for the columns, layouts and row groups of a table's files.
 import { LruCache } from '@muster/base';
 import type { Session } from './engine.ts';
-import { isBeingWritten } from './file-ends.ts';
+import { hasLines, isBeingWritten } from './file-ends.ts';
 import { sniff, type Sniffed } from './file-layouts.ts';
 import { partitioning, shareBytes, sum } from './file-list.ts';
 import { escaped, kindOf, printed, readerOf, type ReaderOptions } from './file-options.ts';
@@ -36,7 +36,9 @@ export async function listOf(session: Session, all: readonly Measured[], given: 
     } else files.push({ name, length: 0 });
   }
   const hasRows = examples.size > 0;
-  const sources = hasRows ? [...examples.values()] : all.flatMap((file) => (isLeftOut(file) ? [] : file.source));
+  const sources = hasRows
+    ? [...examples.values()]
+    : all.flatMap((file) => (isLeftOut(file) && !hasLines(file.path) ? [] : file.source));
   const partitions = await partitionsOf(session, all, given);
   const reader = readerOf(kind, sources, { union_by_name: true, ...given, ...partitioning(partitions) });
   const columns = sources.length === 0 ? [] : await session.describe(`FROM ${reader}`);

@@ -2,6 +2,7 @@
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { badOptions, ClusterError } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
@@ -11,6 +12,7 @@ import { FileTables, isShared, withProofs } from './file-tables.ts';
 import type {
   Description,
   Fragment,
+  FragmentsRequest,
   KnownFiles,
   LastRequest,
   Request,
@@ -20,7 +22,7 @@ import type {
   ShardReply,
 } from './messages.ts';
 import { errorOf, overBudget, Stale } from './messages.ts';
-import { compareIds, groupsOf } from './placement.ts';
+import { compareIds, groupsOf, nodesFor } from './placement.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { describeShard } from './shard-stage.ts';
 
@@ -31,6 +33,7 @@ export interface Gathered {
 }
 
 interface Asker {
+  stream(job: string, args: Request, options: object): AsyncIterable<ShardReply>;
   unordered(job: string, args: Request, options: object): AsyncIterable<ShardReply>;
 }
 
@@ -59,10 +62,11 @@ export class Shards {
     const files = this.#files;
     if (!this.#declaration.needsShards) {
       const description = await describeShard(this.#declaration, { tables, files }, this.#ctx);
+      const { nodeCount = 1 } = this.#request.placement ?? {};
       const counts =
-        files?.map(({ list }) => (list ? shareCount(list) : 0)) ??
+        files?.map(({ list }) => (list ? shareCount(list, nodeCount) : 0)) ??
         description.tables.map(({ sharedFiles = [] }) => sharedFiles.length);
-      const length = Math.min(Math.max(1, ...counts), Math.max(8, availableParallelism()));
+      const length = Math.min(Math.max(1, ...counts), Math.max(8, nodeCount * availableParallelism()));
       return Array.from({ length }, (_, shard) => ({ ...description, shard }));
     }
     if (kept) return kept;
@@ -165,12 +169,51 @@ export class Shards {
 
   /** `some`: these shards, and not all that the map has by now. */
   async *#ask(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
-    for await (const reply of this.#sendInGroups(request, some)) {
+    const areShares = !this.#declaration.needsShards && request.stage === 'fragments' && request.files && some;
+    for await (const reply of areShares ? this.#sendShares(request, some) : this.#sendInGroups(request, some)) {
       if (reply.is === 'failed') throw errorOf(reply);
       if (reply.is === 'stale' && !reply.knowsLists) this.#files = undefined;
       if (reply.is === 'stale') throw new Stale();
       yield reply;
     }
+  }
+
+  /** The coordinator would avoid nodes that have answered slowly, but the times of statements say little about their nodes. */
+  async *#sendShares(request: FragmentsRequest, shares: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
+    const nodes = nodesFor(shares.length, this.#request.placement?.loads ?? []);
+    // Its reader never waits, so little piles up.
+    const replies = new Readable({ objectMode: true, read() {} });
+    const ended = new AbortController();
+    const send = async (share: ShardId, node: string | undefined): Promise<void> => {
+      const options = { ...(node ? { node } : { parts: [share] }), priority: this.#priority, signal: ended.signal };
+      const cluster = this.#ctx.cluster as Asker;
+      try {
+        for await (const reply of cluster[node ? 'stream' : 'unordered'](
+          this.#request.job,
+          { ...request, share },
+          options,
+        ))
+          replies.push(reply);
+      } catch (error) {
+        if (node === undefined || ended.signal.aborted) throw error;
+        // That node may be lost, or not see the files. This one has listed them.
+        await send(share, node === this.#ctx.node ? undefined : this.#ctx.node);
+      }
+    };
+    Promise.all(shares.map((share, at) => send(share, nodes[at]))).then(
+      () => replies.push(null),
+      (error: Error) => replies.destroy(error),
+    );
+    try {
+      yield* replies;
+    } finally {
+      ended.abort();
+    }
+  }
+
+  /** Shards go before statements that have not begun, each of which would hold a process while it waits. */
+  get #priority(): number {
+    return Math.min(255, (this.#request.priority ?? 128) + 1);
   }
 
   async *#sendInGroups(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
@@ -197,8 +240,7 @@ export class Shards {
 
   async *#send(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
     const over = some && (this.#declaration.needsShards ? { over: some } : { parts: some });
-    // They go before statements that have not begun, each of which would hold a process while it waits.
-    const options = { ...over, priority: Math.min(255, (this.#request.priority ?? 128) + 1) };
+    const options = { ...over, priority: this.#priority };
     try {
       yield* (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options);
     } catch (error) {

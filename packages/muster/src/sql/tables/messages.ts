@@ -28,6 +28,8 @@ export interface Shard {
 /** The cluster as the service knows it when the statement begins. */
 export interface Placement {
   readonly nodeCount: number;
+  /** How many jobs each node that is up has. */
+  readonly loads?: readonly (readonly [node: string, load: number])[];
   /** Empty: there is no map, or its shards overlap. */
   readonly shards: readonly Shard[];
 }
@@ -103,6 +105,8 @@ export interface FragmentsRequest extends Grouped {
   readonly tables: readonly string[];
   /** Undefined: some node is of version 0.5, so each shard lists the files itself and takes every nth. */
   readonly files?: readonly KnownFiles[] | undefined;
+  /** Which share of the files a job reads that was sent to a named node. */
+  readonly share?: ShardId;
   /** All shards, each with a digest of the description for which the statement was planned. */
   readonly known: readonly (readonly [ShardId, string])[];
   readonly fragments: readonly Fragment[];

@@ -20,7 +20,18 @@ const coverOf = (shards: readonly Shard[]): number =>
 export function placementOf(nodes: readonly Member[], shards: readonly Shard[]): Placement {
   // While a shard of a ring is split, only the coordinator can choose those that have each key once.
   const overlap = shards.some(({ range }) => range?.[1] === maxHash) && coverOf(shards) > maxHash + 1;
-  return { nodeCount: nodes.length, shards: overlap ? [] : shards };
+  const loads = nodes.filter(({ state }) => state === 'up').map(({ name, load }) => [name, load] as const);
+  return { nodeCount: nodes.length, loads, shards: overlap ? [] : shards };
+}
+
+/** A node for each share of files: the one with the fewest jobs, counting the shares before it. */
+export function nodesFor(count: number, loads: NonNullable<Placement['loads']>): (string | undefined)[] {
+  const nodes = loads.map(([name, load]) => ({ name, load }));
+  return Array.from({ length: count }, () => {
+    const [least] = nodes.sort((a, b) => a.load - b.load);
+    if (least) least.load += 1;
+    return least?.name;
+  });
 }
 
 export const hasAll = (node: string, shards: readonly Shard[]): boolean =>

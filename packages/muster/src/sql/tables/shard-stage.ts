@@ -82,8 +82,9 @@ const fileOf = (ctx: JobContext, fragment: number): string => join(ctx.tmpDir, `
 async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx: JobContext): Promise<ShardReply> {
   const { tables, known, fragments, maxBytes } = request;
   await using data = await ShardData.open(declaration, ctx, request.files);
-  const index = known.findIndex(([shard]) => shard === data.id);
-  const description = await data.describe(tables);
+  const id = request.share ?? data.id;
+  const index = known.findIndex(([shard]) => shard === id);
+  const description = { ...(await data.describe(tables)), shard: id };
   if (![description, withoutSamples(description)].some((each) => digestOf(each) === known[index]?.[1]))
     throw new Stale();
   await data.moveSpills(ctx);
@@ -91,7 +92,7 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
   let budget = maxBytes;
   for (const [at, fragment] of fragments.entries()) {
     files.push(undefined);
-    if (fragment.shards?.includes(data.id) === false) continue;
+    if (fragment.shards?.includes(id) === false) continue;
     const began = performance.now();
     await checkFragment(declaration, fragment, ctx);
     const provided = [];
@@ -104,9 +105,9 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     const size = await copy(data, { ...fragment, text: query }, fileOf(ctx, at), budget);
     if (size === undefined) throw overBudget(fragment, maxBytes);
     budget -= size.bytes;
-    files[at] = { shard: data.id, node: ctx.node, ...size, ms: performance.now() - began };
+    files[at] = { shard: id, node: ctx.node, ...size, ms: performance.now() - began };
   }
-  return { is: 'written', shard: data.id, files };
+  return { is: 'written', shard: id, files };
 }
 
 /** Any caller can send a fragment, and the shard's database may have more than the declared tables. */
