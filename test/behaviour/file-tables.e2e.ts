@@ -12,7 +12,7 @@ import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/file-jobs.mjs', import.meta.url));
-const lab = new Lab({ spares: 0 });
+const lab = new Lab({ spares: 0, timeouts: 'real' });
 const folder = join(lab.dir, 'files');
 let addresses: string[];
 let cluster: Cluster;
@@ -105,15 +105,9 @@ describe('tables of files', () => {
   });
 
   it('lets another node read the share of one that is lost, or does not see the files', async () => {
-    const own = new Lab({ spares: 0, timeouts: 'real' });
-    onTestFinished(() => own.close());
-    const env = { ...own.env, FILES: folder };
-    const [a, blind, lost] = await Promise.all([
-      own.node('a', { jobs, env }),
-      own.node('blind', { jobs }),
-      own.node('lost', { jobs, env }),
-    ]);
-    const all = await own.cluster([a.address, blind.address, lost.address]);
+    const env = { ...lab.env, FILES: folder };
+    const [blind, lost] = await Promise.all([lab.node('blind', { jobs }), lab.node('lost', { jobs, env })]);
+    const all = await lab.cluster([addresses[0] as string, blind.address, lost.address]);
     await until('all nodes are up', () => all.nodes().every(({ state }) => state === 'up'));
     const nodes = all.nodes();
     lost.signal('SIGKILL');
