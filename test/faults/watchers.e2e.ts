@@ -28,7 +28,9 @@ it('A cancelled concurrent handler loses its own timers, and its actor and clien
   const leave = new AbortController();
   const { signal } = leave;
   const calls = [
-    ...['sleeps', 'repeats', 'batches', 'shares', 'endsLate'].map((name) => watcher.call(name, undefined, { signal })),
+    ...['sleeps', 'repeats', 'batches', 'shares', 'builds', 'endsLate'].map((name) =>
+      watcher.call(name, undefined, { signal }),
+    ),
     watcher.stream('streams', undefined, { signal }).toArray(),
     patient.call('sleeps', undefined, { signal }),
   ].map((call) => failureOf(call));
@@ -42,5 +44,8 @@ it('A cancelled concurrent handler loses its own timers, and its actor and clien
     .toEqual(['ctx.after', 'ctx.local', 'ended handler', 'heartbeat', 'loop of a client', 'state']);
   expect(await firing(patient, 'own sleep')).toEqual(['own sleep']);
   await watcher.call('asks');
+  // A later caller gets the work that a muted handler has begun.
+  await watcher.call('allows');
+  await watcher.call('builds');
   expect((await read()).pid).toBe(pid);
 });

@@ -43,7 +43,7 @@ export interface Resident extends HostedTask {
   keepsWaiting(job: HostedTask): boolean;
   /** What the job occupies while it waits for a request. The coordinator finds cycles of calls with that. */
   heldBy(job: HostedTask): ChildBegin['holds'];
-  /** Whether it is a field of its state. */
+  /** Whether it is a field of its state, or in a Map there. */
   keeps(value: object): boolean;
   /** A job has thrown after its caller had left. */
   unheard(job: HostedTask, error: unknown): void;

@@ -24,8 +24,8 @@ export interface Owner {
   readonly holder?: Holder;
   /** Its name, if it is a concurrent handler of an actor. */
   readonly handler?: string | undefined;
-  /** Whether it was cancelled so long ago that this timer of its own must not fire. */
-  mutes?(timer?: object): boolean;
+  /** One of its timers is due after `ms`. Returns whether it was cancelled so long ago that this must not fire. */
+  mutes?(ms: number, timer?: object): boolean;
   /** Its async context. A field, because a map with weak keys would cost more than the rest of a short job. */
   scope: AsyncResource | undefined;
 }

@@ -22,6 +22,7 @@ import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
 import { Counts } from './counts.ts';
 import type { LeftoverCheck, Tenants } from './leftovers/leftover-check.ts';
+import { MutedTimers } from './leftovers/muted-timers.ts';
 import { RunningTask } from './tasks/running-task.ts';
 import { StreamTask } from './tasks/stream-task.ts';
 import type { Turn } from './turn.ts';
@@ -112,6 +113,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly store: Store;
   readonly soleRefs: SoleRefs | undefined;
   readonly locals: Locals;
+  readonly mutedTimers: MutedTimers;
   readonly sendsLarge: boolean;
   readonly allowsLateWork: boolean;
   readonly keepsLeftovers: boolean;
@@ -169,6 +171,9 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       clock,
       (load, value) => quiet.keeping?.(load, value) ?? load(),
       (ms) => send({ type: 'warm', ms }),
+    );
+    this.mutedTimers = new MutedTimers(clock, () =>
+      [...this.#tasks.values()].filter(({ id, state }) => state === 'open' && !this.residents.has(id)),
     );
     this.#lazyValues = lazyValues;
     const connector = agentConnector(

@@ -297,7 +297,11 @@ export class ActorTask extends RunningTask implements HostedActor {
   /** Starts a message when no other message runs that excludes it. */
   admit(message: RunningTask, concurrent: boolean, begin: () => void): void {
     this.#messages.set(message.id, message);
-    if (isSubscription(message.job)) return begin();
+    if (isSubscription(message.job)) {
+      // It waits for ever, which must not keep cancelled handlers going.
+      message.waitsFrom = Infinity;
+      return begin();
+    }
     if (concurrent) return (this.#durable?.stray?.begin(message.job), begin());
     this.#gate.enter(message, () => {
       if (message.state !== 'open') return message.skip();
@@ -315,7 +319,9 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   keeps(value: object): boolean {
-    return Object.values(this.#state ?? {}).includes(value);
+    const holds = (field: unknown): boolean =>
+      field === value || (field instanceof Map && [...field.values()].includes(value));
+    return Object.values(this.#state ?? {}).some(holds);
   }
 
   keepsWaiting(message: RunningTask): boolean {

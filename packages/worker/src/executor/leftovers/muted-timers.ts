@@ -1,16 +1,86 @@
-import { currentOwner } from '../job-contexts.ts';
+import type { Clock } from '@muster/rexi';
+import type { Owner } from '../job-contexts.ts';
+import { currentOwner, outside } from '../job-contexts.ts';
 import { framesOf, here } from './places.ts';
 
 // A cancelled concurrent handler shares its process with its actor, so only the silence of its timers can stop it. Its async context also
-// reaches into the clients that it calls, and other handlers may wait for their timers. The stack tells the two apart.
+// reaches into the clients that it calls, and the stack tells their timers from its own. But even its own work may hold a lock, or be the
+// promise that others await. So a muted timer is only held, and fires after all while a running job waits for no timer of its own.
 
-/** Returns a function that says whether the timer that starts now must no longer fire. `isSleep`: it only resolves a promise. */
-export function watchMuting(isSleep: boolean): ((timer?: object) => boolean) | undefined {
+/** A job counts as waiting for others after so many ms. */
+const patienceMs = 1_000;
+const lookMs = 250;
+/** The oldest ones beyond this number never fire. */
+const maxHeld = 1_000;
+
+/** A job whose caller waits. */
+interface Running {
+  /** From when it may be waiting for others. Undefined: nobody has asked yet. */
+  waitsFrom: number | undefined;
+}
+
+/** A timer that has come due. */
+interface Due {
+  /** Absent: it is a promise. */
+  readonly timer?: NodeJS.Timeout;
+  readonly resume: () => void;
+}
+
+export class MutedTimers {
+  readonly #clock: Clock;
+  readonly #running: () => readonly Running[];
+  readonly #held: Map<object, Due & { readonly owner: Owner }> = new Map();
+
+  constructor(clock: Clock, running: () => readonly Running[]) {
+    this.#clock = clock;
+    this.#running = running;
+  }
+
+  /** Returns whether the timer is held. */
+  hold(owner: Owner, due: Due): boolean {
+    if (this.#isAwaited) return false;
+    if (this.#held.size === 0) this.#lookLater();
+    this.#held.set(due.timer ?? due, { ...due, owner });
+    // An interval goes on without its callback, and must not count as work that its actor has left.
+    due.timer?.unref();
+    return true;
+  }
+
+  get #isAwaited(): boolean {
+    const now = this.#clock.now();
+    return this.#running().some((job) => now - (job.waitsFrom ??= now) >= patienceMs);
+  }
+
+  #lookLater(): void {
+    outside(() => this.#clock.after(lookMs, () => this.#look()));
+  }
+
+  #look(): void {
+    const isAwaited = this.#isAwaited;
+    for (const [key, { owner, timer, resume }] of this.#held) {
+      if (owner.holder?.isOver === true || this.#held.size > maxHeld) clearInterval(timer);
+      else if (isAwaited) resume();
+      else continue;
+      this.#held.delete(key);
+    }
+    if (this.#held.size > 0) this.#lookLater();
+  }
+}
+
+/**
+ * Called when a timer starts. Returns a function for when it is due, which says whether it is held. `isSleep`: it only resolves a promise.
+ * Undefined: no concurrent handler starts it.
+ */
+export function watchMuting(isSleep: boolean, ms = 0): ((due: Due) => boolean) | undefined {
   const owner = currentOwner();
   if (typeof owner !== 'object' || owner.handler === undefined) return undefined;
   const { handler } = owner;
   const place = here();
-  return (timer) => owner.mutes?.(timer) === true && isOwn(framesOf(place), handler, isSleep);
+  let isItsOwn: boolean | undefined;
+  return (due) =>
+    owner.mutes?.(ms, due.timer) === true &&
+    (isItsOwn ??= isOwn(framesOf(place), handler, isSleep)) &&
+    (owner.host as { readonly mutedTimers: MutedTimers }).mutedTimers.hold(owner, due);
 }
 
 /** A timer is a client's if a package or a method has started it, unless it is a sleep that the handler awaits. */

@@ -9,8 +9,13 @@ const budget = { count: 64, ms: 100 };
 /** Enough to get through Muster, Node and a library. */
 const frames = 24;
 
-/** The package of this file, without its scheme. A source map makes a path of a URL. */
-const ownFolder = decodeURI(import.meta.url.replace(/^file:\/+|(?:dist|src)\/(?!.*\/(?:dist|src)\/).*$/g, ''));
+const ownFolder = folderOf(import.meta.url);
+
+/** Where Muster is: `lib/` of the installed package, or this package in the workspace. Without a scheme, since a source map makes a path of a URL. */
+export function folderOf(url: string): string {
+  const folder = /^(.*\/lib\/)worker\/[^/]+\/[^/]+$/.exec(url) ?? /^(.*\/)(?:dist|src)\//.exec(url);
+  return decodeURI((folder?.[1] ?? url).replace(/^file:\/+/, ''));
+}
 
 /** Notes where things are started, for the warning if they are left behind. */
 export class Places {

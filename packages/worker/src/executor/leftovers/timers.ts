@@ -12,8 +12,10 @@ type Timer = NodeJS.Timeout & { readonly _destroyed?: boolean };
 /** A timeout that lost a race is common, and to replace a process with other jobs costs more than to wait for it. In ms. */
 const timeoutGrace = 2_000;
 
-/** A sleep that is muted never ends. Each gets its own promise, so that its code can be collected. */
-const never = (): Promise<never> => new Promise(() => undefined);
+/** Resolves when a sleep that is due may end. */
+function unmuted(holds: ReturnType<typeof watchMuting>): Promise<void> | undefined {
+  return holds && new Promise((resume) => (holds({ resume }) ? undefined : resume()));
+}
 
 const startsTimers = 'starts timers';
 
@@ -46,13 +48,13 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     return timer;
   };
   const announced = <Given extends unknown[]>(given: Given): Given => {
-    const [callback] = given;
+    const [callback, ms] = given;
     const holder = follower.holder();
     if (holder === undefined || typeof callback !== 'function') return given;
     // The `resolve` of a promise is a nameless built-in function.
-    const isMuted = watchMuting(callback.name === '' && String(callback).endsWith('[native code] }'));
+    const holds = watchMuting(callback.name === '' && String(callback).endsWith('[native code] }'), Number(ms) || 0);
     given[0] = function announce(this: Timer, ...args: unknown[]): unknown {
-      if (isMuted?.(this) === true) return clearInterval(this);
+      if (holds?.({ timer: this, resume: () => void this.refresh() }) === true) return undefined;
       fires(holder);
       return Reflect.apply(callback, this, args);
     };
@@ -75,12 +77,11 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       ms,
     );
     const holder = follower.holder();
-    const isMuted = watchMuting(true);
+    const holds = watchMuting(true, ms);
     return sleep(ms, value, options).finally(() => {
       isOpen = false;
-      if (isMuted?.() === true) return never();
       if (holder !== undefined) fires(holder);
-      return undefined;
+      return unmuted(holds);
     });
   };
   promised.setInterval = async function* setInterval(ms, value, options) {
@@ -91,16 +92,17 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       true,
       ms,
     );
-    const isMuted = watchMuting(true);
+    const holds = watchMuting(true, ms);
     try {
       for await (const tick of ticks(ms, value, options)) {
-        if (isMuted?.() === true) break;
+        isOpen = false;
+        await unmuted(holds);
+        isOpen = true;
         yield tick;
       }
     } finally {
       isOpen = false;
     }
-    await never();
   };
   promised.setImmediate = (value, options) => (immediate(), turn(value, options));
   promised.scheduler.wait = (ms, options) => promised.setTimeout(ms, undefined, options);

@@ -52,6 +52,8 @@ export abstract class RunningTask implements HostedTask {
   readonly resident: Resident | undefined;
   state: 'open' | 'aborting' | 'ended' = 'open';
   steppedAt = -1;
+  /** See `MutedTimers`. */
+  waitsFrom: number | undefined;
   hasFailed = false;
   isCutOff = false;
   /** It has turned out to give rows, so its caller may send the same arguments again. */
@@ -105,8 +107,11 @@ export abstract class RunningTask implements HostedTask {
     return actor?.concurrent === true ? name.slice(actor.kind.length + 1) : undefined;
   }
 
-  mutes(timer?: object): boolean {
-    return this.host.clock.now() >= this.#mutedAt && (timer === undefined || this.resident?.keeps(timer) !== true);
+  mutes(ms: number, timer?: object): boolean {
+    const now = this.host.clock.now();
+    // A handler that polls waits for nobody else.
+    this.waitsFrom = now + ms;
+    return now >= this.#mutedAt && (timer === undefined || this.resident?.keeps(timer) !== true);
   }
 
   get isOver(): boolean {
