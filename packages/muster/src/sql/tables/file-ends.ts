@@ -17,6 +17,12 @@ const longestLine = 2 ** 21;
 
 export const isBeingWritten = ({ mtimeMs }: LocalFile): boolean => Math.abs(Date.now() - mtimeMs) < writingTime;
 
+/** The file to which a writer may return after a pause, if a copy of it is cheap. */
+export function currentOf(files: readonly LocalFile[]): LocalFile | undefined {
+  const newest = files.toSorted((a, b) => a.mtimeMs - b.mtimeMs).at(-1);
+  return newest && Date.now() - newest.mtimeMs < 3_600_000 && newest.size < 2 ** 24 ? newest : undefined;
+}
+
 /** Whether its first lines can be read without the rest. */
 export const hasLines = (path: string): boolean => kindOf(path) !== 'parquet' && !/\.(gz|zst)$/i.test(path);
 

@@ -34,7 +34,7 @@ export async function sniff(
   const options = without(given, ofTable);
   const { dialect, columns } = await shapeOf(session, kind, path, given);
   const asText = columns.map(({ name }) => ({ name, type: 'VARCHAR' }));
-  const lenient = { ...options, hive_partitioning: false, ignore_errors: kind === 'csv' };
+  const lenient = { ...options, hive_partitioning: false, ...(kind === 'csv' && { ignore_errors: true }) };
   const texts = readerOf(kind, [path], optionsOf({ dialect, columns: asText, formats: {} }, lenient));
   // A column without values is text for DuckDB, but yields to its type in other files.
   const filled = columns.filter(({ type }) => type === 'VARCHAR').map(({ name }) => `count(${quoted(name)}) > 0`);
@@ -52,7 +52,15 @@ export async function sniff(
     const fitting = await formatsThatFit(session, texts, names, candidates, kind === 'csv');
     if (fitting.length > 0) formats[option] = fitting;
   }
-  return { layout: { dialect, columns, formats }, signature: JSON.stringify([columns, flags]) };
+  const layout = { dialect, columns, formats };
+  const signature = JSON.stringify([columns, flags]);
+  if (kind === 'csv' || !/DATE|TIMESTAMP|"json"/.test(signature)) return { layout, signature };
+  // In JSON, DuckDB also finds formats of dates that no option can name, such as one for each field.
+  const reader = readerOf(kind, [path], optionsOf(layout, lenient));
+  return session.run(`SELECT count(COLUMNS(*)) FROM (FROM ${reader} LIMIT ${sampleRows})`).then(
+    () => ({ layout, signature }),
+    () => ({ layout: { dialect: { union_by_name: true }, columns: [], formats: {} }, signature }),
+  );
 }
 
 async function shapeOf(session: Session, kind: FileKind, path: string, given: ReaderOptions): Promise<Shape> {
@@ -133,7 +141,9 @@ export function optionsOf(layout: Layout, given: ReaderOptions, proven: readonly
     ...layout.dialect,
     ...Object.fromEntries(chosen),
     ...without(given, ofColumns),
-    auto_detect: false,
-    columns: new Map(layout.columns.map(({ name, type }) => [name, type])),
+    ...(layout.columns.length > 0 && {
+      auto_detect: false,
+      columns: new Map(layout.columns.map(({ name, type }) => [name, type])),
+    }),
   };
 }

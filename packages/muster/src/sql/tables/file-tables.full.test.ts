@@ -147,6 +147,18 @@ describe('files that are being written', () => {
     }
   });
 
+  it('is not disturbed by a writer that returns to the newest file while the statement runs', async () => {
+    write({ 'a.csv': 'k,n\na,1\n' });
+    const [query = ''] = await queriesOf();
+    appendFileSync(pathOf('a.csv'), 'b,2');
+    expect(await linesOf(query)).toEqual(['a 1']);
+  });
+
+  it('reads a file whose writer puts the line break before each line', async () => {
+    write({ 'a.jsonl': '{"n":1}' }, 0);
+    expect(await read({ meanwhile: () => appendFileSync(pathOf('a.jsonl'), '\n{"n":2}') })).toEqual(['1']);
+  });
+
   it('has no rows while its only file is still empty', async () => {
     write({ 'a.csv': '' }, 0);
     expect(await read()).toEqual([]);
@@ -212,6 +224,17 @@ describe('kinds of files', () => {
       'd.jsonl': '',
     });
     expect(await read()).toEqual(await linesOf(`FROM read_json('${pathOf('*')}', union_by_name = true)`));
+  });
+
+  it.each([
+    '{"json":1}',
+    '1',
+    '{"a":"13-03-2025","b":"2025-03-13","o":{"t":"03-13-2025 01:00:00 PM"}}',
+    '{"n":1}\n{"n":',
+  ])('reads %j as DuckDB does', async (line) => {
+    write({ 'a.jsonl': `${line}\n` });
+    const one = await linesOf(`FROM read_json('${pathOf('a.jsonl')}', ignore_errors = ${line.includes('\n')})`);
+    expect(await read({ options: { ignore_errors: line.includes('\n') } })).toEqual(one);
   });
 
   it("counts a folder's JSON only if it has nothing else, and takes unknown extensions for Parquet", async () => {
@@ -315,6 +338,13 @@ describe('shares', () => {
     appendFileSync(pathOf('b.csv'), '3\n');
     await queriesOf({ shares: 3 });
     expect(run.mock.calls.filter(([text]) => text.includes('sniff_csv'))).toHaveLength(1);
+  });
+
+  it('refuses a list that lacks a file which this node had long before', async () => {
+    write({ 'here/a.csv': 'n\n1\n', 'there/a.csv': 'n\n1\n', 'there/b.csv': 'n\n2\n' });
+    const list = await tablesOf({ path: pathOf('here') }).list('t');
+    const tables = tablesOf({ path: pathOf('there') }, [{ table: 't', list, listedAt: Date.now() + 60_000 }]);
+    await expect(tables.describe('t', undefined)).rejects.toThrow('If each node has its own files');
   });
 
   it('finds the files of a list where this node has them', async () => {

@@ -1,5 +1,5 @@
 // Tables that are Parquet, CSV or JSON files. One job lists, sniffs and types them for a statement, and the others get its list.
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { mkdir, truncate } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { LruCache } from '@muster/base';
@@ -8,7 +8,7 @@ import { clone } from '../files.ts';
 import type { Declaration, FileSource } from './declaration.ts';
 import type { Session } from './engine.ts';
 import { readingOf, withReaderAdvice } from './file-advice.ts';
-import { finishedLength, hasLines, isBeingWritten, textAt, writingTime } from './file-ends.ts';
+import { currentOf, finishedLength, hasLines, isBeingWritten, textAt, writingTime } from './file-ends.ts';
 import { provenBy } from './file-layouts.ts';
 import { type Piece, queryOf, rangeOf } from './file-list.ts';
 import { findFiles, type LocalFile } from './file-paths.ts';
@@ -52,6 +52,7 @@ export class FileTables implements Tables {
   readonly #seen = new Map<string, Seen>();
   /** By table and name. */
   readonly #local = new Map<string, ReadonlyMap<string, LocalFile>>();
+  readonly #inPlace = new Set<LocalFile>();
   readonly #copies = new Map<LocalFile, string>();
 
   /** `known`: what the last stage has found out. Undefined: it, or one of its shards, is of version 0.5. */
@@ -85,7 +86,7 @@ export class FileTables implements Tables {
       try {
         return await this.#list(table);
       } catch (error) {
-        if (tries === 3 || !this.hasChanged()) throw withReaderAdvice(error, table);
+        if (tries === 3 || !this.filesOf(table).some(isOutdated)) throw withReaderAdvice(error, table);
       }
     }
   }
@@ -96,10 +97,13 @@ export class FileTables implements Tables {
     let pieces: Piece[] = list.files.map((file) => ({ file }));
     if (isShared(this.#declaration, table) && this.#declaration.tables.get(table) !== undefined)
       pieces = this.#known ? rangeOf(list.files, index, count) : pieces.filter((_, at) => at % count === index);
+    const current = currentOf(this.filesOf(table));
     const placed = [];
     for (const piece of pieces.filter(({ file }) => file.length > 0)) {
       const file = this.#local.get(table)?.get(piece.file.name) as LocalFile;
-      placed.push({ ...piece, path: file.path, copy: await this.#copyOf(file, piece.file.length) });
+      const copy = await this.#copyOf(file, piece.file.length, file === current);
+      if (copy === undefined) this.#inPlace.add(file);
+      placed.push({ ...piece, path: file.path, copy });
     }
     // The files of other replicas may have widened a type.
     const wanted = new Map(reads.flatMap((read) => read.columns).map(({ name, type }) => [folded(name), type]));
@@ -116,10 +120,7 @@ export class FileTables implements Tables {
 
   /** Whether a file that is read in place is no longer what was listed. That may be the cause of an error. */
   hasChanged(): boolean {
-    const inPlace = [...this.#local.keys()]
-      .flatMap((table) => this.filesOf(table))
-      .filter((file) => !this.#copies.has(file));
-    return inPlace.some(({ path, ctimeMs }) => statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs);
+    return [...this.#inPlace].some(isOutdated);
   }
 
   #sourceOf(table: string): FileSource {
@@ -166,12 +167,13 @@ export class FileTables implements Tables {
   }
 
   /** DuckDB reads a file to its end, so one that may grow is copied up to its listed length. Undefined: it is read in place. */
-  async #copyOf(file: LocalFile, length: number): Promise<string | undefined> {
-    if (!this.#copies.has(file) && hasLines(file.path) && (file.size !== length || isBeingWritten(file))) {
+  async #copyOf(file: LocalFile, length: number, isCurrent = false): Promise<string | undefined> {
+    const mayGrow = isCurrent || file.size !== length || isBeingWritten(file);
+    if (mayGrow && hasLines(file.path) && !this.#copies.has(file)) {
       // Folders may be partitions.
       const copy = join(this.#ctx.tmpDir, crypto.randomUUID(), file.path.replace(/^\w:/, ''));
       await mkdir(dirname(copy), { recursive: true });
-      await clone(file.path, copy);
+      await clone(file.path, copy).catch((error: Error) => Promise.reject(existsSync(file.path) ? error : new Stale()));
       if (statSync(copy).size < length) throw new Stale();
       if (statSync(copy).size > length) await truncate(copy, length);
       this.#copies.set(file, copy);
@@ -180,6 +182,9 @@ export class FileTables implements Tables {
   }
 }
 
+const isOutdated = ({ path, ctimeMs }: LocalFile): boolean =>
+  statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs;
+
 /** Whether this node has the files of a list. They may have grown since, and others may have arrived. */
 function stillHolds({ files }: FileList, listedAt: number, local: ReadonlyMap<string, LocalFile>): boolean {
   const lengths = new Map(files.map(({ name, length }) => [name, length]));
@@ -187,7 +192,7 @@ function stillHolds({ files }: FileList, listedAt: number, local: ReadonlyMap<st
     const length = lengths.get(name);
     if (length === size || length === 0) return true;
     if (ctimeMs < listedAt - writingTime) return false;
-    return length === undefined || (hasLines(path) && /[\r\n]/.test(textAt(path, length - 1, length)));
+    return length === undefined || (hasLines(path) && /[\r\n]/.test(textAt(path, length - 1, length + 1)));
   };
   return [...local.values()].every(fits) && files.every(({ name, length }) => length === 0 || local.has(name));
 }

@@ -74,6 +74,7 @@ export interface FileList {
 /** How a file of CSV or JSON is written. */
 export interface Layout {
   readonly dialect: ReaderOptions;
+  /** Empty: DuckDB finds them whenever it reads the file. */
   readonly columns: readonly Typed[];
   /** The formats that fit all its dates or timestamps, DuckDB's choice first. Absent: ISO, or the user's. */
   readonly formats: { readonly dateformat?: readonly string[]; readonly timestampformat?: readonly string[] };
