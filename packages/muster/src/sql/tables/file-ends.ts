@@ -1,5 +1,6 @@
 // How much of a file that is being written can be read.
 import { closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs';
+import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createGunzip } from 'node:zlib';
@@ -62,7 +63,8 @@ export async function finishedLength(file: LocalFile): Promise<number> {
 async function isCutShort({ path, size }: LocalFile): Promise<boolean> {
   if (kindOf(path) === 'parquet')
     return 'PAR1'.startsWith(textAt(path, 0, 4)) && (size < 12 || textAt(path, size - 4, size) !== 'PAR1');
-  return pipeline(createReadStream(path), createGunzip().resume()).then(
+  const nowhere = new Writable({ write: (_bytes, _encoding, done) => done() });
+  return pipeline(createReadStream(path, { end: Math.max(0, size - 1) }), createGunzip(), nowhere).then(
     () => false,
     (error: NodeJS.ErrnoException) => error.code === 'Z_BUF_ERROR',
   );

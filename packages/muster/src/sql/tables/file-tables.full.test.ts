@@ -18,9 +18,12 @@ const session = new Session(api, await instance.connect());
 let root: string;
 
 beforeEach(() => {
+  // However long a test takes, its new files stay new.
+  vi.useFakeTimers({ toFake: ['Date'] });
   root = mkdtempSync(join(tmpdir(), 'file-tables-'));
 });
 afterEach(() => {
+  vi.useRealTimers();
   vi.restoreAllMocks();
   rmSync(root, { recursive: true });
 });
@@ -120,7 +123,7 @@ describe('files that are being written', () => {
     ['a.json', '[{"k":"a","n":1},\n{"k":"b","n":2}]'],
     ['a.json', '{\n"k":"a","n":1\n}\n{\n"k":"b","n":2\n}'],
   ])('keeps the last row of a new %s that is complete: %j', async (name, text) => {
-    write({ [name]: text }, 1.9);
+    write({ [name]: text }, 3);
     expect(await read()).toEqual(['a 1', 'b 2']);
   });
 
