@@ -42,6 +42,7 @@ const logged: EventTexts = new Map([
     'copies-without-relay',
     ['warn', 'this copy cannot reach the others, so a durable actor moves to the copy that calls it'],
   ],
+  ['relay-stuck', ['warn', 'this copy cannot reach the others through the table relay, and keeps trying']],
   ['copy-lapsed', ['warn', 'this copy could not tell the others that it lives, and stops the handlers of its actors']],
   [
     'copy-struck-off',

@@ -9,6 +9,10 @@ export class Recent<T> {
     return this.#values.size >= maxNames;
   }
 
+  [Symbol.iterator](): Iterator<[string, T]> {
+    return this.#values[Symbol.iterator]();
+  }
+
   get(name: string): T | undefined {
     return this.#values.get(name);
   }

@@ -15,6 +15,7 @@ import { Claim } from './claim.ts';
 import { Deadlocks } from './deadlocks.ts';
 import type { Head } from './relay.ts';
 import { Hosting } from './hosting.ts';
+import { Numbering } from './numbering.ts';
 import { Post } from './post.ts';
 import { Relay, relayVersion } from './relay.ts';
 import { Router } from './router.ts';
@@ -28,6 +29,7 @@ import { Visit } from './visit.ts';
 //   Claim            says which one has a queue, in a `ClaimLog` of that store
 //   Membership       has a claim for each node in another; from that `Roll`, `Hosting` knows where each actor runs
 //   Relay            carries the packed messages of the others to the owner, and the answers back
+//   Numbering        notices when it has lost some
 //   Visit            is such a message at the owner
 //   Router           sends the messages of actors; `RemoteExecutor` is one that has begun, at its caller
 //
@@ -66,6 +68,7 @@ export class CopyActors extends Actors {
   readonly #visits: Map<string, Visit> = new Map();
   /** By queue: the wait for the first message of a runner. */
   readonly #runners: Map<string, { readonly heard: AbortController; readonly over: Promise<void> }> = new Map();
+  readonly #numbering: Numbering;
   #relay: Relay | undefined;
   /** Visits pass for messages of this session, since a node starts no durable actor before a coordinator has introduced it. */
   #session: SessionView | undefined;
@@ -88,6 +91,15 @@ export class CopyActors extends Actors {
       runsHere: (kind, key) => (this.#shared?.hosting.placeOf({ kind, key }) ?? 'here') === 'here',
     });
     this.#options = options;
+    this.#numbering = new Numbering({
+      clock: options.clock,
+      send: (letter) => this.#openRelay()?.send(letter),
+      deliver: (head, body) => this.#received(head, body),
+      broke: (address, why, read) => {
+        this.#giveUpQueueMessages(why, address);
+        this.#shared?.router.broke(address, why, false, read);
+      },
+    });
     this.#share();
   }
 
@@ -105,12 +117,17 @@ export class CopyActors extends Actors {
       residents: this.residents,
       waits: () => deadlocks.waits,
       changed: () => (this.#relay === undefined && hosting.others.length > 0 && this.#openRelay(), router.changed()),
-      struckOff: () => post.reset('this copy was cut off from the database, or blocked'),
+      struckOff: () => {
+        const why = 'this copy was cut off from the database, or blocked';
+        this.#resetLetters(why);
+        post.reset(why);
+      },
     });
     const post: Post = new Post({
       clock,
       address,
-      send: (letter) => this.#openRelay()?.send(letter),
+      numbering: this.#numbering,
+      beforeSending: (collect) => this.#openRelay()?.beforeSending(collect),
       others: () => hosting.others,
       heard: (from, word) => router.heard(from, word),
       broke: (...news) => router.broke(...news),
@@ -163,7 +180,7 @@ export class CopyActors extends Actors {
   override leave(job: JobView): void {
     const { id } = job.task;
     const to = this.#forget(id)?.at?.address;
-    if (to !== undefined) this.#relay?.send({ to, head: { is: 'cancel', from: this.#options.address, id } });
+    if (to !== undefined) this.#numbering.send({ to, head: { is: 'cancel', from: this.#options.address, id } });
     this.#shared?.router.leave(job);
     super.leave(job);
   }
@@ -203,13 +220,32 @@ export class CopyActors extends Actors {
     const { database, address, clock, choices, note } = this.#options;
     if (this.#relay !== undefined || database === undefined) return this.#relay;
     const failed = (error: unknown, isUnsent: boolean): void => {
-      this.#failWaiting(`The copy of the service that owns the queue cannot be reached: ${messageOf(error)}`);
+      this.#resetLetters(messageOf(error));
       if (isUnsent && lacksRight(error) && this.#shared?.hosting.withdraw() === true && choices?.isFirst === true)
         note('copies-without-relay', { why: messageOf(error) });
       this.#shared?.post.failed(messageOf(error), isUnsent);
     };
-    const received = (head: Head, body: Uint8Array): void => this.#received(head, body);
-    return (this.#relay = new Relay({ database, address, clock, received, failed }));
+    const stuck = (error: unknown): void => {
+      // A missing right has its own warning, and so has a database that is away.
+      if (!lacksRight(error) && this.#shared?.hosting.membership.isHeld !== false)
+        note('relay-stuck', { why: messageOf(error) });
+    };
+    const received = (head: Head, body: Uint8Array): void => this.#numbering.received(head, body);
+    this.#relay = new Relay({ database, address, clock, received, failed, stuck });
+    return this.#relay;
+  }
+
+  #resetLetters(why: string): void {
+    this.#numbering.reset();
+    this.#giveUpQueueMessages(why);
+  }
+
+  /** Those with one node, or with all. Their callers repeat them. */
+  #giveUpQueueMessages(why: string, address?: string): void {
+    const text = `The copy of the service that owns the queue cannot be reached: ${why}`;
+    this.#failWaiting(text, ({ at }) => address === undefined || at?.address === address);
+    if (address === undefined) return;
+    for (const [ref, visit] of this.#visits) if (ref.startsWith(`${address}/`)) visit.cancel();
   }
 
   #claimOf(queue: string, ms: number): Claim {
@@ -222,7 +258,10 @@ export class CopyActors extends Actors {
       side: () => ({ secrets: keyring.fingerprints, coordinators: sessions().filter((one) => !one.lostBy).length }),
       clock,
       changed: () => {
-        this.#failWaiting(`The queue "${queue}" is moving to another copy of the service.`, queue);
+        this.#failWaiting(
+          `The queue "${queue}" is moving to another copy of the service.`,
+          ({ job }) => queueOf(job) === queue,
+        );
         if (claim.stranger !== undefined) void this.#stop(queue);
       },
     });
@@ -258,7 +297,7 @@ export class CopyActors extends Actors {
       throw ownedElsewhere(queue, 'It runs a later version of Muster; upgrade this one.');
     waiting.at = owner;
     const head = { is: 'call', from: this.#options.address, id, queue, term: owner.term, job: job.entry.name } as const;
-    this.#relay.send({ to: owner.address, head, body });
+    this.#numbering.send({ to: owner.address, head, body }, isPoll(job.entry.name));
   }
 
   #forget(id: number): Waiting | undefined {
@@ -268,9 +307,9 @@ export class CopyActors extends Actors {
   }
 
   /** Fails the messages that were sent to an owner. */
-  #failWaiting(text: string, queue?: string): void {
-    for (const [id, { job, at }] of this.#waiting)
-      if (at !== undefined && (queue === undefined || queue === queueOf(job)))
+  #failWaiting(text: string, isMeant: (waiting: Waiting) => boolean = () => true): void {
+    for (const [id, waiting] of this.#waiting)
+      if (waiting.at !== undefined && isMeant(waiting))
         this.#forget(id)?.told.refuse(new ClusterError('unavailable', text));
   }
 
@@ -289,7 +328,10 @@ export class CopyActors extends Actors {
     const [claim, entry, ref] = [this.#claims.get(queue), executors.jobs.get(job), `${to}/${id}`];
     // `maintenance` would send the caller to another node of its own copy.
     const refuse = ({ code, text }: Pick<ClusterError, 'code' | 'text'>): void =>
-      this.#relay?.send({ to, head: { is: 'error', id, code: code === 'maintenance' ? 'unavailable' : code, text } });
+      void this.#numbering.send({
+        to,
+        head: { is: 'error', id, code: code === 'maintenance' ? 'unavailable' : code, text },
+      });
     const session = this.#session;
     if (session === undefined || claim?.isMine !== true || claim.holder?.term !== term)
       return refuse({ code: 'unavailable', text: `The queue "${queue}" has another owner by now.` });
@@ -298,7 +340,7 @@ export class CopyActors extends Actors {
     const task = { id: nextTask(), job, ref, args, shard: queuePart };
     const tell = (news: News, first?: unknown): void => {
       if (news === 'reply')
-        this.#relay?.send({ to, head: { is: 'reply', id }, body: Buffer.from(first as Uint8Array) });
+        this.#numbering.send({ to, head: { is: 'reply', id }, body: Buffer.from(first as Uint8Array) }, isPoll(job));
       else if (news === 'refused') refuse(first as Refused);
       else if (news === 'failed') refuse({ code: (first as Failure).code, text: (first as Failure).message });
       else if (news === 'exited')
@@ -317,6 +359,11 @@ export class CopyActors extends Actors {
       visit.refuse(error as ClusterError);
     }
   }
+}
+
+/** A runner asks for work all the time, and repeats a question that gets no answer. */
+function isPoll(job: string): boolean {
+  return job.endsWith(`.${workHandler}`);
 }
 
 function queueOf({ entry }: JobView): string {

@@ -1,5 +1,8 @@
 import type { Clock, Timer } from '@muster/base';
-import type { Head, Relay } from './relay.ts';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { Numbering } from './numbering.ts';
+import type { Head } from './relay.ts';
+import { Repeats } from './repeats.ts';
 
 /** One call of a method, on its way between the two ends of a message. `id` is the number of that message at its caller's node. */
 export interface Word {
@@ -9,10 +12,17 @@ export interface Word {
   readonly args: readonly unknown[];
 }
 
+/** The number of the letter that has carried a word, once there is one. */
+export interface Receipt {
+  letter?: number;
+}
+
 interface PostOptions {
   readonly address: string;
   readonly clock: Clock;
-  readonly send: Relay['send'];
+  readonly numbering: Pick<Numbering, 'send' | 'hasNumbers'>;
+  /** Calls the function when the relay is about to send. */
+  readonly beforeSending: (collect: () => void) => void;
   /** The addresses of all others. */
   readonly others: () => Iterable<string>;
   readonly heard: (from: string, word: Word) => void;
@@ -20,15 +30,43 @@ interface PostOptions {
   readonly broke: (address: string | undefined, why: string, isUnsent?: boolean) => void;
 }
 
+/** A word whose bytes were taken out. They follow each other in the body of its letter. */
+type Packed = readonly [id: number, say: string, json: string];
+
+/** What stands for bytes in the JSON of a word: their length, or the slot of `Repeats` that has them, or both. */
+interface BytesMark {
+  readonly $bytes?: number;
+  readonly $slot?: number | undefined;
+}
+
+/** The words for one node that travel together. */
+interface Bundle {
+  readonly words: Packed[];
+  readonly parts: Uint8Array[];
+  readonly receipt: Receipt;
+  bytes: number;
+}
+
+/** The state of the exchange with one node, which a break ends. */
+class Peer {
+  /** The beginning of its next body. */
+  readonly pieces: Uint8Array[] = [];
+  readonly sent: Repeats = new Repeats();
+  readonly received: Repeats = new Repeats();
+  bundle: Bundle | undefined;
+}
+
 const pieceBytes = 2 ** 20;
 /** The relay pauses as long after a failure. */
 const noticeMs = 500;
 
-/** Carries words of any size over the relay, and tells both ends when some may be missing. */
+/**
+ * Carries words of any size over the relay, and tells both ends when some may be missing. A node that numbers its letters gets all words
+ * that wait in one, and equal rows once. So a publication travels once, however many subscribers that node has.
+ */
 export class Post {
   readonly #options: PostOptions;
-  /** By sender: the beginning of its next body. */
-  readonly #pieces: Map<string, Uint8Array[]> = new Map();
+  readonly #peers: Map<string, Peer> = new Map();
   /** Those who have not been told of a failure. */
   readonly #owed: Set<string> = new Set();
   #notice: Timer | undefined;
@@ -38,45 +76,69 @@ export class Post {
   }
 
   /** It copies the bytes. */
-  send(to: string, { id, say, args }: Word): void {
-    const { address: from, send } = this.#options;
+  send(to: string, { id, say, args }: Word): Receipt {
+    const { numbering, beforeSending } = this.#options;
     this.#tellFailure(to);
-    const parts: Uint8Array[] = [];
+    const peer = this.#peerAt(to);
+    const isBundled = numbering.hasNumbers(to);
+    if (isBundled && peer.bundle === undefined) beforeSending(() => this.#flush(to));
+    peer.bundle ??= { words: [], parts: [], receipt: {}, bytes: 0 };
+    const { bundle } = peer;
     const json = JSON.stringify(args, function (this: Record<string, unknown>, name, value: unknown) {
       const given = this[name];
-      return given instanceof Uint8Array ? (parts.push(given), { $bytes: given.length }) : value;
+      if (!(given instanceof Uint8Array)) return value;
+      const repeats = isBundled && say === 'rows' ? peer.sent : undefined;
+      const known = repeats?.find(given);
+      if (known !== undefined) return { $slot: known } satisfies BytesMark;
+      bundle.parts.push(Buffer.from(given));
+      bundle.bytes += given.length;
+      return { $bytes: given.length, $slot: repeats?.keep(given) } satisfies BytesMark;
     });
-    let body = Buffer.concat(parts);
-    const bytes = body.length;
-    for (; body.length > pieceBytes; body = body.subarray(pieceBytes))
-      send({ to, head: { is: 'piece', from, id }, body: body.subarray(0, pieceBytes) });
-    send({ to, head: { is: 'word', from, id, say, json, bytes }, body });
+    bundle.words.push([id, say, json]);
+    bundle.bytes += json.length;
+    if (!isBundled || bundle.bytes > pieceBytes) this.#flush(to);
+    return bundle.receipt;
   }
 
   received(head: Extract<Head, { is: 'word' | 'piece' | 'break' }>, last: Uint8Array): void {
-    const { from, id } = head;
-    const pieces = [...(this.#pieces.get(from) ?? []), last];
-    if (head.is === 'piece') return void this.#pieces.set(from, pieces);
-    this.forget(from);
+    const { from } = head;
+    const peer = this.#peerAt(from);
+    peer.pieces.push(last);
+    if (head.is === 'piece') return;
+    const pieces = peer.pieces.splice(0);
     if (head.is === 'break') return this.#options.broke(from, 'it has lost its connection to the database');
     const body = pieces.length === 1 ? last : Buffer.concat(pieces);
     // Its beginning was lost, and the sender hears of that.
     if (body.length !== head.bytes) return;
-    let at = 0;
-    const args = JSON.parse(head.json, (_name, value: { $bytes?: number } | null) =>
-      value?.$bytes === undefined ? value : body.subarray(at, (at += value.$bytes)),
-    ) as unknown[];
-    this.#options.heard(from, { id, say: head.say, args });
+    let at = head.listBytes ?? 0;
+    const list = at > 0 ? inflateRawSync(body.subarray(0, at)).toString() : undefined;
+    const words = list === undefined ? [[head.id, head.say, head.json] as const] : (JSON.parse(list) as Packed[]);
+    let isComplete = true;
+    const revive = (_name: string, mark: BytesMark | null): unknown => {
+      const { $bytes, $slot } = mark ?? {};
+      if ($bytes === undefined && $slot === undefined) return mark;
+      const bytes = $bytes === undefined ? peer.received.copyOf($slot) : body.subarray(at, (at += $bytes));
+      if (bytes === undefined) isComplete = false;
+      else if ($bytes !== undefined && $slot !== undefined) peer.received.keep(bytes, $slot);
+      return bytes;
+    };
+    for (const [id, say, json] of words) {
+      const args = JSON.parse(json, revive) as unknown[];
+      // Otherwise it is for a message that this node has given up, since it took the sender for ended.
+      if (isComplete) this.#options.heard(from, { id, say, args });
+      isComplete = true;
+    }
   }
 
+  /** All messages with that node are over. */
   forget(address: string): void {
-    this.#pieces.delete(address);
+    this.#peers.delete(address);
   }
 
   /** The relay may have lost letters. */
   failed(why: string, isUnsent: boolean = false): void {
     const { others, clock, broke } = this.#options;
-    this.#pieces.clear();
+    this.#peers.clear();
     for (const address of others()) this.#owed.add(address);
     this.#notice?.cancel();
     this.#notice = clock.after(noticeMs, () => this.#owed.forEach((to) => this.#tellFailure(to)));
@@ -89,8 +151,29 @@ export class Post {
     for (const to of this.#owed) this.#tellFailure(to);
   }
 
+  #peerAt(address: string): Peer {
+    const peer = this.#peers.get(address) ?? new Peer();
+    this.#peers.set(address, peer);
+    return peer;
+  }
+
+  #flush(to: string): void {
+    const { address: from, numbering } = this.#options;
+    const peer = this.#peers.get(to);
+    if (peer?.bundle === undefined) return;
+    const { words, parts, receipt } = peer.bundle;
+    peer.bundle = undefined;
+    const list = words.length > 1 ? deflateRawSync(JSON.stringify(words)) : undefined;
+    const [id, say, json] = list === undefined ? (words[0] as Packed) : [0, '', ''];
+    let body = Buffer.concat(list === undefined ? parts : [list, ...parts]);
+    const head = { is: 'word', from, id, say, json, bytes: body.length, listBytes: list?.length } as const;
+    for (; body.length > pieceBytes; body = body.subarray(pieceBytes))
+      numbering.send({ to, head: { is: 'piece', from, id }, body: body.subarray(0, pieceBytes) });
+    receipt.letter = numbering.send({ to, head, body });
+  }
+
   #tellFailure(to: string): void {
-    const { address: from, send } = this.#options;
-    if (this.#owed.delete(to)) send({ to, head: { is: 'break', from, id: 0 } });
+    const { address: from, numbering } = this.#options;
+    if (this.#owed.delete(to)) numbering.send({ to, head: { is: 'break', from, id: 0 } });
   }
 }

@@ -19,11 +19,21 @@ function relayAt(url: string, schema: string, address: string) {
   };
   const clock: Clock = { now: () => 0, after, soon: (run) => systemClock.soon(run) };
   const [ids, failed] = [[] as number[], (): void => undefined];
-  const relay = new Relay({ database: { url, schema }, address, clock, received: ({ id }) => ids.push(id), failed });
+  const causes: string[] = [];
+  const stuck = (error: unknown): void => void causes.push(String(error));
+  const relay = new Relay({
+    database: { url, schema },
+    address,
+    clock,
+    received: ({ id }) => ids.push(id),
+    failed,
+    stuck,
+  });
   onTestFinished(() => relay.close());
   const pauses = (): number[] => [...timers].map(({ ms }) => ms).sort((a, b) => a - b);
   return {
     ids,
+    causes,
     pauses,
     send: (to: string, id: number) => relay.send({ to, head: { is: 'reply', id } }),
     /** Waits until it only looks once a second, beside its next probe. */
@@ -74,6 +84,29 @@ describe.skipIf(lacksPgBouncer())('The relay', () => {
     await sql(server, `insert into ${schema}.relay (version, recipient, head, body) values (${letter})`);
     a.fireUpTo(1_000);
     await expect.poll(() => [a.ids, a.pauses()], patience).toEqual([[7], [2, 4_000]]);
+  });
+
+  it('needs no sequence, which a standby that was promoted may have lost', async () => {
+    const { a, b, schema } = await pair();
+    await sql(server, `alter table ${schema}.relay alter n set maxvalue 2; select setval('${schema}.relay_n_seq', 2)`);
+    for (const id of [1, 2, 3]) a.send('b', id);
+    await expect.poll(() => b.ids, patience).toEqual([1, 2, 3]);
+  });
+
+  it('says once why it does not work, and again after it has worked', async () => {
+    const { a, b, schema } = await pair();
+    const rename = (from: string, to: string) => sql(server, `alter table ${schema}.relay rename ${from} to ${to}`);
+    for (const count of [1, 2]) {
+      await rename('body', 'other');
+      for (let look = 0; look < 3; look += 1) {
+        a.fireUpTo(1_000);
+        await expect.poll(a.pauses, patience).toContain(500);
+      }
+      expect(a.causes).toEqual(Array(count).fill(expect.stringContaining('column "body" does not exist')));
+      await rename('other', 'body');
+      a.send('b', count);
+      await expect.poll(() => b.ids.length, patience).toBe(count);
+    }
   });
 
   it('polls for the answer of a copy that has never notified it', async () => {

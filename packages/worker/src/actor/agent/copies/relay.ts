@@ -7,19 +7,38 @@ import { Looks } from './looks.ts';
 
 export const relayVersion = 1;
 
-/** `id` is the number of the message at the node that has sent it. */
-export type Head = { readonly id: number } & (
+/** See numbering.ts. */
+export interface Numbers {
+  readonly epoch: number;
+  /** The letters that the sender has sent to this recipient in the epoch, and has read from it. */
+  readonly sent: number;
+  readonly received: number;
+  /** Those that it had read in the epoch before. */
+  readonly read?: number | undefined;
+}
+
+/** `id` is the number of the message at the node that has sent it. The relay adds `notifier`, the address of the sender. */
+export type Head = { readonly id: number; readonly notifier?: string; readonly numbers?: Numbers } & (
+  | { readonly is: 'probe' | 'ack' }
   | { readonly is: 'call'; readonly from: string; readonly queue: string; readonly term: number; readonly job: string }
   | { readonly is: 'cancel'; readonly from: string }
   | { readonly is: 'reply' }
   | { readonly is: 'error'; readonly code: ErrorCode; readonly text: string }
   // These go only to nodes on the roll; see post.ts.
-  | { readonly is: 'word'; readonly from: string; readonly say: string; readonly json: string; readonly bytes: number }
+  | {
+      readonly is: 'word';
+      readonly from: string;
+      readonly say: string;
+      readonly json: string;
+      readonly bytes: number;
+      /** The body begins with a deflated list of words, which stand for `id`, `say` and `json`. */
+      readonly listBytes?: number | undefined;
+    }
   | { readonly is: 'piece'; readonly from: string }
   | { readonly is: 'break'; readonly from: string }
 );
 
-interface Letter {
+export interface Letter {
   readonly to: string;
   readonly head: Head;
   /** Packed arguments, or a packed result. */
@@ -33,6 +52,8 @@ interface RelayOptions {
   readonly received: (head: Head, body: Uint8Array) => void;
   /** Letters in either direction may have been lost. `isUnsent`: it has never had the use of its table, so none has left. */
   readonly failed: (error: unknown, isUnsent: boolean) => void;
+  /** It fails for a reason of its own, or for long. Called once until it works again. */
+  readonly stuck: (error: unknown) => void;
 }
 
 /** Callers repeat what is lost, so the rows need neither survive a crash nor reach a standby. */
@@ -51,15 +72,18 @@ const sweepMs = 60_000;
 const atOnce = { letters: 1_000, bytes: 4 * 2 ** 20 };
 /** Milliseconds until the next look after an error. */
 const rests = { failed: 500, denied: 60_000 };
+/** The log store reports a server that is away. After so many failures in a row, the relay does so too. */
+const maxQuietFailures = 20;
 const empty = new Uint8Array(0);
 
 /**
- * Carries letters between nodes through a table of PostgreSQL, in order and at most once. One transaction sends and receives. It also
+ * Carries letters between nodes through a table of PostgreSQL, at most once, and those of one sender in order. One transaction sends and receives. It also
  * notifies the recipients. Nothing but their delay depends on that, so the relay works behind a pooler too.
  */
 export class Relay {
   readonly #options: RelayOptions;
   readonly #unsent: Letter[] = [];
+  readonly #collectors: (() => void)[] = [];
   readonly #flushing: (() => void)[] = [];
   #connection: PostgresConnection | undefined;
   readonly #looks: Looks = new Looks();
@@ -67,6 +91,9 @@ export class Relay {
   /** Ends the pause behind the present exchange. */
   #hurry: AbortController | undefined;
   #sweptAt = -Infinity;
+  /** Orders its letters. The table's own sequence is unlogged, and can be broken on a standby that was promoted. */
+  #count = 0;
+  #failures = 0;
   #hasWorked = false;
   #isClosed = false;
 
@@ -76,14 +103,28 @@ export class Relay {
   }
 
   send(letter: Letter): void {
-    // Letters of one turn share a transaction.
-    if (this.#unsent.push(letter) === 1)
-      this.#options.clock.soon(() => this.#unsent.length > 0 && this.#hurry?.abort(null));
+    this.#wake();
+    this.#unsent.push(letter);
+  }
+
+  /** Lets the function send its letters at the last moment, so that all which comes until then can share one. */
+  beforeSending(collect: () => void): void {
+    this.#wake();
+    this.#collectors.push(collect);
+  }
+
+  get #hasWork(): boolean {
+    return this.#unsent.length + this.#collectors.length > 0;
+  }
+
+  /** Letters of one turn share a transaction. */
+  #wake(): void {
+    if (!this.#hasWork) this.#options.clock.soon(() => this.#hasWork && this.#hurry?.abort(null));
   }
 
   /** Resolves when the letters that wait now were sent or lost. */
   async flush(): Promise<void> {
-    if (this.#unsent.length > 0) await new Promise<void>((done) => this.#flushing.push(done));
+    if (this.#hasWork) await new Promise<void>((done) => this.#flushing.push(done));
   }
 
   close(): void {
@@ -93,19 +134,26 @@ export class Relay {
   }
 
   async #run(): Promise<void> {
-    const { clock, failed } = this.#options;
     while (!this.#isClosed) {
-      const { signal } = (this.#hurry = new AbortController());
-      const ms = await this.#exchange().catch((error: unknown) => {
-        this.#unsent.length = 0;
-        const isDenied = error instanceof BackendError && error.code === 'denied';
-        failed(error, this.#connection === undefined || (isDenied && !this.#hasWorked));
-        return isDenied ? rests.denied : rests.failed;
-      });
-      if (this.#unsent.length === 0) for (const done of this.#flushing.splice(0)) done();
-      if (this.#unsent.length === 0) await pause(ms, { clock, signal });
+      this.#hurry = new AbortController();
+      const { signal } = this.#hurry;
+      const ms = await this.#exchange().catch((error: unknown) => this.#failed(error));
+      if (!this.#hasWork) for (const done of this.#flushing.splice(0)) done();
+      if (!this.#hasWork) await pause(ms, { clock: this.#options.clock, signal });
     }
     this.#connection?.close();
+  }
+
+  /** Returns the milliseconds until the next look. */
+  #failed(error: unknown): number {
+    const code = error instanceof BackendError ? error.code : undefined;
+    const wasQuiet = this.#failures < maxQuietFailures;
+    this.#failures += code === 'unreachable' || code === 'timeout' ? 1 : maxQuietFailures;
+    this.#unsent.length = 0;
+    this.#collectors.length = 0;
+    this.#options.failed(error, this.#connection === undefined || (code === 'denied' && !this.#hasWorked));
+    if (wasQuiet && this.#failures >= maxQuietFailures && !this.#isClosed) this.#options.stuck(error);
+    return code === 'denied' ? rests.denied : rests.failed;
   }
 
   /** Returns the milliseconds until the next look. */
@@ -115,12 +163,14 @@ export class Relay {
     const user = { kind: 'relay of the queues', table, clock, report: () => undefined };
     this.#connection ??= await PostgresConnection.open(database, user);
     this.#listener ??= this.#connection.listen((topic = address) => topic === address && this.#hurry?.abort(null));
+    for (const collect of this.#collectors.splice(0)) collect();
     const letters = this.#take();
-    for (const { to } of letters) this.#looks.sent(to, clock.now());
+    for (const { to, head } of letters) if (head.is !== 'probe') this.#looks.sent(to, clock.now());
     const rows: Row[] = await this.#connection.query({ text: this.#statements(this.#connection, letters) });
     this.#hasWorked = true;
+    this.#failures = 0;
     for (const [json, body] of rows) {
-      const head = JSON.parse(bytesOf(json).toString()) as Head & { readonly notifier?: string };
+      const head = JSON.parse(bytesOf(json).toString()) as Head;
       this.#looks.received(head.notifier, clock.now());
       received(head, bytesOf(body));
     }
@@ -140,10 +190,10 @@ export class Relay {
     if (sweeps) this.#sweptAt = clock.now();
     const values = letters.map(
       ({ to, head, body = empty }) =>
-        `(${relayVersion}, ${literalOf(to)}, ${sqlOf(Buffer.from(JSON.stringify({ ...head, notifier: address })))}, ${sqlOf(body)})`,
+        `(${(this.#count += 1)}, ${relayVersion}, ${literalOf(to)}, ${sqlOf(Buffer.from(JSON.stringify({ ...head, notifier: address })))}, ${sqlOf(body)})`,
     );
     const notices = [...new Set(letters.map(({ to }) => to))].map((to) => connection.notifying(to));
-    const insert = `insert into ${name} (version, recipient, head, body) values ${values.join()} returning ${notices.join()}`;
+    const insert = `insert into ${name} (n, version, recipient, head, body) overriding system value values ${values.join()} returning ${notices.join()}`;
     return `${reading}
       ${sweeps ? `delete from ${name} where at < ${oldest};` : ''}
       with ${values.length > 0 ? `sent as (${insert}),` : ''} taken as (

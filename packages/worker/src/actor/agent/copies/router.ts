@@ -8,7 +8,7 @@ import { isPinned, readAddress } from '../address.ts';
 import type { MessageListener } from '../life/message.ts';
 import type { Deadlocks } from './deadlocks.ts';
 import type { Hosting, Place } from './hosting.ts';
-import type { Post, Word } from './post.ts';
+import type { Post, Receipt, Word } from './post.ts';
 import { RemoteExecutor } from './remote-executor.ts';
 import type { Placed } from './roll.ts';
 import type { Refused } from './visit.ts';
@@ -34,6 +34,8 @@ interface Trip extends Placed {
   repeats: number;
   /** The address of the node that has it. */
   at?: string | undefined;
+  /** Of the letter that has brought it there. */
+  receipt?: Receipt;
   /** It has begun there. */
   executor?: RemoteExecutor;
   /** Since when nothing but the database or a host is missing. */
@@ -44,7 +46,7 @@ interface Trip extends Placed {
 const retryMs = 25;
 /** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
 const patienceMs = 10_000;
-/** Milliseconds for which the relay counts as failing. Others report the same outage up to 1 s later, which ends all that was sent to them. */
+/** Milliseconds for which the relay counts as failing. Copies of 0.5 report the same outage up to 1 s later, which ends all that was sent to them. */
 const restMs = 2_500;
 /** Milliseconds for which the last letters of a node that has left the roll may still arrive. */
 const lastLettersMs = 1_000;
@@ -136,8 +138,11 @@ export class Router {
     this.#options.answer(trip.job, args[0] as Uint8Array);
   }
 
-  /** Words between this node and that one, or all others, may have been lost. `isUnsent`: none has ever left. */
-  broke(address: string | undefined, why: string, isUnsent: boolean = false): void {
+  /**
+   * Words between this node and that one, or all others, may have been lost. `isUnsent`: none has ever left.
+   * `read`: that node has read no letter with a higher number.
+   */
+  broke(address: string | undefined, why: string, isUnsent: boolean = false, read: number = Infinity): void {
     if (address === undefined && !isUnsent) this.#restsUntil = this.#options.clock.now() + restMs;
     for (const [from, { visits }] of this.#guests) {
       if (from !== (address ?? from)) continue;
@@ -148,7 +153,8 @@ export class Router {
     for (const trip of [...this.#trips.values()]) {
       if (trip.at === undefined || trip.at !== (address ?? trip.at)) continue;
       const text = `The copy of the service that runs actor ${trip.name} cannot be reached: ${why}.`;
-      if (isUnsent && this.#options.hosting.isAlone) this.#again(trip);
+      const isUnread = trip.executor === undefined && (trip.receipt?.letter ?? Infinity) > read;
+      if (isUnread || (isUnsent && this.#options.hosting.isAlone)) this.#again(trip);
       else if (isUnsent) this.#fail(trip, { code: 'unavailable', text: `${text} Nothing was sent.`, detail: 'copy' });
       else if (trip.executor === undefined && (trip.repeats -= 1) >= 0) this.#again(trip);
       else
@@ -172,8 +178,8 @@ export class Router {
     for (const address of hosting.others) this.#send(address, 0, 'bye', []);
   }
 
-  #send(to: string, id: number, say: string, args: readonly unknown[]): void {
-    this.#options.post.send(to, { id, say, args });
+  #send(to: string, id: number, say: string, args: readonly unknown[]): Receipt {
+    return this.#options.post.send(to, { id, say, args });
   }
 
   /** The first messages hear why the database cannot be used. */
@@ -247,7 +253,11 @@ export class Router {
       if (to === undefined || isBehind || this.#known.get(to) === true) isBlocked = this.#wait(trip, place);
       else if (to === 'here') this.#enterHere(trip);
       else if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
-      else this.#send((earlierAt = trip.at = to), trip.job.task.id, 'message', [trip.job.task]);
+      else {
+        earlierAt = to;
+        trip.at = to;
+        trip.receipt = this.#send(to, trip.job.task.id, 'message', [trip.job.task]);
+      }
     }
   }
 
@@ -307,7 +317,7 @@ export class Router {
   #event(trip: Trip, event: keyof ExecutorEvents, args: readonly unknown[]): void {
     const { job, told, at = '' } = trip;
     if (trip.executor === undefined) {
-      const send = (say: string, ...given: unknown[]): void => this.#send(at, job.task.id, say, given);
+      const send = (say: string, ...given: unknown[]): void => void this.#send(at, job.task.id, say, given);
       trip.executor = new RemoteExecutor(this.#options.clock, send);
       this.#unline(trip);
       told.turn({ executor: trip.executor, actor: 0, failed: () => undefined });
@@ -340,7 +350,7 @@ export class Router {
     const { entryOf, nextTask, clock, leave, hosting } = this.#options;
     if (this.#isClosed) return;
     const entry = entryOf(task.job);
-    const tell = (say: string, ...args: unknown[]): void => this.#send(from, id, say, args);
+    const tell = (say: string, ...args: unknown[]): void => void this.#send(from, id, say, args);
     if (entry?.actor === undefined || !hosting.shares(entry.actor.rules)) return tell('refused', this.#lacks(task));
     // A store that copies share needs no search for logs, so the node does not wait to be introduced.
     const guest = this.#guests.get(from) ?? {
