@@ -76,9 +76,9 @@ describe.skipIf(lacksPostgres())('The relay between copies', { timeout: 180_000 
     await sql(database, 'delete from letters');
     await owner.actor('room', 'lobby').call('say', line);
     expect(await heard).toEqual(readers.map(() => ({ message: line })));
-    const [{ bytes = 0 } = {}] = await sql<{ bytes: number }>(database, 'select sum(bytes)::int as bytes from letters');
+    const [letters] = await sql<{ bytes: number }>(database, 'select sum(bytes)::int as bytes from letters');
     // How many letters the rows fill depends on the machine. The line itself is in one.
-    expect(bytes).toBeLessThan(50 * line.length);
+    expect(letters?.bytes).toBeLessThan(50 * line.length);
   });
 
   it('logs why it does not work', async () => {
