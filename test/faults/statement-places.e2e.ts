@@ -1,13 +1,24 @@
 // Where a statement runs, in how many jobs, and what it waits for.
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DuckDBInstance } from '@duckdb/node-api';
 import type { Cluster } from '@muster/coordinator';
+import { isAlive } from '@muster/testkit/chaos';
 import { query, sql } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
+import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -30,17 +41,18 @@ async function inDuckDb(file: string, text: string): Promise<void> {
 class Site {
   readonly lab = new Lab({ spares: 0, timeouts: 'real' });
   readonly #log = join(this.lab.dir, 'jobs');
+  readonly env = { ...this.lab.env, JOBS: this.#log, FILES: join(this.lab.dir, 'files') };
   nodes: Worker[] = [];
 
   async open(names: string[], args: string[] = []): Promise<void> {
-    const folder = join(this.lab.dir, 'files');
+    const folder = this.env.FILES;
     for (const name of ['small [1]', 'large']) mkdirSync(join(folder, name), { recursive: true });
     await inDuckDb(
       ':memory:',
       `COPY (SELECT 7 AS n) TO '${folder}/linked.parquet'; COPY (${manyRows}) TO '${folder}/large/a.parquet'`,
     );
     symlinkSync(join(folder, 'linked.parquet'), join(folder, 'small [1]', 'a.parquet'));
-    this.nodes = await this.lab.nodes(names, { jobs, args, env: { ...this.lab.env, JOBS: this.#log, FILES: folder } });
+    this.nodes = await this.lab.nodes(names, { jobs, args, env: this.env });
   }
 
   connect(shards: Shards = []): Promise<Cluster> {
@@ -95,6 +107,16 @@ describe('A statement on the only node', () => {
     expect(String(first.plan)).toMatch(/^one executor on n1, threads = \d+: select n from sales -- as it is$/);
     expect(first.plan?.last.threads).toBeGreaterThanOrEqual(Math.min(2, availableParallelism()));
     expect((await site.ask(cluster, 'SELECT sum(n) FROM sales')).jobs).toEqual(first.jobs);
+  });
+
+  it('keeps that process when the pool ends the others', async () => {
+    const {
+      jobs: [warm = ''],
+    } = await site.ask(cluster, 'FROM sales');
+    const pid = Number(warm.split(' ')[2]);
+    const others = await Promise.all([1, 2].map(() => cluster.call('meet') as Promise<number>));
+    await until('the other process has ended', () => !others.some((other) => other !== pid && isAlive(other)));
+    expect((await site.ask(cluster, 'FROM sales')).jobs).toEqual([warm]);
   });
 
   it('reads files of any size there, also through a link', async () => {
@@ -213,12 +235,12 @@ describe('A statement on one of three nodes', () => {
   });
 });
 
-describe('A statement beside a move', () => {
+describe('A statement on a cluster that changes', () => {
   const site = new Site();
   beforeAll(() => site.open(['n1', 'n2']), 120_000);
   afterAll(() => site.lab.close());
 
-  it('does not hold it up, and reads no replica that has moved away, even with an outdated map', async () => {
+  it('holds up no move, and reads no replica that has moved away, even with an outdated map', async () => {
     const ids = Array.from({ length: availableParallelism() + 1 }, (_, id) => id);
     const [moved = 0] = ids.slice(-1);
     const shards = shardsOn(ids, 'n1');
@@ -239,4 +261,29 @@ describe('A statement beside a move', () => {
     const { rows, plan } = await site.ask(outdated, 'SELECT max(n) AS n FROM sales');
     expect([rows, plan?.reason]).toEqual([[{ n: 1_000 }], `shard ${moved} has moved`]);
   });
+
+  it.skipIf(lacksRelease('b1fb1a6'))(
+    'has each row once beside a node of 0.5, whichever runs the last stage',
+    async () => {
+      const names =
+        'base backends own-actor rexi metrics store log queue worker coordinator stream engine batch dashboard testkit muster';
+      const packages = await releasedPackages('b1fb1a6', names.split(' '));
+      const oldJobs = join(packages, 'statement-places-jobs.mjs');
+      copyFileSync(jobs, oldJobs);
+      const command = join(packages, 'worker/dist/bin/muster-worker.js');
+      site.nodes = [
+        await site.lab.node('old', { jobs: oldJobs, command, env: site.env }),
+        await site.lab.node('new', { jobs, env: site.env }),
+      ];
+      const ids = Array.from({ length: 2 * availableParallelism() + 2 }, (_, id) => id);
+      const cluster = await site.load(ids.map((id) => ({ id, nodes: [id % 2 ? 'old' : 'new'] })));
+      for (const node of ['old', 'new']) {
+        const stream = (job: string, request: unknown) => cluster.stream(job, request, { node });
+        const rows = query({ stream, nodes: () => cluster.nodes(), shards: cluster.shards }, sql`FROM sales`, {
+          explain: true,
+        });
+        expect([await rows.toArray(), rows.plan?.way]).toEqual([ids.map((n) => ({ n })), 'shards']);
+      }
+    },
+  );
 });

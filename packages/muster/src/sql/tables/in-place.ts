@@ -1,14 +1,14 @@
 // Runs the statement's own text in this executor, over views of all the data. Whatever fails before the first row is left to the shards.
 import { statSync } from 'node:fs';
-import { messageOf } from '@muster/base';
+import { LruCache, messageOf } from '@muster/base';
 import { type Asked, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
-import { compareIds, hasAll } from './placement.ts';
 import { isShared, withProofs } from './file-tables.ts';
-import type { Description, KnownFiles, Rows } from './messages.ts';
+import type { Description, KnownFiles, Rows, Shard } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
-import { Reader } from './reader.ts';
+import { compareIds, hasAll } from './placement.ts';
+import { Reader, versionOf } from './reader.ts';
 import { batchesOf } from './results.ts';
 import { asUnified, projection, type Table } from './schema.ts';
 import { ShardData, type Stored } from './shard-data.ts';
@@ -27,6 +27,19 @@ interface Source {
   /** Undefined: the table is declared as files. */
   readonly stored: Stored | undefined;
 }
+
+/** What the replicas of this node have said about some tables. */
+interface Survey {
+  readonly replicas: readonly ShardData[];
+  readonly described: readonly Description[];
+  readonly sources: readonly Source[];
+  readonly paths: readonly string[];
+  /** Whether no database has been written since. */
+  readonly isCurrent: () => boolean;
+}
+
+/** Only of tables in databases, since files are listed for each statement. */
+const surveys = new LruCache<string, Survey>(2 ** 12);
 
 /** Returns why it has not run the statement. Undefined: it has. */
 export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | undefined> {
@@ -47,18 +60,18 @@ export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | u
 async function* run(asked: Asked): AsyncGenerator<Rows, void> {
   const { request, ctx } = asked;
   const opened: ShardData[] = [];
-  const { reader, statement } = await prepare(asked, opened).finally(async () => {
+  const { reader, statement, replicas } = await prepare(asked, opened).finally(async () => {
     for (const data of opened) await data[Symbol.asyncDispose]();
   });
   const report = (done: number): unknown =>
-    request.reportsProgress && ctx.progress({ done, total: opened.length, bytes: 0 });
+    request.reportsProgress && ctx.progress({ done, total: replicas.length, bytes: 0 });
   using session = await reader.engine.connect(ctx.signal);
   const threads = request.explain ? await session.value<number>("current_setting('threads')::INTEGER") : 0;
   const last = { node: ctx.node, sql: statement.text, threads };
   const explanation = request.explain ? { way: 'one executor' as const, queries: [], last } : undefined;
   report(0);
   const result = await session.stream(statement);
-  report(opened.length);
+  report(replicas.length);
   for await (const rows of batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx)) {
     if (rows.count === 1 && opened.some(({ files }) => files.hasChanged()))
       throw new Error('a file has changed meanwhile');
@@ -78,11 +91,44 @@ async function prepare(asked: Asked, opened: ShardData[]) {
     throw new Error(`${ctx.node} is not known to have all shards`);
   const isAlone = needsShards ? shards.every(({ nodes }) => nodes.length === 1) : request.placement?.nodeCount === 1;
 
+  const key = JSON.stringify([declaration.id, parsed.tables, shards.map(({ id }) => id), isAlone]);
+  const kept = surveys.get(key);
+  const survey = kept?.isCurrent() ? kept : await surveyOf(asked, shards, isAlone, opened);
+  const { replicas, described, sources, paths } = survey;
+  if (connections && sources.every(({ stored }) => stored)) surveys.set(key, survey, replicas.length);
+
+  const meaning = { ...declaration.settings, ...described[0]?.settings };
+  const bounds = Object.entries(ofDatabase).filter(([name]) => resources.test(name));
+  const settings = { ...Object.fromEntries(bounds), ...meaning };
+  const reader = await Reader.of(ctx, declaration.id, { settings, paths, isParallel: isAlone });
+  // A database has more than its declared tables, such as macros. So the statement must bind where none is attached.
+  const empty = connections ? await Engine.of(ctx, meaning, { isSealed: true }) : reader.engine;
+  using binding = await empty.connect();
+  const statement = await bind(asked, described, binding);
+  using session = await reader.engine.connect(ctx.signal);
+  for (const table of statement.tables.values()) {
+    const queries = [];
+    for (const source of sources)
+      if (source.table === table.name) queries.push(await queryOf(source, table, reader, session));
+    const rows = `${projection(table.columns, ({ name }) => quoted(name))} FROM (${queries.join(' UNION ALL ')})`;
+    await reader.define(session, table.name, rows);
+  }
+  if (!survey.isCurrent()) throw new Error('a shard was written meanwhile');
+  checkHeld(ctx, shards);
+  return { reader, statement, replicas };
+}
+
+async function surveyOf(
+  { declaration, parsed, ctx }: Asked,
+  shards: readonly Shard[],
+  isAlone: boolean,
+  opened: ShardData[],
+): Promise<Survey> {
   const described: Description[] = [];
   const known: KnownFiles[] = [];
   const sources: Source[] = [];
   const sizes = new Map<string, number>();
-  for (const context of needsShards ? shards.map((shard) => atShard(ctx, shard)) : [ctx]) {
+  for (const context of declaration.needsShards ? shards.map((shard) => atShard(ctx, shard)) : [ctx]) {
     const data = await ShardData.open(withoutKeys(declaration), context, known);
     opened.push(data);
     const description = await data.describe(parsed.tables);
@@ -104,26 +150,10 @@ async function prepare(asked: Asked, opened: ShardData[]) {
   }
   // One replica's files may prove the format of another one's dates.
   known.push(...withProofs([], parsed.tables, described));
-
-  const meaning = { ...declaration.settings, ...described[0]?.settings };
-  const bounds = Object.entries(ofDatabase).filter(([name]) => resources.test(name));
-  const settings = { ...Object.fromEntries(bounds), ...meaning };
-  const reader = await Reader.of(ctx, declaration.id, { settings, paths: [...sizes.keys()], isParallel: isAlone });
-  // A database has more than its declared tables, such as macros. So the statement must bind where none is attached.
-  const empty = connections ? await Engine.of(ctx, meaning, { isSealed: true }) : reader.engine;
-  using binding = await empty.connect();
-  const statement = await bind(asked, described, binding);
-  using session = await reader.engine.connect(ctx.signal);
-  for (const table of statement.tables.values()) {
-    const queries = [];
-    for (const source of sources)
-      if (source.table === table.name) queries.push(await queryOf(source, table, reader, session));
-    const rows = `${projection(table.columns, ({ name }) => quoted(name))} FROM (${queries.join(' UNION ALL ')})`;
-    await reader.define(session, table.name, rows);
-  }
-  if (opened.some((data) => data.isReplaced)) throw new Error('a shard was written meanwhile');
-  checkHeld(ctx, shards);
-  return { reader, statement };
+  const versions = (): string => sources.map(({ stored }) => stored && versionOf(stored.path)).join();
+  const before = versions();
+  const isCurrent = (): boolean => !opened.some((data) => data.isReplaced) && versions() === before;
+  return { replicas: opened, described, sources, paths: [...sizes.keys()], isCurrent };
 }
 
 /** No sample of a shard column is needed here. */

@@ -11,6 +11,11 @@ interface Needs {
   readonly isParallel: boolean;
 }
 
+export function versionOf(path: string): string {
+  const { ino, mtimeMs } = statSync(path);
+  return `${ino} ${mtimeMs}`;
+}
+
 export class Reader {
   readonly engine: Engine;
   readonly #manner: string;
@@ -48,9 +53,8 @@ export class Reader {
   /** Returns the name of the database in this file. A write replaces the file, which is then attached again. */
   async attach(session: Session, path: string): Promise<string> {
     const name = `muster_file_${[...this.#paths].indexOf(path)}`;
-    const { ino, mtimeMs } = statSync(path);
     const statement = `DETACH DATABASE IF EXISTS ${name}; ATTACH ${literal(path)} AS ${name} (READ_ONLY)`;
-    await this.#make(session, `DATABASE ${name}`, `${statement} -- ${ino} ${mtimeMs}`);
+    await this.#make(session, `DATABASE ${name}`, `${statement} -- ${versionOf(path)}`);
     return name;
   }
 
