@@ -14,7 +14,7 @@ import type { Holder } from './claim.ts';
 import { Claim } from './claim.ts';
 import { Deadlocks } from './deadlocks.ts';
 import type { Head } from './relay.ts';
-import { Hosting } from './hosting.ts';
+import { goesToFirstUser, Hosting } from './hosting.ts';
 import { Numbering } from './numbering.ts';
 import { Post } from './post.ts';
 import { Relay, relayVersion } from './relay.ts';
@@ -103,11 +103,12 @@ export class CopyActors extends Actors {
     this.#share();
   }
 
-  /** A node joins the roll once its jobs module has actors. */
+  /** A node joins the roll once its jobs module has actors other than queues. */
   #share(): void {
     const { choices, executors, clock, copy, address, logs } = this.#options;
     if (choices === undefined || this.#shared !== undefined) return this.#shared?.hosting.renew();
-    if (![...executors.jobs.values()].some(({ actor }) => actor && actor.rules.isOwn !== true)) return;
+    const kinds = [...executors.jobs.values()].flatMap(({ actor }) => actor?.rules ?? []);
+    if (!kinds.some((rules) => rules.isOwn !== true || goesToFirstUser(rules))) return;
     const sharing = sharingOf(choices);
     const deadlocks = new Deadlocks(this.#options);
     const hosting: Hosting = new Hosting({
@@ -200,6 +201,7 @@ export class CopyActors extends Actors {
     this.#failWaiting('The node is closing.');
     const closed = super.close();
     this.#shared?.hosting.close();
+    this.#shared?.router.endParked();
     const released = Array.from(this.#claims, async ([queue, claim]) => {
       await this.#stop(queue, 'closing');
       await within(claim.release(), { ms: releaseMs, clock: this.#options.clock });

@@ -4,17 +4,18 @@ import type { ActorRules } from '../../../contract/actor-table.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 import type { Residents } from '../actors.ts';
 import type { Snapshot } from '../snapshots/snapshots.ts';
+import { FirstUse } from './first-use.ts';
 import type { MembershipOptions } from './membership.ts';
 import { Membership } from './membership.ts';
-import type { Claims, Placed } from './roll.ts';
-import { markOf } from './roll.ts';
+import type { Claims, Listed, Placed } from './roll.ts';
+import { kindOf, markOf } from './roll.ts';
 
 export interface HostingOptions
   extends
     Pick<ActorsOptions, 'executors' | 'logs' | 'note'>,
     Pick<MembershipOptions, 'clock' | 'wallClock' | 'self' | 'leaseMs' | 'hasEnded' | 'waits'> {
   readonly residents: Residents;
-  /** Whether this copy starts actors at all. */
+  /** Whether this copy starts users' actors at all. */
   readonly works: boolean;
   /** Undefined: each copy has its own, which nobody has chosen. */
   readonly plainActors: 'shared' | 'separate' | undefined;
@@ -33,6 +34,11 @@ const maxKeeps = 2_000;
 /** Milliseconds between two looks at actors that are leaving. */
 const leavingMs = 20;
 
+/** Whether actors with these rules belong to the copy that first uses them. Queues have claims of their own. */
+export function goesToFirstUser({ durable, isOwn, claimMs }: ActorRules): boolean {
+  return isOwn === true && durable && claimMs === undefined;
+}
+
 /** Decides which actors this node may run, and ends the others. */
 export class Hosting {
   readonly membership: Membership;
@@ -40,12 +46,14 @@ export class Hosting {
   /** The actors that are here and have another home, and whether they were told to end. */
   readonly #strays: Map<string, boolean> = new Map();
   readonly #pinned: Set<string> = new Set();
+  readonly #firstUse: FirstUse;
   #kinds: ReadonlyMap<string, ActorRules> = new Map();
   #look: Timer | undefined;
   #isClosing = false;
   #hasWarned = false;
   #hadOthers = false;
   #hasWithdrawn = false;
+  #lacksRelay = false;
 
   constructor(options: HostingOptions) {
     this.#options = options;
@@ -57,11 +65,12 @@ export class Hosting {
       changed: (hasMoved) => this.#changed(hasMoved),
       lapsed: (isStruckOff) => this.#lapsed(isStruckOff),
     });
+    this.#firstUse = new FirstUse({ ...options, address: options.self.address, membership: this.membership });
   }
 
   /** Whether the copies have one actor for each name of a kind with these rules. */
-  shares({ durable, isOwn }: ActorRules): boolean {
-    return isOwn !== true && (durable || this.#options.plainActors === 'shared');
+  shares(rules: ActorRules): boolean {
+    return rules.isOwn === true ? goesToFirstUser(rules) : rules.durable || this.#options.plainActors === 'shared';
   }
 
   /** Whether all messages go into the actors of this node, as if there were no copies. */
@@ -84,16 +93,30 @@ export class Hosting {
   placeOf(actor: Placed, joins: boolean = false): Place {
     const [{ membership }, { self, residents }] = [this, this.#options];
     if (this.isAlone) return 'here';
-    if (!membership.isHeld) return { waitsFor: 'database' };
     const name = `${actor.kind}/${actor.key}`;
+    if (this.#hasNoHome(name)) return this.#placeOfFirstUse(name);
+    if (!membership.isHeld) return { waitsFor: 'database' };
     if (residents.live.has(name)) return this.#strays.get(name) === true && !joins ? { waitsFor: 'move' } : 'here';
     const owner = membership.roll.members.get(membership.roll.ownerOf(actor) ?? '');
     if (owner === undefined) return { waitsFor: 'host' };
-    // A message to a node that turns out to be dead would be in doubt.
-    if (owner.address !== self.address)
-      return membership.isSilent(owner) ? { waitsFor: 'move' } : { at: owner.address };
+    if (owner.address !== self.address) return this.#placeAt(owner);
     const mayStart = !this.#isClosing && membership.mayStart(actor.kind);
     return mayStart && membership.roll.homeOf(actor) === self.address ? 'here' : { waitsFor: 'move' };
+  }
+
+  #placeOfFirstUse(name: string): Place {
+    const { roll, isHeld } = this.membership;
+    if (this.#lacksRelay) return 'here';
+    if (!isHeld) return { waitsFor: 'database' };
+    const keeper = roll.members.get(roll.keeperOf(name) ?? '');
+    if (keeper !== undefined && keeper.address !== this.#options.self.address) return this.#placeAt(keeper);
+    if (this.#isClosing) return { waitsFor: 'host' };
+    return this.#firstUse.take(name) ? 'here' : { waitsFor: 'move' };
+  }
+
+  /** A message to a node that turns out to be dead would be in doubt. */
+  #placeAt(owner: Listed): Place {
+    return this.membership.isSilent(owner) ? { waitsFor: 'move' } : { at: owner.address };
   }
 
   /** A message that was pinned to this node enters the actor. */
@@ -122,6 +145,7 @@ export class Hosting {
    */
   withdraw(): boolean {
     const sharesPlain = [...this.#kinds.values()].some((rules) => !rules.durable && this.shares(rules));
+    this.#lacksRelay ||= this.#hadOthers;
     if (this.#hasWithdrawn || !this.#hadOthers || !this.#options.works || sharesPlain) return false;
     this.#hasWithdrawn = true;
     void this.membership.leave();
@@ -156,13 +180,21 @@ export class Hosting {
     const { works, residents, executors } = this.#options;
     const inUse = this.#pinned.size > 0 ? residents.inUse() : undefined;
     for (const name of this.#pinned) if (!inUse?.has(name)) this.#pinned.delete(name);
-    const hosted = works && !this.#isClosing ? [...this.#kinds] : [];
+    const hosted = [...this.#kinds].filter(([, rules]) => !this.#isClosing && (works || goesToFirstUser(rules)));
     const kinds = hosted.flatMap(([kind, rules]) => (this.shares(rules) ? kind : [])).toSorted();
     const handlers = [...executors.jobs].flatMap(([name, { actor }]) =>
-      actor && kinds.includes(actor.kind) ? name : [],
+      actor && actor.rules.isOwn !== true && kinds.includes(actor.kind) ? name : [],
     );
-    const keeps = this.#strays.size > maxKeeps ? 'many' : Array.from(this.#strays.keys(), markOf);
+    const keeps =
+      this.#strays.size > maxKeeps ? 'many' : [...Array.from(this.#strays.keys(), markOf), ...this.#firstUsed()];
     return { kinds, handlers, keeps, waits: this.#options.waits().filter(({ from }) => this.#isShared(from)) };
+  }
+
+  /** A node that joins waits for the next entry, so one that is alone need not list any. One that closes has only strays. */
+  #firstUsed(): string[] {
+    if (this.isAlone || this.#isClosing || this.#lacksRelay) return [];
+    if (![...this.#kinds.values()].some(goesToFirstUser)) return [];
+    return this.#firstUse.marks(new Set(this.#shared().filter((name) => this.#hasNoHome(name))));
   }
 
   #changed(hasMoved: boolean): void {
@@ -188,14 +220,21 @@ export class Hosting {
   }
 
   #isShared(name: string): boolean {
-    const rules = this.#kinds.get(name.slice(0, name.indexOf('/')));
+    const rules = this.#kinds.get(kindOf(name));
     return rules !== undefined && this.shares(rules);
+  }
+
+  #hasNoHome(name: string): boolean {
+    const rules = this.#kinds.get(kindOf(name));
+    return rules !== undefined && goesToFirstUser(rules);
   }
 
   #findStrays(): void {
     const [{ roll }, { self }] = [this.membership, this.#options];
     for (const name of this.#shared()) {
-      const [kind, pin] = [name.slice(0, name.indexOf('/')), this.#pinned.has(name) ? self.node : undefined];
+      if (!this.#isClosing && this.#hasNoHome(name)) continue;
+      const kind = kindOf(name);
+      const pin = this.#pinned.has(name) ? self.node : undefined;
       const isHome = this.isAlone || roll.homeOf({ kind, key: name.slice(kind.length + 1), pin }) === self.address;
       if (this.#isClosing || !isHome) this.#strays.set(name, this.#isClosing || this.#strays.get(name) === true);
       else this.#strays.delete(name);

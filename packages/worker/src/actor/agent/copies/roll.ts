@@ -24,7 +24,7 @@ export interface Member {
   readonly kinds: readonly string[];
   /** The handlers of those kinds, as `kind.handler`. */
   readonly handlers: readonly string[];
-  /** The marks of the actors that still run there, although they have another home. `many`: too many to list. */
+  /** The marks of the actors that still run there, although they have another home, or none. `many`: too many to list. */
   readonly keeps: readonly string[] | 'many';
   readonly waits: readonly Wait[];
   /** Others may strike it off when it has not renewed for so many milliseconds. */
@@ -54,6 +54,10 @@ export interface Placed {
   readonly key: string;
   /** The name of the node to which it is pinned. */
   readonly pin?: string | undefined;
+}
+
+export function kindOf(actor: string): string {
+  return actor.slice(0, actor.indexOf('/'));
 }
 
 export function markOf(actor: string): string {
@@ -99,12 +103,17 @@ export class Roll {
 
   /** The address of the node that keeps the actor, or else of its home. */
   ownerOf(actor: Placed): string | undefined {
+    return this.keeperOf(`${actor.kind}/${actor.key}`, actor.pin) ?? this.homeOf(actor);
+  }
+
+  /** The address of the node that lists the actor with this name among those that it keeps. */
+  keeperOf(name: string, pin?: string): string | undefined {
     let mark: string | undefined;
     for (const { address, node, keeps } of this.members.values()) {
-      if (keeps === 'many' || keeps.size === 0 || (actor.pin ?? node) !== node) continue;
-      if (keeps.has((mark ??= markOf(`${actor.kind}/${actor.key}`)))) return address;
+      if (keeps === 'many' || keeps.size === 0 || (pin ?? node) !== node) continue;
+      if (keeps.has((mark ??= markOf(name)))) return address;
     }
-    return this.homeOf(actor);
+    return undefined;
   }
 
   /** Whether all others that may run actors of the kind have listed what they keep, after the entry at `since` and the last reshuffle. */

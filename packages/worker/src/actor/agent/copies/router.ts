@@ -162,6 +162,16 @@ export class Router {
     }
   }
 
+  /** This node closes. Runs and catalogs would wait for messages that are parked there, whose callers repeat them anyway. */
+  endParked(): void {
+    const text = 'The copy of the service that ran the actor is closing.';
+    for (const visit of [...this.#guests.values()].flatMap(({ visits }) => [...visits.values()])) {
+      const { rules, concurrent } = visit.entry.actor ?? {};
+      if (rules?.isOwn === true && concurrent === true && !visit.hasReturned)
+        visit.refuse({ code: 'executor_lost', text, detail: 'copy' });
+    }
+  }
+
   /**
    * The actors of this node have ended. After `bye`, the others repeat whatever it has not answered. So that waits for answers that are
    * still held back, as for the index of reminders.

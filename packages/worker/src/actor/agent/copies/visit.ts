@@ -66,7 +66,8 @@ export class Visit implements JobView, MessageListener {
     this.lost ??= lost;
     this.#isHeard = false;
     this.#dropRequests();
-    this.abort('cancelled');
+    // The owner of a run must know that the jobs of such a caller may go on.
+    this.abort(lost !== undefined && this.entry.actor?.rules.isOwn === true ? 'down' : 'cancelled');
   }
 
   /** The handler keeps its turn until it has ended, so that the next one does not run beside it. */
@@ -74,7 +75,7 @@ export class Visit implements JobView, MessageListener {
     const [executor, { rules, concurrent = false } = {}] = [this.#executor, this.entry.actor];
     if (this.#isOver || this.#patience !== undefined) return;
     if (executor !== undefined && !this.hasReturned) executor.abort(this.task.id, reason);
-    if (executor === undefined || this.hasReturned || rules?.isOwn === true) return this.#end('stopped');
+    if (executor === undefined || this.hasReturned || rules?.claimMs !== undefined) return this.#end('stopped');
     this.#patience = this.#options.clock.after(Math.max(patienceMs, rules?.finishMs ?? 0), () => {
       if (concurrent && this.#isAborting) this.#end('stopped');
       else void executor.kill(`patience of ${this.task.ref}`, this.task.id);
@@ -119,7 +120,7 @@ export class Visit implements JobView, MessageListener {
   #eventsOf(executor: Executor, failed: Turn['failed'] | undefined): ExecutorEvents {
     const { stream, limits, actor } = this.entry;
     // The letters of queues carry only the end of a message.
-    const isFollowed = actor?.rules.isOwn !== true;
+    const isFollowed = actor?.rules.claimMs === undefined;
     return {
       // Other calls cost one letter each way, since their caller's node has no time to keep for them.
       taken: () => void ((stream || (limits?.wall ?? actor?.rules.finishMs) !== undefined) && this.#tell('taken')),

@@ -1,0 +1,76 @@
+import type { Clock } from '@muster/base';
+import { pause } from '@muster/base';
+import type { Residents } from '../actors.ts';
+import type { Membership } from './membership.ts';
+import { kindOf, markOf } from './roll.ts';
+
+interface FirstUseOptions {
+  readonly address: string;
+  readonly clock: Clock;
+  readonly membership: Membership;
+  readonly residents: Residents;
+}
+
+/** Milliseconds for which an actor stays listed after a message has asked for it. */
+const recentMs = 1_000;
+/** Each entry lists them all. Beyond this number, those that were idle for longest end. */
+const maxListed = 200;
+
+/**
+ * Places the actors that have no home: the owners of runs, and catalogs. One belongs to the node that first lists it among those that it
+ * keeps. The writer of an entry has read all earlier ones, so no two nodes list the same.
+ */
+export class FirstUse {
+  readonly #options: FirstUseOptions;
+  /** When a message has last asked for each, the earliest first. */
+  readonly #usedAt: Map<string, number> = new Map();
+  /** Those in the entry that was made last, which may not be written yet. */
+  #listed: ReadonlySet<string> = new Set();
+  #isAnnouncing = false;
+
+  constructor(options: FirstUseOptions) {
+    this.#options = options;
+  }
+
+  /** A message asks for an actor that no other node keeps. Returns whether it may enter already. */
+  take(name: string): boolean {
+    const { address, clock, membership, residents } = this.#options;
+    this.#usedAt.delete(name);
+    this.#usedAt.set(name, clock.now());
+    if (residents.live.has(name)) return true;
+    if (this.#listed.has(name) && membership.roll.keeperOf(name) === address) return true;
+    if (!this.#isAnnouncing) void this.#announce();
+    return false;
+  }
+
+  /** The marks for the next entry. `inUse`: the actors without a home that are on this node. */
+  marks(inUse: ReadonlySet<string>): string[] {
+    const { address, clock, membership, residents } = this.#options;
+    const listed = new Set<string>();
+    for (const name of inUse) if (!this.#usedAt.has(name)) this.#usedAt.set(name, -Infinity);
+    let surplus = this.#usedAt.size - maxListed;
+    for (const [name, usedAt] of this.#usedAt) {
+      const actor = residents.live.get(name);
+      const isFree = (membership.roll.keeperOf(name) ?? address) === address;
+      const isWanted = clock.now() - usedAt < recentMs;
+      if (!isWanted && !inUse.has(name)) this.#usedAt.delete(name);
+      else if (isFree && (inUse.has(name) || membership.mayStart(kindOf(name)))) listed.add(name);
+      // A run that is executed has a running stream.
+      const isSurplus = surplus > 0 && !isWanted && (actor === undefined || actor.info.running + actor.info.waiting === 0);
+      if (isSurplus) surplus -= 1;
+      if ((isSurplus || !isFree) && actor?.isLeaving === false) void actor.end('moved');
+    }
+    this.#listed = listed;
+    return Array.from(listed, markOf);
+  }
+
+  /** An entry makes those of others fail that are on their way. So the pause after it leaves them time to renew their leases. */
+  async #announce(): Promise<void> {
+    const { clock, membership } = this.#options;
+    const began = clock.now();
+    this.#isAnnouncing = true;
+    await membership.announce().catch(() => undefined);
+    await pause(2 * membership.roll.members.size * (clock.now() - began), { clock });
+    this.#isAnnouncing = false;
+  }
+}
