@@ -219,6 +219,16 @@ describe('Two local nodes', () => {
     expect(machine.ended).toHaveLength(20);
   });
 
+  it('give the process that was started for a function to none of the finite streams that wait for a processor', async () => {
+    const machine = await MachineBench.open({ spares: 0 });
+    machine.load(40, { ...part, computes: 100 });
+    await machine.pass(2_000);
+    machine.run({ name: 'write' });
+    expect(await machine.endsWithin(600, 'write')).toBe(1);
+    await machine.pass(1_000);
+    expect([...machine.processes].filter(({ job }) => job)).toHaveLength(2);
+  });
+
   it('give a finite stream the process that it has warmed up, and not the oldest', async () => {
     const machine = await MachineBench.open();
     const busy = () => [...machine.processes].findIndex(({ job }) => job?.work.name === 'finite');

@@ -90,9 +90,10 @@ export class Load {
     waiter.flow = `${incarnation} ${priority} ${make} ${job?.lane} ${pace === 'long' ? name : ''}`;
   }
 
-  /** Whether the request should wait, even if an executor is free. A stream takes any, since its reader may need it beside the others. */
+  /** Whether the request should wait, even if an executor is free. A stream that is not finite takes any, since its reader may need it beside the others. */
   holdsBack(waiter: Waiter): boolean {
-    return waiter.job !== undefined && this.#runs.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
+    const endsByItself = waiter.job !== undefined || waiter.wish.isFinite === true;
+    return endsByItself && this.#runs.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
   }
 
   /** Whether a waiting request justifies a new process. */

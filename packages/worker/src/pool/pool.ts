@@ -203,7 +203,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       waitsForProcessor,
       make: make === undefined ? this.#demand.defaultMake : keyOf(make),
     };
-    const found = this.#admit(wish) ?? this.#find(wish);
+    const isHeld = isFinite && this.#holdsBack(this.#waiterFor(wish, unheard));
+    const found = this.#admit(wish) ?? (isHeld ? undefined : this.#find(wish));
     if (found instanceof Error) return Promise.reject(found);
     if (found !== undefined) {
       const wasSpare = found.state.is === 'spare';
