@@ -18,7 +18,7 @@ const expect = { poll: { timeout: 20_000 } };
 
 /** What start real processes from dist, which is what ships: Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {
-  setupFiles: [...setupFiles, 'test/harness/equal-bytes.ts'],
+  setupFiles: [...setupFiles, 'test/harness/equal-bytes.ts', 'test/harness/no-test-runner.ts'],
   // Only for what hangs: tests wait for each step with a deadline of its own, and a busy machine makes two minutes of ten seconds.
   testTimeout: 300_000,
   hookTimeout: 300_000,

@@ -196,11 +196,23 @@ describe('The options of Node that jobs of Cluster.start get', slow, () => {
     const flags = ['--import=./b.js', '--expose-gc', '-C', 'mine', '--enable-source-maps'];
     const env = { NODE_OPTIONS: '-r ./a.cjs --no-warnings' };
     expect(await project.run(look, { flags, env })).toEqual(
-      printed(`a.cjs,b.js mine true undefined -r ${project.path('a.cjs')} --no-warnings\n`),
+      printed(`a.cjs,b.js mine true function -r ${project.path('a.cjs')} --no-warnings\n`),
     );
     expect(await project.run(look, { flags, env, options: { execArgv: ['--import', './c.js'] } })).toEqual(
       printed('c.js usual false undefined --no-warnings\n'),
     );
+  });
+
+  it('include a heap above the default, unless the job has a limit, and none below it', async () => {
+    const project = new Project(`
+      import { getHeapStatistics } from 'node:v8';
+      import { job } from 'muster/jobs';
+      export const heap = () => Math.floor(getHeapStatistics().heap_size_limit / 2 ** 30);
+      export const limited = job({ limits: { heap: 100 * 2 ** 20 }, run: heap });`);
+    const code = 'console.log(await cluster.jobs.heap(), await cluster.jobs.limited());';
+    const heaps = async (mebibytes: number) => project.run(code, { flags: [`--max-old-space-size=${mebibytes}`] });
+    expect(await heaps(9 * 1_024)).toEqual(printed('9 0\n'));
+    expect((await heaps(200)).output).toMatch(/^[1-4] 0\n$/);
   });
 
   it('include a loader of TypeScript', async () => {

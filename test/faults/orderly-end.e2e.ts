@@ -1,5 +1,6 @@
 import { isAlive } from '@muster/testkit/chaos';
 import { existsSync, readFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { errorsOf, Project } from '../harness/project.ts';
@@ -123,5 +124,89 @@ describe('An idle executor', slow, () => {
     expect(errors).toContain('no collector');
     expect(errors).toContain('were cut off');
     expect(project.processes).toEqual([]);
+  });
+});
+
+describe('A process that is killed for a job that does not stop', slow, () => {
+  const jobs = `
+    import { trace } from '@opentelemetry/api';
+    import { BatchSpanProcessor, NodeTracerProvider } from '@opentelemetry/sdk-trace-node';
+    import { job, onExecutorExit } from 'muster/jobs';
+    const write = (spans) => spans.forEach(({ name }) => name === 'rendered' && appendFileSync('spans', 'span '));
+    const exporter = { export: (spans, done) => done(write(spans) ?? { code: 0 }), shutdown: async () => undefined };
+    new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(exporter, { scheduledDelayMillis: 600_000 })] }).register();
+    export function render({ hook }) {
+      trace.getTracer('shop').startSpan('rendered').end();
+      if (hook === 'writes') onExecutorExit(() => sleep(10).then(() => appendFileSync('notes', 'hook ')));
+      if (hook === 'spins') onExecutorExit(() => { for (;;); });
+      return process.pid;
+    }
+    export async function wait({ hook, until = 'never' }) {
+      render({ hook });
+      writeFileSync('pid', String(process.pid));
+      await whenThere(until);
+    }
+    export const waitShared = job({ isolation: 'shared', run: wait });`;
+  const options = { executors: 1, constants: { killGrace: 2_500, kill: 60_000 } };
+  const cancel = (name: string, args: object = {}): string => `
+    const controller = new AbortController();
+    const call = cluster.call('${name}', ${JSON.stringify(args)}, { signal: controller.signal }).catch(() => undefined);
+    await whenThere('pid');
+    controller.abort();
+    await call;`;
+  const stay = "await whenThere('never');";
+  const untilKilled = async (project: Project): Promise<void> => {
+    const pid = Number(await project.read('pid'));
+    await until('the process has ended', () => !isAlive(pid), 60_000);
+  };
+
+  it.each([
+    ['is cancelled', cancel('wait') + stay],
+    [
+      'loses its service',
+      "void cluster.call('wait', {}); await whenThere('pid'); process.kill(process.pid, 'SIGKILL');",
+    ],
+  ])('first exports the spans of earlier jobs, and runs their hooks once, if the job %s', async (_, code) => {
+    const project = new Project(jobs);
+    project.start(`await cluster.jobs.render({ hook: 'writes' }); ${code}`, { options });
+    await untilKilled(project);
+    expect(textsOf(project, 'spans', 'notes')).toEqual(['span span ', 'hook ']);
+  });
+
+  it('runs no hook beside another job, but when that has ended', async () => {
+    const project = new Project(jobs);
+    const neighbour = `
+      const neighbour = cluster.jobs.waitShared({ hook: 'writes', until: 'go' });
+      await whenThere('pid');
+      (await import('node:fs')).rmSync('pid');`;
+    project.start(`${neighbour} ${cancel('waitShared')} ${stay}`, { options });
+    await project.read('spans');
+    await setTimeout(options.constants.killGrace); // Nothing shows that the grace is over.
+    expect(textsOf(project, 'spans', 'notes')).toEqual(['span span ', '']);
+    project.write('go');
+    await untilKilled(project);
+    expect(textsOf(project, 'notes')).toEqual(['hook ']);
+  });
+
+  it('is killed although a hook spins', async () => {
+    const project = new Project(jobs);
+    project.start(cancel('wait', { hook: 'spins' }) + stay, { options });
+    await untilKilled(project);
+    expect(textsOf(project, 'spans')).toEqual(['span ']);
+  });
+
+  it.each([
+    ['is replaced if its hooks have run', 'writes', 'notes', 'false'],
+    ['stays if it has only exported spans', 'none', 'spans', 'true'],
+  ])('%s, and the job then ends after all', async (_, hook, file, isSame) => {
+    const project = new Project(jobs);
+    const { output, errors } = await project.run(
+      `const pid = await cluster.jobs.render({});
+      ${cancel('wait', { hook, until: file })}
+      console.log(pid === (await cluster.jobs.render({})));
+      await cluster.close();`,
+      { options },
+    );
+    expect([output, errors, ...textsOf(project, 'notes')]).toEqual([`${isSame}\n`, '', hook === 'none' ? '' : 'hook ']);
   });
 });

@@ -109,7 +109,8 @@ export class SimulatedProcess {
     });
     this.#inbox = new Inbox(maxFrameBytes, (type, fields) => {
       const message = codecs.toExecutor.read(type, fields);
-      if (message.type === 'init' || message.type === 'exit' || bug === `the executor ignores ${message.type}`) return;
+      if (message.type === 'init' || message.type === 'exit' || message.type === 'flush') return;
+      if (bug === `the executor ignores ${message.type}`) return;
       if (!this.#isBlocked) this.#backlog.handle(message);
     });
     this.executor = this.#agentSide(id, keeper);

@@ -170,7 +170,13 @@ export class Coordinator {
 
   /** The keys of page tokens. All services of a cluster have the same. */
   pageKeys(): Buffer[] {
-    return this.#keyring.all.map((secret) => Buffer.from(hkdfSync('sha256', secret, '', 'muster page token', 64)));
+    const lasting = this.nodeOwner.pageSecret?.();
+    const secrets = lasting === undefined ? this.#keyring.all : [lasting, ...this.#keyring.all];
+    return secrets.map((secret) => Buffer.from(hkdfSync('sha256', secret, '', 'muster page token', 64)));
+  }
+
+  get pageAdvice(): string | undefined {
+    return this.nodeOwner.pageSecret?.() === undefined ? this.nodeOwner.pageAdvice : undefined;
   }
 
   /** The running incarnation. If the last one was declared dead, the next one begins. @throws ClusterError `closed` */

@@ -15,6 +15,10 @@ export interface NodeOwner {
   readonly warn?: (text: string, code: string) => void;
   /** Receives a function that finds the async context of a job's request. Default: contexts are not kept. */
   readonly findsCallers?: (find: (ref: string) => CallerContext | undefined) => void;
+  /** The secret of page tokens, for a cluster whose own does not last. Undefined: there is none now. */
+  readonly pageSecret?: () => string | undefined;
+  /** What the error for a foreign token advises while there is none. */
+  readonly pageAdvice?: string;
   /** Called by `reshard()`. */
   readonly resharded?: (map: ShardMap) => void;
   /** Called by `shutdown()` at once. */

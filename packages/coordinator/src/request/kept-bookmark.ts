@@ -12,6 +12,8 @@ export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know, for each secret. New tokens use the first. */
   pageKeys(): readonly Buffer[];
+  /** How tokens would last, if they do not. */
+  readonly pageAdvice?: string | undefined;
 }
 
 interface Opened extends Pick<Bookmark, 'parts'> {
@@ -127,7 +129,7 @@ function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
     const opened = crypted(key, tag, bytes.subarray(1 + tagBytes));
     return timingSafeEqual(tag, tagOf(key, version, job, opened)) ? [opened] : [];
   });
-  if (plain === undefined) throw badToken(token, job);
+  if (plain === undefined) throw badToken(token, job, keeper.pageAdvice);
   const list = keeper.readingCodec.unpack(inflateRawSync(plain)) as [
     Position['shard'],
     Position['range'],
@@ -148,7 +150,7 @@ function crypted(key: Buffer, tag: Buffer, bytes: Buffer): Buffer {
   return createCipheriv('aes-256-ctr', key.subarray(32), tag).update(bytes);
 }
 
-function badToken(token: string, job: string): ClusterError {
+function badToken(token: string, job: string, advice?: string): ClusterError {
   const text = `startAfter is no page token of "${job}": it was changed, or is from another job or a cluster with another secret; got ${shown(token)}. Start again without it.`;
-  return new ClusterError('bad_options', text, { job, detail: 'token' });
+  return new ClusterError('bad_options', advice === undefined ? text : `${text} ${advice}`, { job, detail: 'token' });
 }

@@ -62,7 +62,7 @@ export class RowStream<Row> extends RowReader<Row> {
   }
 
   /**
-   * The bookmark as a string for a URL, which `startAfter` takes too. It is encrypted with the cluster's secret, so it shows no rows, and is
+   * The bookmark as a string for a URL, which `startAfter` takes too. It is encrypted with a secret of the cluster, so it shows no rows, and is
    * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. That of a `unique` merge
    * keeps the fields of `by`, and `fields` besides. No token expires, or is tied to a user or to arguments.
    * Undefined: there is no bookmark, or a `unique` merge had no rows left.

@@ -7,9 +7,11 @@ import type { Constants, Link, Transport } from '@muster/rexi';
 import { constants as tableOf, graceAtEnd } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Inside } from '../runner/node-runner.ts';
+import { defaultFolderWarning } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
 import { InProcessNodes } from './in-process.ts';
 import { InsideRunner } from './inside-runner.ts';
@@ -17,6 +19,8 @@ import { Lifecycle } from './lifecycle.ts';
 import { nodeLog, ServiceLog } from './log.ts';
 import { mark } from './marks.ts';
 import { hasPreloads, wordsOf } from './node-flags.ts';
+import type { PageSecret } from './page-secret.ts';
+import { pageAdvice, remembered, secretInDatabase, secretInFolder } from './page-secret.ts';
 import type { Settings } from './settings.ts';
 import { toConnectOptions, toNodeOptions } from './settings.ts';
 import { beforeFatalSignal } from './signals.ts';
@@ -36,6 +40,9 @@ type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
 
 /** No other node can take over from a crashed executor, or have another replica of a shard. */
 const ofOneNode: NodeOwner = { retriesCrashes: true, needsShardMap: false };
+
+/** The warnings that a process gives only once, however many clusters it starts. */
+const given: Set<string> = new Set();
 
 /** Does the work of `Cluster.start`. */
 export async function embed<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
@@ -71,6 +78,7 @@ class EmbeddedNode {
   #link: Link | undefined;
   #forgetSignals: (() => void) | undefined;
   #hasOtherCopies = false;
+  #folderWarning: string | undefined;
 
   constructor(settings: Settings & { readonly constants: Constants }, code: PoolCode, directory: ClusterDirectory) {
     this.#settings = settings;
@@ -93,14 +101,20 @@ class EmbeddedNode {
 
   readonly #warn = (message: string, facts: object = {}): void => this.#log.write('warn', message, { ...facts });
 
+  #warnOnce(message: string): void {
+    if (!given.has(message)) this.#warn(message);
+    given.add(message);
+  }
+
   async start<Jobs>(): Promise<Cluster<Jobs>> {
-    const { jobs: module, temporary, database, constants } = this.#settings;
+    const { jobs: module, temporary, database, dataDir, constants } = this.#settings;
     const directory = this.#directory;
     const own = join(directory.path, nodeId);
-    const folder = temporary
-      ? directory.path
-      : (this.#settings.dataDir ?? orUndefined(() => defaultFolder(module)) ?? directory.path);
+    const lasting = temporary ? undefined : (dataDir ?? orUndefined(() => defaultFolder(module)));
+    const folder = lasting ?? directory.path;
+    if (lasting !== undefined && dataDir === undefined) this.#folderWarning = defaultFolderWarning(folder);
     if (database !== undefined) this.#state = await databaseState(own, database);
+    const pageSecret = this.#pageSecret(lasting);
     if (database !== undefined && holdsState(folder))
       this.#warn(
         `the state in ${folder} is not in the database; bring it into an empty one with "muster actors move ${folder} postgres.json", or remove it`,
@@ -113,7 +127,8 @@ class EmbeddedNode {
     this.#state ??= hasState
       ? await folderState(folder, { jobs, drainMs: constants.drain, lock: pool.lock })
       : temporaryState(own);
-    const cluster = await this.#connect<Jobs>(pool, this.#state);
+    if (hasState && database === undefined && this.#folderWarning) this.#warnOnce(this.#folderWarning);
+    const cluster = await this.#connect<Jobs>(pool, this.#state, await pageSecret);
     this.lifecycle.followSaves(module);
     await this.lifecycle.watchQueues(cluster);
     if (hasState) {
@@ -124,6 +139,17 @@ class EmbeddedNode {
     return cluster;
   }
 
+  /** A service without state gets no folder for its tokens unless it names one. */
+  async #pageSecret(folder: string | undefined): Promise<PageSecret> {
+    const logs = this.#state?.options.logs;
+    if (logs !== undefined) return remembered(await secretInDatabase(logs, this.lifecycle.ending), this.#warn);
+    const inFolder: PageSecret = () =>
+      folder !== undefined && (this.#settings.dataDir !== undefined || existsSync(folder))
+        ? secretInFolder(folder, this.#code.makeIgnoredDirectory)
+        : undefined;
+    return remembered(inFolder, this.#warn);
+  }
+
   #startPool(dataDir: string): Promise<Pool> {
     const { jobs, constants, execArgv = [], variables = {}, database, plainActors } = this.#settings;
     return this.#code.startServicePool({
@@ -132,11 +158,12 @@ class EmbeddedNode {
       node: nodeId,
       dataDir: this.#directory.path,
       lease: constants.lease,
-      warn: this.#warn,
+      warn: (line) => (line === this.#folderWarning ? this.#warnOnce(line) : this.#warn(line)),
       hasCopies: database !== undefined,
       sharesAllActors: () => this.#hasOtherCopies && plainActors === 'shared',
       service: {
         dataDir,
+        dataDirWarning: this.#folderWarning,
         variables,
         hasPreloads: hasPreloads([...execArgv, ...wordsOf(variables['NODE_OPTIONS'])]),
         patience: constants.vouch,
@@ -147,7 +174,7 @@ class EmbeddedNode {
   }
 
   /** Starts the rest of the node, and the service's handle. */
-  async #connect<Jobs>(pool: Pool, state: State): Promise<Cluster<Jobs>> {
+  async #connect<Jobs>(pool: Pool, state: State, pageSecret: PageSecret): Promise<Cluster<Jobs>> {
     const directory = this.#directory;
     const [, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest(this.#code);
     const transport = directTransport({ clock, entropy });
@@ -169,7 +196,7 @@ class EmbeddedNode {
       secret: directory.secret,
       rest: false,
       seams: {
-        ...this.lifecycle.seams({ ...ofOneNode, ...this.#serviceLog.hooks, resharded }),
+        ...this.lifecycle.seams({ ...ofOneNode, ...this.#serviceLog.hooks, resharded, pageSecret, pageAdvice }),
         transport: { ...transport, dial },
         spawn: noGuardian,
       },

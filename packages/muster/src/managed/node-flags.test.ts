@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hasPreloads, sortFlags, wordsOf } from './node-flags.ts';
+import { hasPreloads, permissiveFlags, sortFlags, wordsOf } from './node-flags.ts';
 
 it('Jobs get the flags that load code, with their values, and none that open a debugger or run a program', () => {
   const loading = [
@@ -31,4 +31,14 @@ it('A quoted path in NODE_OPTIONS stays one word', () => {
     '--import="/d e.js"',
     '--no-warnings',
   ]);
+});
+
+it('Jobs get the flags that only allow more, and no heap or stack below the default', () => {
+  const more = ['--expose-gc', '--experimental-vm-modules', '--max-old-space-size=2049', '--stack-size=4000'];
+  const others = ['--max-old-space-size=64', '--experimental-permission', '--expose-internals', '--frozen-intrinsics'];
+  expect(permissiveFlags([...others, ...more], () => 2_048)).toEqual(more);
+  expect(
+    permissiveFlags(['--max-old-space-size=4096', '--max_old_space_size=2000', '--stack-size=500'], () => 2_048),
+  ).toEqual([]);
+  expect(permissiveFlags(['--expose_gc'], () => expect.unreachable())).toEqual(['--expose-gc']);
 });

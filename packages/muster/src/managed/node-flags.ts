@@ -18,6 +18,30 @@ export function sortFlags(flags: readonly string[]): { readonly loading: string[
   return sorted;
 }
 
+/** Flags that only add an API. */
+const additions =
+  /^--(?:expose-gc|openssl-legacy-provider|experimental-(?:addon-modules|eventsource|import-meta-resolve|shadow-realm|sqlite|vm-modules|wasi-unstable-preview1|wasm-modules|websocket))$/;
+
+/** V8's largest default, in KiB. */
+const defaultStack = 984;
+
+/**
+ * The flags that allow jobs more than they could do without them. `defaultHeap`: the MiB that they would get. It is called only if there is
+ * a flag for the heap.
+ */
+export function permissiveFlags(flags: readonly string[], defaultHeap: () => number): string[] {
+  const names = flags.map((flag) => flag.replaceAll('_', '-'));
+  const above = (option: string, usual: () => number): string[] => {
+    const last = names.findLast((name) => name.startsWith(option));
+    return last !== undefined && Number(last.slice(option.length)) > usual() ? [last] : [];
+  };
+  return [
+    ...names.filter((name) => additions.test(name)),
+    ...above('--max-old-space-size=', defaultHeap),
+    ...above('--stack-size=', () => defaultStack),
+  ];
+}
+
 export function hasPreloads(flags: readonly string[]): boolean {
   return flags.some((flag) => preloads.test(flag.replaceAll('_', '-')));
 }

@@ -6,7 +6,8 @@ import { sharedRules } from '../managed/options.ts';
 /** Options of `Cluster.start`. */
 export interface StartOptions extends SharedOptions {
   /**
-   * The PostgreSQL in which queues, actors and runs keep their state, so that the service can have several copies. It needs the package `pg`.
+   * The PostgreSQL in which queues, actors and runs keep their state, so that the service can have several copies. The key of page tokens
+   * is there too. It needs the package `pg`.
    * Different services in one database each need their own `schema`. Default: none, and state is in `dataDir`.
    * @example
    * database: process.env.DATABASE_URL
@@ -22,7 +23,7 @@ export interface StartOptions extends SharedOptions {
       }
     | undefined;
   /**
-   * The folder for state, and for what jobs write to `ctx.dataDir`. It is made when it is needed, and Git ignores it. Queues and durable
+   * The folder for state, for the key of page tokens, and for what jobs write to `ctx.dataDir`. It is made when it is needed, and Git ignores it. Queues and durable
    * actors need the package `lmdb` there. Default: `.muster/state` beside the nearest `package.json` above the jobs module. One in a build
    * folder does not count: it has no `node_modules` beside it, and no name or that of the package around it.
    */
@@ -36,6 +37,10 @@ export interface StartOptions extends SharedOptions {
   /**
    * Options of Node for the processes that run jobs. Default: the preloads, loaders, conditions and flags for source maps and TypeScript of
    * this process. A list replaces those, also the ones in `NODE_OPTIONS`. A preload that listens gets a free port of loopback there.
+   *
+   * The default also has the options on the command line that only allow more: `--max-old-space-size` and `--stack-size` above their
+   * defaults, `--expose-gc`, `--openssl-legacy-provider`, and `--experimental-` with `addon-modules`, `eventsource`, `import-meta-resolve`,
+   * `shadow-realm`, `sqlite`, `vm-modules`, `wasi-unstable-preview1`, `wasm-modules` or `websocket`. A job's `limits.heap` wins.
    * @example
    * execArgv: ['--import', './tracer.mjs']
    */

@@ -200,6 +200,10 @@ export interface Executor {
   credit(task: number, acked: Totals): void;
   /** Aborts the job's signal and calls `return()` on its generator. The agent kills jobs that do not end. */
   abort(task: number, reason: string): void;
+  /** Whether it has a tracer, hooks or listeners that a kill would cut off. */
+  readonly awaitsExit?: boolean;
+  /** It may be killed soon, so it exports its spans. With `hooksMs`, it also runs its exit hooks, if it has any, and ends after its jobs. */
+  flush?(hooksMs?: number): void;
   /** A drain is about to kill the job. Its stages give their rows back. */
   drained?(task: number): void;
   answer(request: number, ok: boolean, payload: Uint8Array): void;

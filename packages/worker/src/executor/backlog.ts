@@ -6,7 +6,9 @@ export interface BacklogOptions {
   readonly clock: Clock;
   readonly turn: Turn;
   /** Passes a message on to the runtime. */
-  readonly handle: (message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'hold' | 'drop' }>) => void;
+  readonly handle: (
+    message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'flush' | 'hold' | 'drop' }>,
+  ) => void;
   readonly send: (message: FromExecutor) => void;
   /** Whether the kernel has not taken all output yet. Then `again` is called when it has. */
   readonly isWriting: (again: () => void) => boolean;
@@ -43,7 +45,7 @@ export class Backlog {
   }
 
   /** A message from the agent. */
-  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' }>): void {
+  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'flush' }>): void {
     if (message.type === 'run') return message.ahead === true ? this.#add(message) : this.#begin(message);
     if (message.type === 'hold') return void (this.#isHeld = true);
     if (message.type === 'drop') return this.#drop(message.count);

@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events';
 import { flushSpans, hasTracer, holdProcess, within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
+import { flushTime } from '../contract/flush-time.ts';
 import { exitHookEvent } from '../job/exit-hook.ts';
 import { asNoJob, outside } from './job-contexts.ts';
 import { described } from './tasks/failure.ts';
@@ -30,6 +31,8 @@ export class Exit {
   readonly #options: ExitOptions;
   #hasBegun = false;
   #hasExported = false;
+  /** Hooks run only once. */
+  #hooks: Promise<unknown> | undefined;
 
   constructor(options: ExitOptions) {
     this.#options = options;
@@ -49,6 +52,18 @@ export class Exit {
     events.on('newListener', added);
   }
 
+  get hasHooks(): boolean {
+    return events.listenerCount(exitHookEvent) > 0;
+  }
+
+  /** Saves what a kill would lose, while jobs still run. After its hooks, the process is fit for no other job. */
+  flush(withHooks: boolean): void {
+    asNoJob(() => {
+      void this.#call([flushSpans]);
+      if (withHooks) void this.#runHooks();
+    });
+  }
+
   /** Runs hooks and listeners, and ends the process. Somebody else kills it after `ms`. `isReady`: whether its jobs have ended. */
   async run(ms: number, isReady: () => boolean = () => true): Promise<void> {
     if (this.#hasBegun) return;
@@ -58,10 +73,12 @@ export class Exit {
     events.on('exit', kill);
     outside(holdProcess); // Its socket may be closed.
     const until = clock.now() + ms;
+    const late = outside(() => clock.after(ms - flushTime(ms), () => this.flush(true)));
     while (!isReady()) await this.#pause();
+    late.cancel();
     const left = asyncShare * (until - clock.now());
     const isDone = await within(
-      asNoJob(() => this.#flush()),
+      asNoJob(() => this.#finish()),
       { ms: Math.max(0, left), clock },
     );
     const what = this.#hasExported ? 'Exit hooks and listeners of beforeExit were' : 'The export of spans was';
@@ -76,23 +93,30 @@ export class Exit {
   }
 
   /** Waits for the promises of hooks and listeners, and for what listeners have begun without returning one. */
-  async #flush(): Promise<true> {
+  async #finish(): Promise<true> {
     const before = process.getActiveResourcesInfo();
-    const hooks = events.rawListeners(exitHookEvent);
     const listeners = this.skipsListeners ? [] : events.rawListeners('beforeExit');
     events.removeAllListeners('beforeExit');
     const exportSpans = (): Promise<void> => flushSpans().finally(() => (this.#hasExported = true));
-    const calls = [exportSpans, ...hooks, ...listeners].map(async (listener) => {
+    await Promise.all([this.#call([exportSpans]), this.#runHooks(), this.#call(listeners)]);
+    for (let quiet = 0; listeners.length > 0 && quiet < looks.quiet; quiet = hasMoreThan(before) ? 0 : quiet + 1)
+      await this.#pause();
+    return true;
+  }
+
+  #runHooks(): Promise<unknown> {
+    return (this.#hooks ??= this.#call(events.rawListeners(exitHookEvent)));
+  }
+
+  #call(listeners: ReturnType<EventEmitter['rawListeners']>): Promise<unknown> {
+    const calls = listeners.map(async (listener) => {
       try {
         await Reflect.apply(listener, process, [0]);
       } catch (error) {
         this.failed(error);
       }
     });
-    await Promise.all(calls);
-    for (let quiet = 0; listeners.length > 0 && quiet < looks.quiet; quiet = hasMoreThan(before) ? 0 : quiet + 1)
-      await this.#pause();
-    return true;
+    return Promise.all(calls);
   }
 
   failed(error: unknown): void {

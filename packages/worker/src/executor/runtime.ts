@@ -206,7 +206,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     else this.transmit(message);
   }
 
-  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'hold' | 'drop' }>): void {
+  handle(message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'flush' | 'hold' | 'drop' }>): void {
     switch (message.type) {
       case 'run':
         return this.#run(message);

@@ -25,7 +25,13 @@ import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { addHint } from './tasks/hints.ts';
 import type { Directories } from './working-directory.ts';
-import { findLostFiles, findUnreadEnv, hasLoadedDotenv, useDirectories } from './working-directory.ts';
+import {
+  findLostFiles,
+  findUnreadEnv,
+  hasFilesInDataDir,
+  hasLoadedDotenv,
+  useDirectories,
+} from './working-directory.ts';
 import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
@@ -70,7 +76,7 @@ const leftovers = new LeftoverCheck({
   descendants: (view) => view.membersOf(tree),
   detached: (pid, hasEnded) => processes.detached(tree, pid, hasEnded),
   found: (why) => runtime?.spoil(why),
-  idle: () => warn(findLostFiles()),
+  idle: warnOfFiles,
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
   unfinished: (exists) => send({ type: 'unfinished', exists }),
 });
@@ -95,6 +101,8 @@ const exit = new Exit({
 });
 trackMicrotasks();
 let runtime: Runtime | undefined;
+/** Undefined: there is none, or it was sent. */
+let dataDirWarning: string | undefined;
 let waiting: (() => void)[] = [];
 /** The agent reports its capabilities in its first message. */
 let codecs = codecsFor();
@@ -128,6 +136,13 @@ function exiting(): void {
 
 function warn(warning: Warning | undefined): void {
   if (warning !== undefined) send(warning);
+}
+
+function warnOfFiles(): void {
+  warn(findLostFiles());
+  if (dataDirWarning === undefined || !hasFilesInDataDir()) return;
+  warn({ type: 'warning', text: dataDirWarning, once: dataDirWarning });
+  dataDirWarning = undefined;
 }
 
 function congested(again: () => void): boolean {
@@ -284,6 +299,12 @@ function uncaught(error: unknown, origin?: unknown): void {
   else giveUp({ type: 'fit', verdict: 'spoiled', why }, unattributable);
 }
 
+function flush(mayRunHooks: boolean): void {
+  const runsHooks = mayRunHooks && exit.hasHooks && runtime?.isIdle === false;
+  if (runsHooks) runtime?.spoil('');
+  exit.flush(runsHooks);
+}
+
 /** The agent has died with its service. Jobs get their signal as if it had lived, and the watchdog ends those that take too long. */
 function endJobs(jobs: Runtime, graceMs: number): void {
   if (exit.hasBegun) return;
@@ -306,9 +327,11 @@ export function serve(
   const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
     if (message.type === 'exit') return void exit.run(message.ms);
+    if (message.type === 'flush') return flush(message.hooks);
     if (message.type !== 'init') return backlog.handle(message);
     setGrace((graceMs = message.graceMs ?? 0));
     exit.skipsListeners = message.skipsExitListeners === true;
+    dataDirWarning = message.dataDirWarning;
     codecs = codecsFor(message.understands);
     void load(message, watching, loadModule);
   };

@@ -20,7 +20,8 @@ export interface Directories {
 /** Undefined: this process is no executor. */
 let directories: Directories | undefined;
 let hasLostFiles = false;
-let hasDataDir = false;
+/** Undefined: no job has asked for it. */
+let dataDir: string | undefined;
 
 export function useDirectories(given: Directories): void {
   directories = given;
@@ -32,9 +33,15 @@ export function worksInTemporary(): boolean {
 
 /** Returns the path. `Cluster.start` leaves no folder in a project whose jobs ask for none. If it cannot be made, its first use says so. */
 export function madeDataDir(path: string): string {
-  if (directories !== undefined && !hasDataDir) orUndefined(() => makeIgnoredDirectory(path));
-  hasDataDir = true;
+  if (directories !== undefined && dataDir === undefined) orUndefined(() => makeIgnoredDirectory(path));
+  dataDir = path;
   return path;
+}
+
+/** Many jobs ask for the directory and write nothing there, such as those of `muster/sql`. */
+export function hasFilesInDataDir(): boolean {
+  const path = dataDir;
+  return path !== undefined && orUndefined(() => readdirSync(path).some((name) => name !== '.gitignore')) === true;
 }
 
 export function makeTmpDir(): string {

@@ -79,6 +79,7 @@ export class ExecutorProcess implements PooledExecutor {
   lastRef = '';
   jobsRelease: string | undefined;
   hasUnfinished = false;
+  awaitsExit = false;
   warmMs = 0;
   took: number | undefined;
   ahead: SentAhead<Waiter> | undefined;
@@ -105,8 +106,8 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #aborted: Map<number, string> = new Map();
   readonly #gone: Promise<void>;
   #killing: Promise<void> | undefined;
-  /** Whether user code listens for its end. */
-  #awaitsExit = false;
+  /** The time of its exit hooks, if they were to run beside its latest task. */
+  #hooksMs = Infinity;
   /** It was told to exit. */
   #isExiting = false;
   #why = '';
@@ -181,6 +182,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.lastRef = task.ref;
     this.took = undefined;
     this.#lastTask = task.id;
+    this.#hooksMs = Infinity;
     this.#events.set(task.id, events);
     if (this.ahead?.runs(task) === true) return;
     this.#limitMemory(task);
@@ -202,6 +204,14 @@ export class ExecutorProcess implements PooledExecutor {
     this.#aborted.set(task, reason);
     this.#keeper.delayed('interrupted');
     this.#send({ type: 'abort', task, reason });
+  }
+
+  flush(hooksMs?: number): void {
+    if (this.ending || !this.understands('flush')) return;
+    // One of the tasks that were sent ahead may be running by now.
+    const hooks = hooksMs !== undefined && (this.ahead?.size ?? 0) === 0;
+    if (hooks) this.#hooksMs = hooksMs;
+    this.#send({ type: 'flush', hooks });
   }
 
   drained(task: number): void {
@@ -258,11 +268,13 @@ export class ExecutorProcess implements PooledExecutor {
     return this.#gone;
   }
 
-  retire(why: string, ms: number): Promise<void> {
+  retire(why: string, exitMs: number): Promise<void> {
     if (this.ending) return this.#gone;
-    const needsExit = this.#awaitsExit || this.hasUnfinished;
+    const needsExit = this.awaitsExit || this.hasUnfinished;
     if (!needsExit || this.#events.size + (this.ahead?.size ?? 0) > 0) return this.kill(why);
     this.#isExiting = true;
+    // Nobody has checked what its aborted job has left behind.
+    const ms = this.#spoiled ? Math.min(exitMs, this.#hooksMs) : exitMs;
     this.#send({ type: 'exit', ms });
     this.resume();
     this.#clock.after(ms, () => void this.kill(why));
@@ -402,7 +414,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'busy') return this.#handleBusy(message.progress);
     if (message.type === 'stray') return this.#handleStray(message.runs);
     if (message.type === 'warning') return this.#warn?.(message);
-    if (message.type === 'awaits-exit') return void (this.#awaitsExit = true);
+    if (message.type === 'awaits-exit') return void (this.awaitsExit = true);
     if (message.type === 'unfinished') return void (this.hasUnfinished = message.exists);
     if (message.type === 'warm') {
       this.warmMs = message.ms;

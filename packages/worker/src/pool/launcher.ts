@@ -54,6 +54,8 @@ export interface LaunchOptions extends ReuseOptions {
 export interface ServiceOptions {
   /** What jobs get as `ctx.dataDir`. */
   readonly dataDir: string;
+  /** The warning when jobs keep files there. */
+  readonly dataDirWarning?: string | undefined;
   /** Resolves with the directory that locks its state, if it has any. */
   readonly lock: Promise<string>;
   /** Its environment. */
@@ -213,6 +215,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       ...reuse,
       graceMs: service?.graceMs,
       skipsExitListeners,
+      dataDirWarning: service?.dataDirWarning,
     });
   }
 

@@ -80,7 +80,10 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   const { pair, main, mark, from, cwd, addon = '', compiled = '', env, execArgv, make, ofService, guard } = wanted;
   const directory = from !== undefined && existsSync(from) ? from : cwd;
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
-  const [command, ...args] = commandOf([...options, main, wanted.workIn ?? cwd, addon, compiled, cwd], make);
+  const [command, ...args] = commandOf(
+    [...options, ...heapLimit(make), main, wanted.workIn ?? cwd, addon, compiled, cwd],
+    make,
+  );
   const child = spawn(command, args, {
     cwd: directory,
     env: {
@@ -118,6 +121,11 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   });
 }
 
+/** It must come after the other options, since the last one wins. */
+function heapLimit({ heap }: Make): string[] {
+  return heap === undefined ? [] : [`--max-old-space-size=${Math.ceil(heap / 2 ** 20)}`];
+}
+
 /** Descriptors beyond the limit, so that who passes it is seen to have done so, and can still be told. */
 const beyond = 32;
 
@@ -134,9 +142,8 @@ function hasShell(): boolean {
  * The command that starts Node with these arguments. Where open files are limited, a shell sets the kernel's limit and is then
  * replaced by Node. Without a shell, the agent alone counts the files.
  */
-function commandOf(args: readonly string[], { heap, files }: Make): [string, ...string[]] {
-  const flags = heap === undefined ? [] : [`--max-old-space-size=${Math.ceil(heap / 2 ** 20)}`];
-  const node: [string, ...string[]] = [process.execPath, ...flags, ...args];
+function commandOf(args: readonly string[], { files }: Make): [string, ...string[]] {
+  const node: [string, ...string[]] = [process.execPath, ...args];
   if (files === undefined || !hasShell()) return node;
   // A limit below it would be an error where there is one already.
   return [shell, '-c', 'ulimit -n "$0" 2>/dev/null; exec "$@"', String(files + beyond), ...node];

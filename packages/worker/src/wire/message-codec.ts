@@ -53,6 +53,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       maxMemory: atTheEnd(f64),
       graceMs: atTheEnd(f64),
       skipsExitListeners: atTheEnd(flag),
+      dataDirWarning: atTheEnd(text),
     },
   },
   run: {
@@ -83,6 +84,7 @@ export const toExecutor: Layouts<ToExecutor> = {
   drop: { since: 'ahead', fields: { count: u32 } },
   drained: { since: 'drained', fields: { task: u48 } },
   exit: { since: 'orderly-exit', fields: { ms: f64 } },
+  flush: { since: 'flush', fields: { hooks: flag } },
 };
 
 export const fromExecutor: Layouts<FromExecutor> = {

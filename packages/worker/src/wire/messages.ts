@@ -38,6 +38,7 @@ const capabilities: Readonly<
     | 'spans'
     | 'deep-values'
     | 'orderly-exit'
+    | 'flush'
     | 'warm',
     string
   >
@@ -67,6 +68,7 @@ const capabilities: Readonly<
   'orderly-exit':
     'The executor says `awaits-exit` once it has hooks or listeners for its end, says `unfinished`, and obeys `exit`.',
   warm: 'The executor says `warm` when its values of `ctx.local` change.',
+  flush: 'The executor obeys `flush`.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -98,6 +100,8 @@ export interface Init {
   readonly graceMs?: number | undefined;
   /** Whether it ends without the listeners of `exit` and `beforeExit`. */
   readonly skipsExitListeners?: boolean | undefined;
+  /** It sends this warning when its jobs first keep files in `dataDir`. */
+  readonly dataDirWarning?: string | undefined;
 }
 
 /** What comes with a trace that a tracer has made. */
@@ -194,8 +198,26 @@ interface ExitOrder {
   readonly ms: number;
 }
 
+/** An aborted task has not ended, so a kill may follow. The executor exports its spans. With `hooks`, it runs those, and is then spoiled. */
+interface Flush {
+  readonly type: 'flush';
+  readonly hooks: boolean;
+}
+
 export type ToExecutor =
-  ExitOrder | Init | RunMessage | Start | Credit | Abort | Drained | AnswerMessage | Noted | Count | Hold | Drop;
+  | ExitOrder
+  | Flush
+  | Init
+  | RunMessage
+  | Start
+  | Credit
+  | Abort
+  | Drained
+  | AnswerMessage
+  | Noted
+  | Count
+  | Hold
+  | Drop;
 
 /** The jobs module was loaded. `jobs` is its list of `JobEntry` as JSON. */
 export interface Loaded {

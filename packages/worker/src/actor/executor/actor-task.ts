@@ -6,6 +6,7 @@ import { isSubscription, overdue, remindOf, trapOf } from '../define/orders.ts';
 import type { LoadedJob } from '../../job/load.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { packCancellation, packOutgoing, packReminder } from './reminders.ts';
+import { storingCodec } from './storing-codec.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
@@ -225,7 +226,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   send(by: HostedTask, to: unknown, handler: string, args: unknown): void {
     this.#durableTo('use ctx.send').send(by, () =>
-      packOutgoing(this.host.plainCodec, to, handler, args, carrierFrom(by.context)),
+      packOutgoing(storingCodec(this, this.host.plainCodec), to, handler, args, carrierFrom(by.context)),
     );
     this.#durable?.stored?.keepFirst();
     // Any output would save the message, so the state must be there first.
@@ -244,7 +245,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   remind(by: HostedTask, name: string, when: unknown, message: unknown): void {
-    this.#change(by, 'remind', packReminder(this.host.plainCodec, name, when, message));
+    this.#change(by, 'remind', packReminder(storingCodec(this, this.host.plainCodec), name, when, message));
   }
 
   cancelReminder(by: HostedTask, name: string): void {
@@ -594,7 +595,8 @@ export class ActorTask extends RunningTask implements HostedActor {
       after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
       saved: () => this.saved(this),
-      remind: (name, when, message) => this.#remind(packReminder(host.plainCodec, name, when, message)),
+      remind: (name, when, message) =>
+        this.#remind(packReminder(storingCodec(this, host.plainCodec), name, when, message)),
       publish: (message) => this.publish(this, message),
       warn: (message, fields) => this.#log(message, fields),
     };

@@ -11,6 +11,7 @@ import type { HostedActor } from './hosted-actor.ts';
 import { KeyedMessages } from './keyed-messages.ts';
 import { Replay, type StateFactory } from './replay.ts';
 import { StoredState } from './stored-state.ts';
+import { storingCodec } from './storing-codec.ts';
 import { storesState } from '../define/kind.ts';
 import { isChange } from '../agent/journal/state-change.ts';
 import { StrayChanges } from './stray-changes.ts';
@@ -115,7 +116,9 @@ export class DurableState {
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
     const { apply = () => undefined } = options;
     this.output = new ActorOutput(actor);
-    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options, warn) : undefined;
+    this.stored = storesState(options)
+      ? new StoredState(storingCodec(actor, actor.host.snapshotCodec), options, warn)
+      : undefined;
     this.keyed = new KeyedMessages(actor, this.output, this.stored !== undefined);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
     const isChecked = options.apply !== undefined && actor.job.actor?.rules.isOwn !== true;
@@ -283,9 +286,9 @@ export class DurableState {
   /** The limits of a value apply to each event. */
   #pack(events: readonly unknown[]): Uint8Array {
     const { plainCodec, snapshotCodec } = this.#actor.host;
-    if (events.length <= 1) return plainCodec.pack(events, 'event');
+    if (events.length <= 1) return storingCodec(this.#actor, plainCodec).pack(events, 'event');
     for (const [at, event] of events.entries()) plainCodec.snapshot(event, `event[${at}]`);
-    const packed = snapshotCodec.pack(events, 'event');
+    const packed = storingCodec(this.#actor, snapshotCodec).pack(events, 'event');
     if (packed.length <= maxListBytes) return packed;
     const text = `Events that are recorded together may have at most ${maxListBytes} bytes; got ${packed.length}. Record them in several messages.`;
     throw new ClusterError('not_serializable', text, { detail: 'event' });
@@ -308,7 +311,10 @@ export class DurableState {
     const value = await host.inside(this.#actor, () => snapshot?.(this.#state));
     const isWhole = value !== undefined || (await this.#needsNothing());
     if (this.#recorded > 0 || !isWhole) return undefined;
-    const bytes = withVersion(host.snapshotCodec.pack(value, 'snapshot'), this.#options.version);
+    const bytes = withVersion(
+      storingCodec(this.#actor, host.snapshotCodec).pack(value, 'snapshot'),
+      this.#options.version,
+    );
     return () => this.#write(bytes);
   }
 

@@ -6,6 +6,7 @@ import type { Gate } from './gate.ts';
 import type { HostedTask } from '../../executor/host.ts';
 import type { StepLimit } from './shared-time.ts';
 import { isShared, SharedTime, tell } from './shared-time.ts';
+import { storingCodec } from './storing-codec.ts';
 
 const empty = new Uint8Array(0);
 
@@ -22,7 +23,10 @@ export function sendSnapshot(actor: HostedTask, value: unknown): void {
 
 function packed(actor: HostedTask, value: unknown): Uint8Array {
   if (value === undefined) return empty;
-  const bytes = withVersion(actor.host.snapshotCodec.pack(value, 'snapshot'), actor.job.actor?.rules.version);
+  const bytes = withVersion(
+    storingCodec(actor, actor.host.snapshotCodec).pack(value, 'snapshot'),
+    actor.job.actor?.rules.version,
+  );
   if (bytes.length <= maxObjectBytes) return bytes;
   const text = `The snapshot has ${bytes.length} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
   throw new ClusterError('not_serializable', text);

@@ -1,6 +1,7 @@
 import { isDate } from 'node:util/types';
 import { anything, checkOptions, isObject, shown, type Carrier } from '@muster/base';
-import { ClusterError, type ValueCodec } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
+import type { Packer } from './storing-codec.ts';
 import { packChange } from '../agent/reminders/agenda.ts';
 
 const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
@@ -8,7 +9,7 @@ const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
 const maxMs = 8.64e15;
 
 /** What the agent gets for `ctx.remind`. @throws ClusterError `bad_options`, `not_serializable` */
-export function packReminder(codec: ValueCodec, name: string, when: unknown, value: unknown): Uint8Array {
+export function packReminder(codec: Packer, name: string, when: unknown, value: unknown): Uint8Array {
   checkName(name);
   const times = isObject(when) && !isDate(when) ? recurrenceOf(when) : timeOf(when);
   return packChange({ name, message: packMessage(codec, value, 'a reminder'), ...times });
@@ -46,7 +47,7 @@ export function packCancellation(name: string): Uint8Array {
 
 /** What the agent gets for `ctx.send`. @throws ClusterError `bad_options`, `not_serializable` */
 export function packOutgoing(
-  codec: ValueCodec,
+  codec: Packer,
   to: unknown,
   handler: string,
   args: unknown,
@@ -62,7 +63,7 @@ export function packOutgoing(
   return packChange({ to: `${kind}/${key}`, handler, carrier, message: packMessage(codec, args, 'ctx.send') });
 }
 
-function packMessage(codec: ValueCodec, value: unknown, of: string): Uint8Array {
+function packMessage(codec: Packer, value: unknown, of: string): Uint8Array {
   const message = codec.pack(value, 'message');
   if (message.length > maxMessageBytes) {
     const text = `The message of ${of} may have at most ${maxMessageBytes} bytes; got ${message.length}. Keep large data in the state.`;

@@ -1,5 +1,6 @@
 import { orUndefined } from '@muster/base';
-import { ClusterError, type ValueCodec } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
+import type { Packer } from './storing-codec.ts';
 import { maxListBytes } from '../agent/journal/journal-entry.ts';
 import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
 import { withVersion } from '../agent/journal/state-version.ts';
@@ -13,13 +14,13 @@ export class StoredState {
   bytes: Buffer = nothing;
   /** The state when it was last looked at. A start alone changes nothing in the log, even if it migrates the state. */
   #seen: Buffer = nothing;
-  readonly #codec: ValueCodec;
+  readonly #codec: Packer;
   readonly #options: ActorOptions<unknown, unknown>;
   /** Undefined: it has warned. */
   #warn: ((text: string) => void) | undefined;
   #changes = 0;
 
-  constructor(codec: ValueCodec, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
+  constructor(codec: Packer, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
     this.#warn = options.snapshot === undefined ? warn : undefined;
     this.#codec = codec;
     this.#options = options;

@@ -1,5 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import type { Executor, Usage } from '../../contract/executor.ts';
+import { flushTime } from '../../contract/flush-time.ts';
 import type { Job } from './job.ts';
 import type { JobsContext } from './context.ts';
 
@@ -74,7 +75,9 @@ export class Stopping {
       else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
       else job.wait = clock.after(killGrace, check);
     };
-    job.wait = clock.after(grace === 0 ? killGrace : grace, check);
+    const ms = grace === 0 ? killGrace : grace;
+    job.wait = clock.after(ms, check);
+    if (executor.awaitsExit === true) this.#flushWithin(ms, job, executor);
     executor.abort(job.task.id, reason);
   }
 
@@ -100,7 +103,25 @@ export class Stopping {
     lingering.delete(job);
     if (lingering.size === 0) this.#lingering.delete(executor);
     const [one] = lingering;
-    if (one !== undefined && !this.#jobs.table.hasNeighbours(one)) killExecutor(one, 'end beside');
+    if (one === undefined || this.#jobs.table.hasNeighbours(one)) return;
+    if (executor.awaitsExit !== true || [...lingering].some((each) => this.#sure.has(each)))
+      return killExecutor(one, 'end beside');
+    // Nobody waits for this end, and the hooks could not run while other jobs did.
+    const ms = flushTime(this.#jobs.constants.killGrace);
+    executor.flush?.(ms);
+    for (const each of lingering) {
+      each.wait?.cancel();
+      each.wait = this.#jobs.clock.after(ms, () => killExecutor(each, 'end beside'));
+    }
+  }
+
+  /** Hooks may close what other jobs need, so beside those only the spans are exported. */
+  #flushWithin(grace: number, job: Job, executor: Executor): void {
+    const { clock, table } = this.#jobs;
+    const ms = flushTime(grace);
+    clock.after(grace - ms, () => {
+      if (!job.isOver) executor.flush?.(table.hasNeighbours(job) ? undefined : ms);
+    });
   }
 
   #kill(job: Job, why: string): void {
