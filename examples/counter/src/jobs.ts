@@ -2,6 +2,7 @@ import { actor } from 'muster/jobs';
 
 /** One counter for each key. It lives on one node, in memory, and handles one message at a time. */
 export const counter = actor({
+  isolation: 'shared', // Many counters share a process.
   init: () => ({ count: 0 }),
   handlers: {
     add: async (state, by: number, { node }) => ({ count: (state.count += by), node }),

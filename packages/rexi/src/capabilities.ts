@@ -36,6 +36,7 @@ export const capabilities: Readonly<
     | 'sole-keys'
     | 'spans'
     | 'releases'
+    | 'child-casts'
     | 'second-secret'
     | 'deep-values',
     string
@@ -75,6 +76,7 @@ export const capabilities: Readonly<
   spans: 'Passes the spans and the baggage of a tracer on to jobs: `traced` in `cast` (section 4.4).',
   releases:
     'Says, or asks for, the release of jobs: `release` in `session-accepted`, `jobs-changed` and `cast`, and `runs-on`.',
+  'child-casts': 'Says, or reads, which casts a job has asked for: `isChild` in `cast`.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -372,13 +372,14 @@ export class Attempts {
       shard: writes ? this.#valueOfWrite(part) : this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
-    const { args, inlineUpTo, isKeyed, ofQueue, ofMap, priority } = this.#spec;
+    const { args, inlineUpTo, isKeyed, isChild, ofQueue, ofMap, priority } = this.#spec;
     const { deadline } = this.options;
     const spec = {
       job: this.castAs,
       args,
       inlineUpTo,
       isKeyed,
+      isChild,
       ofQueue,
       ofMap,
       trace: this.#trace,

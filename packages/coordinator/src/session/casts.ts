@@ -11,6 +11,7 @@ export interface CastSpec {
   readonly isKeyed?: boolean | undefined;
   /** See `Cast`. */
   readonly ofQueue?: boolean | undefined;
+  readonly isChild?: boolean | undefined;
   readonly ofMap?: number | undefined;
   readonly trace?: CastTrace | undefined;
   readonly traced?: Cast['traced'] | undefined;
@@ -72,6 +73,7 @@ export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, f
   if (ofMap !== undefined) Object.assign(plain, { ofMap }); // V8 is slow to add a field to a copy.
   if (traced !== undefined) Object.assign(plain, { traced });
   if (release !== undefined) Object.assign(plain, { release });
+  if (spec.isChild === true) Object.assign(plain, { isChild: true });
   const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }

@@ -83,6 +83,8 @@ export interface Cast {
   readonly traced?: { readonly spans: Uint8Array; readonly baggage: string };
   /** The release that the coordinator expects. If it `isPinned`, a job that would begin on another ends with `unavailable` and the detail `release`. */
   readonly release?: { readonly name: string; readonly isPinned: boolean };
+  /** A job has asked for it. A node that is short of room for parents holds back only other casts. Absent: no. */
+  readonly isChild?: boolean;
 }
 
 /** The arguments of a cast that was sent without them, so that later casts can overtake them. */

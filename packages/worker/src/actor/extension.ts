@@ -25,6 +25,13 @@ const logged: EventTexts = new Map([
   ['actor-crashed', ['warn', 'an actor has crashed', 'actor_crashed']],
   ['actor-gave-up', ['error', 'an actor has crashed too often, and is not restarted']],
   ['actor-over', ['debug', 'an actor has ended']],
+  [
+    'actors-share',
+    [
+      'warn',
+      "all executors are in use, so further actors of this kind share a process; give it isolation: 'shared', or 'exclusive' to refuse them",
+    ],
+  ],
   ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],
   ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],
   ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],

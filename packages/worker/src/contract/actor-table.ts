@@ -9,6 +9,8 @@ export type Overflow = 'reject' | 'drop-oldest' | 'wait';
 /** The options of an actor kind as plain data with all defaults, as an executor sends them to its agent. */
 export interface ActorRules {
   readonly isolation: Isolation;
+  /** Whether its actors share an extra process when the node has no executor for them. Default: no. */
+  readonly mayShare?: boolean;
   readonly size: number;
   readonly overflow: Overflow;
   readonly policy: RestartPolicy;
@@ -51,6 +53,7 @@ const aMark = optional({ holds: (value) => value === true, is: 'true' });
 
 export const checks: Rules<ActorRules> = {
   isolation: oneOf('shared', 'exclusive'),
+  mayShare: aMark,
   size: whole(1, 'a whole number of messages, 1 or more'),
   overflow: oneOf('reject', 'drop-oldest', 'wait'),
   policy: oneOf('permanent', 'transient', 'temporary'),

@@ -243,7 +243,7 @@ export interface AcquireOptions {
   readonly isRead?: boolean;
   /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
   readonly fresh?: boolean;
-  /** Whether the task will probably `offer` its executor soon. Default: no. */
+  /** Only for an actor: whether it will probably `offer` its executor soon. */
   readonly yields?: (() => boolean) | undefined;
   /** Whether it also waits for tasks that yield. Those may wait for this one, so the caller must limit the time. Default: no. */
   readonly isPatient?: boolean;
@@ -296,6 +296,14 @@ export interface Suspension {
   end(): void;
 }
 
+/** How many executors wait for the children of their jobs, and how many may. */
+export interface RoomForParents {
+  readonly waiting: number;
+  readonly most: number;
+  /** Whether no further executor fits. */
+  readonly isMemoryShort: boolean;
+}
+
 /** A process that runs jobs, as observers see it. */
 export interface ExecutorProcess {
   readonly executor: Executor;
@@ -339,6 +347,8 @@ export interface Executors {
    * @throws ClusterError `overloaded` if too many jobs wait like this.
    */
   suspend?(executor: Executor): Suspension | undefined;
+  /** Absent: any number may wait. */
+  readonly roomForParents?: (() => RoomForParents) | undefined;
   /**
    * A task is idle and can end if another job needs its executor. Then `give` is called once, and the task must end
    * soon or call `keep`. The returned function withdraws the offer. Absent: offers are ignored.

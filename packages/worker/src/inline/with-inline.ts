@@ -8,6 +8,7 @@ import type { InlineExecutor } from './inline-executor.ts';
  */
 export class WithInline implements Executors {
   readonly request: Executors['request'];
+  readonly roomForParents: Executors['roomForParents'];
   readonly #others: Executors;
   readonly #inline: InlineExecutor;
   readonly #outdated: () => void;
@@ -17,6 +18,7 @@ export class WithInline implements Executors {
   /** `outdated` is called at the first reload, and `closed` when the agent has stopped running jobs. */
   constructor(others: Executors, inline: InlineExecutor, outdated: () => void, closed: () => void = () => undefined) {
     this.request = others.request?.bind(others);
+    this.roomForParents = others.roomForParents?.bind(others);
     this.#others = others;
     this.#inline = inline;
     inline.jobsRelease = others.jobsRelease;

@@ -5,8 +5,9 @@ import type { PoolSettings } from './pool-options.ts';
 import type { Load } from './load.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { Run } from './run.ts';
+import type { Waiters } from './waiters.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { executorsFor, isIdle, roomOf, waitsForMemory } from './slots.ts';
+import { executorsFor, extraRoom, isActor, isIdle, roomOf, waitsForMemory } from './slots.ts';
 
 /** How many free executors a pool needs, for each set of start options. */
 export class Demand {
@@ -14,21 +15,32 @@ export class Demand {
   readonly #settings: PoolSettings;
   readonly #slots: ReadonlySet<PoolSlot>;
   readonly #load: Load;
+  readonly #waiters: Waiters;
   readonly #budget: MemoryBudget | undefined;
   /** Other start options in use. One spare executor is kept for each. */
   readonly #makes: Set<string> = new Set();
 
-  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>, load: Load) {
+  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>, load: Load, waiters: Waiters) {
     this.defaultMake = keyOf(settings.make ?? {});
     this.#settings = settings;
     this.#slots = slots;
     this.#load = load;
+    this.#waiters = waiters;
     this.#budget = settings.memory && new MemoryBudget(settings.clock, settings.memory, slots);
+  }
+
+  /** Number of executors that may be started. None starts beyond the maximum only to be a spare. */
+  get room(): number {
+    const { limits } = this.#settings;
+    const room = roomOf(this.#slots, limits);
+    if (room > 0) return room;
+    const { wishes } = this.#waiters;
+    return wishes.every(isActor) ? room : room + extraRoom(this.#slots, wishes, limits);
   }
 
   /** Whether a job waits for an executor that could be started. */
   get isUrgent(): boolean {
-    return this.#load.isUnserved && (roomOf(this.#slots, this.#settings.limits) > 0 || this.#makes.size > 0);
+    return this.#load.isUnserved && (this.room > 0 || this.#makes.size > 0);
   }
 
   /** Whether no executor is missing. */
@@ -47,7 +59,7 @@ export class Demand {
     const { unserved, delayed } = this.#load;
     const isComing = [...this.#slots].some(({ state }) => state.is === 'starting' || state.is === 'spare');
     // If a request justifies a process and gets none, something else is lacking, such as memory.
-    const hasRoom = unserved.length === 0 && roomOf(this.#slots, this.#settings.limits) > 0;
+    const hasRoom = unserved.length === 0 && this.room > 0;
     return isComing || hasRoom ? delayed : [];
   }
 

@@ -249,3 +249,55 @@ it('No task gets an ending executor, no request is lost, and there are never too
     { numRuns: rounds(200, 80) },
   );
 }, 120_000);
+
+it('However actors and calls come and go, no call is refused, and actors have one process beyond the maximum at most', async () => {
+  const event = fc.record({
+    do: fc.constantFrom('actor', 'actor', 'actor', 'call', 'call', 'rest', 'wake', 'end'),
+    which,
+    ms: fc.constantFrom(0, 0, 1, 50, 500),
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(event, { maxLength: 60, size: 'max' }), async (events) => {
+      const b = await PoolBench.open({ limits: { executors: 3, shared: 1 }, spares });
+      const actors = new Map<number, { readonly executor: FakeExecutor; withdraw?: (() => void) | undefined }>();
+      const done: Promise<unknown>[] = [];
+      const end = (task: number): void => {
+        const actor = actors.get(task);
+        actors.delete(task);
+        actor?.withdraw?.();
+        if (actor !== undefined) b.finish(actor.executor, task);
+        b.pool.retire(`actor ${task}`);
+      };
+      const start = async (task: number): Promise<void> => {
+        const wish = { fresh: true, yields: () => false };
+        const executor = await b
+          .acquire('shared', `actor ${task}`, wish)
+          .catch(() => b.acquire('shared', 'actors', { ...wish, aside: true }));
+        executor.put(task);
+        actors.set(task, { executor });
+      };
+      const call = async (task: number): Promise<void> => {
+        const executor = await b.acquire('exclusive', 'a', { parks: false });
+        executor.put(task);
+        b.clock.after(100, () => b.finish(executor, task));
+      };
+      for (const [task, event] of events.entries()) {
+        const [chosen = 0, actor] = [...actors][event.which % actors.size] ?? [];
+        if (event.do === 'actor') done.push(start(task));
+        else if (event.do === 'call') done.push(call(task));
+        else if (event.do === 'end' && actor !== undefined) end(chosen);
+        else if (event.do === 'rest' && actor !== undefined)
+          actor.withdraw ??= b.pool.offer(actor.executor, () => b.clock.soon(() => end(chosen)));
+        else if (actor !== undefined) {
+          actor.withdraw?.();
+          actor.withdraw = undefined;
+        }
+        await b.clock.pass(event.ms);
+        expect(new Set([...actors.values()].map(({ executor }) => executor)).size).toBeLessThanOrEqual(4);
+        expect(b.alive.length).toBeLessThanOrEqual(5);
+      }
+      await expect(b.during(Promise.all(done))).resolves.toHaveLength(done.length);
+    }),
+    { numRuns: rounds(200, 80) },
+  );
+}, 120_000);

@@ -8,6 +8,7 @@ import type {
   Executors,
   Isolation,
   JobEntry,
+  RoomForParents,
   Suspension,
   AcquireOptions,
 } from '../contract/executor.ts';
@@ -17,6 +18,7 @@ import { Launcher } from './launcher.ts';
 import { Load } from './load.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf } from './pool-slot.ts';
+import { Overtaken } from './overtaken.ts';
 import { Priorities } from './priorities.ts';
 import { ReplacementLog } from './replacement-log.ts';
 import { Starts } from './starts.ts';
@@ -27,8 +29,20 @@ import { endSettings, growthSettings, poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
-import { choose, willBeFree, isIdle, isStream, findSlot, roomOf, tasksOf } from './slots.ts';
-import { Suspensions } from './suspensions.ts';
+import {
+  choose,
+  extraRoom,
+  willBeFree,
+  isActor,
+  isIdle,
+  isStream,
+  isSuspended,
+  findSlot,
+  openTo,
+  roomOf,
+  tasksOf,
+} from './slots.ts';
+import { defaultSuspended, Suspensions } from './suspensions.ts';
 import { Trim } from './trim.ts';
 import { Waiter, Waiters } from './waiters.ts';
 import type { Verdict } from '../wire/messages.ts';
@@ -75,6 +89,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #bySlot: Map<Executor, PoolSlot> = new Map();
   readonly #waiters: Waiters = new Waiters();
   readonly #suspensions: Suspensions;
+  readonly #overtaken: Overtaken;
   readonly #trim: Trim;
   readonly #metrics: PoolMetrics;
   readonly #load: Load;
@@ -109,7 +124,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       changed: () => this.#serveSoon(),
     });
     this.#priorities = new Priorities(settings, this.#slots);
-    this.#demand = new Demand(settings, this.#slots, this.#load);
+    this.#demand = new Demand(settings, this.#slots, this.#load, this.#waiters);
+    this.#overtaken = new Overtaken(settings.clock);
     this.#trim = new Trim({
       ...settings,
       spares: (make) => this.#demand.sparesOf(make),
@@ -339,13 +355,23 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return slot && this.#suspensions.suspend(slot);
   }
 
+  roomForParents(): RoomForParents {
+    const { suspended: most = defaultSuspended } = this.#settings.limits;
+    const waiting = [...this.#slots].filter(isSuspended).length;
+    return { most, waiting, isMemoryShort: this.#demand.isMemoryShort };
+  }
+
   offer(executor: Executor, give: () => void): () => void {
     const slot = this.#bySlot.get(executor);
     if (slot === undefined) return () => undefined;
     slot.offers.add(give);
     this.#own.changed(slot);
     if (this.#waiters.size > 0) this.#fill();
-    return () => void (slot.offers.delete(give) && this.#own.changed(slot));
+    return () => {
+      if (!slot.offers.delete(give)) return;
+      this.#own.changed(slot);
+      if (this.#waiters.size > 0) this.#starts.fill();
+    };
   }
 
   keep(executor: Executor): void {
@@ -460,14 +486,28 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#fill();
   }
 
-  /** Before other jobs: a steady load of them would use every new executor first. */
+  /** Actors go before calls, since a steady load of those would use every new executor first. Then the calls have a turn. */
   #serveFresh(): void {
-    this.#waiters.serve((waiter) => (waiter.wish.fresh === true ? this.#executorFor(waiter) : undefined));
+    const waiters = this.#waiters;
+    if (!waiters.wishes.some(({ fresh }) => fresh)) return;
+    // An executor may have started beyond the maximum for these.
+    waiters.serve((waiter) => (waiter.wish.aside === true ? this.#executorFor(waiter) : undefined));
+    const { size } = waiters;
+    if (this.#overtaken.haveTurn) {
+      waiters.serve(
+        (waiter) => (waiter.wish.fresh === true ? undefined : this.#executorFor(waiter)),
+        (waiter) => this.#holdsBack(waiter),
+      );
+      if (waiters.size < size) return this.#overtaken.served();
+    }
+    waiters.serve((waiter) => (waiter.wish.fresh === true ? this.#executorFor(waiter) : undefined));
+    if (waiters.size < size) this.#overtaken.passed(waiters.all);
   }
 
   #executorFor(waiter: Waiter): Executor | undefined {
     const { wish } = waiter;
-    const slot = findSlot([...this.#demand.usableBy(wish)], wish, this.#settings.limits);
+    const { limits } = this.#settings;
+    const slot = findSlot(openTo([...this.#demand.usableBy(wish)], wish, limits), wish, limits);
     if (slot === undefined) {
       this.#makeRoomForFresh(wish);
       return undefined;
@@ -485,7 +525,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** On a full node, a used spare gives its place to a new one. */
   #makeRoomForFresh({ fresh }: ExecutorRequest): void {
-    if (fresh !== true || roomOf(this.#slots, this.#settings.limits) > 0) return;
+    if (fresh !== true || this.#demand.room > 0) return;
     const slots = [...this.#slots];
     if (slots.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return;
     const used = slots.find((slot) => slot.hasRunJobs && slot.state.is === 'spare');
@@ -494,7 +534,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** Refuses jobs that could only wait for an executor that may never be released. */
   #refuseHopeless(): void {
-    if (this.#waiters.size === 0 || [...this.#slots].some(willBeFree)) return;
+    if (this.#waiters.size === 0) return;
+    if ([...this.#slots].some(willBeFree) && !this.#waiters.wishes.some(isActor)) return;
     const left: ExecutorRequest[] = [];
     this.#waiters.refuse(this.#overloaded(), (wish) => {
       const choice = choose(this.#slots, () => left, wish, this.#settings.limits);
@@ -507,7 +548,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** When a suspended executor resumes, there may be too many. Then an unused one ends. */
   #endUnused(): void {
-    this.#mayExceed &&= roomOf(this.#slots, this.#settings.limits) < 0;
+    const { limits } = this.#settings;
+    this.#mayExceed &&= roomOf(this.#slots, limits) + extraRoom(this.#slots, this.#waiters.wishes, limits) < 0;
     if (!this.#mayExceed) return;
     // The newest, since the others have loaded more.
     const unused = [...this.#slots].findLast((slot) => slot.state.is === 'spare' || isIdle(slot));

@@ -52,7 +52,9 @@ export interface Slot {
   suspended: number;
   /** Its users are idle, and give it back on request. */
   readonly offered: boolean;
-  /** That of its latest request. */
+  /** They were asked to. Default: no. */
+  readonly returning?: boolean;
+  /** That of its latest request. Only actors have one. */
   readonly yields?: ExecutorRequest['yields'];
 }
 
@@ -116,7 +118,8 @@ export function choose<S extends Slot>(
   wish: ExecutorRequest,
   limits: Limits,
 ): Choice<S> {
-  const all = [...slots];
+  const every = [...slots];
+  const all = openTo(every, wish, limits);
   const slot = findSlot(all, wish, limits);
   if (slot !== undefined) return { do: 'take', slot };
   const idle = all.find(isIdle);
@@ -130,7 +133,37 @@ export function choose<S extends Slot>(
   if (all.filter(isWorking).length + executorsFor([...before, wish]) <= limits.executors) return { do: 'wait' };
   if (wish.isolation === 'shared' && all.some((own) => canShare(own, wish))) return { do: 'wait' };
   if (idle !== undefined) return { do: 'evict', slot: idle };
-  return { do: waiting().some(willRelease) ? 'wait' : 'refuse' };
+  if (isActor(wish)) return { do: all === every && waiting().some(willRelease) ? 'wait' : 'refuse' };
+  // See `extraRoom`.
+  const calls = [...before.filter((other) => !isActor(other)), wish];
+  const isBehindActors = all.filter(isWorking).every(hasActors) && executorsFor(calls) === 1;
+  return { do: isBehindActors || wish.aside === true || waiting().some(willRelease) ? 'wait' : 'refuse' };
+}
+
+/** The executors that count for this request. Once actors have the maximum, a further actor gets none that is meant for calls. */
+export function openTo<S extends Slot>(all: readonly S[], wish: ExecutorRequest, limits: Limits): readonly S[] {
+  if (!isActor(wish) || all.filter(hasActors).length < limits.executors) return all;
+  return all.filter((slot) => hasActors(slot) || canShare(slot, wish));
+}
+
+/**
+ * Places beyond the maximum. Calls get one while actors that cannot be stopped have all others. An executor that will not count
+ * anyway gets one to start in, unless it can wait for a place.
+ */
+export function extraRoom(slots: Iterable<Slot>, waiting: readonly ExecutorRequest[], limits: Limits): number {
+  const all = [...slots];
+  const kept = all.filter((slot) => hasActors(slot) && !willBeFree(slot)).length;
+  const forCalls = Math.max(0, kept + 1 - limits.executors);
+  return waiting.some(({ aside }) => aside) && !all.some(willBeFree) ? forCalls + 1 : forCalls;
+}
+
+/** Whether it is for an actor whose executor counts towards the maximum. */
+export function isActor({ yields, aside }: ExecutorRequest): boolean {
+  return yields !== undefined && aside !== true;
+}
+
+function hasActors(slot: Slot): boolean {
+  return slot.yields !== undefined && tasksOf(slot) > 0 && !isBeyondLimit(slot);
 }
 
 /**
@@ -208,7 +241,7 @@ export function executorsFor(wishes: readonly ExecutorRequest[]): number {
  */
 export function willBeFree(slot: Slot): boolean {
   const isRead = slot.state.is === 'exclusive' && slot.state.isRead === true && slot.suspended === 0;
-  return slot.isAside !== true && (slot.offered || isRead || endsByItself(slot));
+  return slot.isAside !== true && (slot.offered || slot.returning === true || isRead || endsByItself(slot));
 }
 
 /** Idle users give their executor back only when a new job asks for it. */
@@ -281,8 +314,9 @@ export function tasksOf({ state }: Slot): number {
   return state.is === 'shared' ? state.tasks : 0;
 }
 
-function canShare({ state, spoiled, make }: Slot, { incarnation, make: wanted }: ExecutorRequest): boolean {
-  return make === wanted && state.is === 'shared' && state.incarnation === incarnation && !state.retired && !spoiled;
+function canShare({ state, spoiled, returning, make }: Slot, wish: ExecutorRequest): boolean {
+  if (spoiled || returning === true || make !== wish.make) return false;
+  return state.is === 'shared' && state.incarnation === wish.incarnation && !state.retired;
 }
 
 function ownerOf({ state }: Slot): string | undefined {

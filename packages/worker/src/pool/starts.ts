@@ -3,7 +3,6 @@ import { changedMeanwhile, copiesFail } from '../imprint/imprint.ts';
 import type { Demand } from './demand.ts';
 import { makeOf } from './demand.ts';
 import type { PoolSettings } from './pool-options.ts';
-import { roomOf } from './slots.ts';
 import type { Waiters } from './waiters.ts';
 import { capacity } from './capacity.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from './pool-slot.ts';
@@ -106,12 +105,12 @@ export class Starts<E extends PooledExecutor> {
   /** Starts executors until there are enough. */
   #fill(): void {
     if (this.#stopped || this.#retrying) return;
-    const { clock, slots, limits, demand, starts = capacity.starts } = this.#options;
+    const { clock, demand, starts = capacity.starts } = this.#options;
     const wait = this.#restarts.wait(clock.now());
     if (wait > 0) return this.#retryIn(wait);
     this.#held = false;
     for (const [make, number] of demand.wanted()) {
-      while (roomOf(slots, limits) > 0 && demand.coming(make) < number) {
+      while (demand.room > 0 && demand.coming(make) < number) {
         this.#held = this.#underWay >= starts;
         if (this.#held) return;
         this.#start(make);

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/rexi';
+import type { Executor } from '../../contract/executor.ts';
 import { Recent } from './recent.ts';
 
 /** Idle actors with stored state that a node keeps in memory, at about 50 KB each. Passers-by must not push out those in regular use. */
@@ -14,6 +15,8 @@ const maxActors = 100_000;
 export class Room {
   /** How often an actor has started in a new process. While that grows, those that wait for one will get their turn. */
   turns = 0;
+  /** By kind: the latest process for actors that the node had no executor for. */
+  readonly extraProcesses: Map<string, Executor> = new Map();
   readonly #idle: Record<keyof typeof maxIdle, Map<string, () => void>> = { passing: new Map(), regular: new Map() };
   readonly #ended: Recent<true> = new Recent();
   #all = 0;

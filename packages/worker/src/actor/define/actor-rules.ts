@@ -1,7 +1,7 @@
 import { anything, badOptions, checkOptions } from '@muster/base';
 import { type ActorRules, checks, type Overflow, wrongRule } from '../../contract/actor-table.ts';
 import type { Isolation } from '../../contract/isolation.ts';
-import type { JobLimits } from '../../contract/limits.ts';
+import { type JobLimits, limitsProcess } from '../../contract/limits.ts';
 import type { RestartPolicy } from '../../supervisor/spec.ts';
 
 /** The options of an actor kind that concern its operation. */
@@ -12,7 +12,10 @@ export interface ActorManner {
    * message then packs the whole state, and the log gets the bytes that differ. Default: false.
    */
   readonly durable?: boolean;
-  /** Whether each actor has its own executor, or shares one with others of its kind. Default: `exclusive`; `shared` if it is durable without `apply`. */
+  /**
+   * Whether each actor has its own executor, or shares one with others of its kind. Default: `shared` if it is durable without `apply`.
+   * Otherwise each has its own while the node has one for it, and further ones share an extra process, unless `limits` concern the process.
+   */
   readonly isolation?: Exclude<Isolation, 'inline'>;
   /**
    * Limits for one message, and for the actor's process while it handles one. If a message exceeds one, it fails with
@@ -141,6 +144,7 @@ export function rulesOf(
   checkNames(kind, manner, '');
   checkNames(kind, mailbox, 'mailbox.');
   checkNames(kind, restart, 'restart.');
+  const mayShare = manner.isolation !== 'exclusive' && !limitsProcess(manner.limits ?? {}) && !(ownMark in manner);
   const rules: ActorRules = {
     isolation: manner.isolation ?? 'exclusive',
     size: mailbox.size ?? 1_000,
@@ -157,6 +161,7 @@ export function rulesOf(
     wallMs: manner.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(manner.limits.wall)),
     traps,
     durable: manner.durable ?? false,
+    ...(mayShare && { mayShare }),
     ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
     ...(manner.expireMs !== undefined && { expireMs: manner.expireMs }),
     ...(reminds && { reminds }),

@@ -11,6 +11,7 @@ import type { Actor, LinkedEnd } from '../define/actor.ts';
 import { trapOf } from '../define/orders.ts';
 import { ActorTask, type MessageJob } from './actor-task.ts';
 import { KeyedTask, type MessageKey } from './keyed-task.ts';
+import { inExtraProcess } from './shared-time.ts';
 
 /** Makes the tasks of one kind of actors: an actor itself, or a message in it. */
 export class ActorKind implements TaskKind {
@@ -49,6 +50,7 @@ export class ActorKind implements TaskKind {
   start(order: RunOptions, tasks: Tasks): Failure | undefined {
     if (order.message.actor !== undefined) return startMessage(order, tasks.residents.get(order.message.actor), tasks);
     const actor = new ActorTask(order, this.#options);
+    if (order.message.shard.length > 0) inExtraProcess.add(actor);
     tasks.add(actor);
     tasks.residents.set(actor.id, actor);
     actor.begin(); // It reports `taken` itself after its `init`.

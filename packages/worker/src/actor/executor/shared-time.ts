@@ -108,8 +108,11 @@ export class SharedTime {
   }
 }
 
-export function isShared({ job }: HostedTask): boolean {
-  return job.actor?.rules.isolation === 'shared';
+/** Actors in the extra process of their kind. */
+export const inExtraProcess: WeakSet<HostedTask> = new WeakSet();
+
+export function isShared(actor: HostedTask): boolean {
+  return actor.job.actor?.rules.isolation === 'shared' || inExtraProcess.has(actor);
 }
 
 /** Sends the agent a request that needs no answer. */

@@ -189,10 +189,11 @@ export class Admission {
     return plain;
   }
 
-  #overload({ session, table, shortage }: Arrival, { lane }: JobEntry, { host }: JobKind): string | undefined {
-    const { constants, lanes } = this.#jobs;
+  #overload({ session, table, shortage }: Arrival, { name, lane }: JobEntry, { host }: JobKind): string | undefined {
+    const { constants, lanes, parents } = this.#jobs;
     if (table.jobs.size >= constants.jobs) return `The session already has ${constants.jobs} jobs, which is the limit.`;
-    return shortage ?? (host === undefined ? lanes.full(lane, session.incarnation) : undefined);
+    if (shortage !== undefined || host !== undefined) return shortage;
+    return lanes.full(lane, session.incarnation, parents.places.heldOf(name, session.incarnation));
   }
 
   #refuse(arrival: Arrival, part: Part, code: ErrorCode, message: string, detail = ''): undefined {

@@ -28,6 +28,7 @@ import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
 import { MapPlaces } from './map-places.ts';
 import { Outlets } from './outlets.ts';
+import { ParentPlaces } from './parent-places.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 import { Streams, takesTurns } from './streams.ts';
@@ -101,7 +102,15 @@ export class Jobs implements JobsContext {
     this.lanes = options.lanes;
     this.port = port;
     this.admission = new Admission(this, options.limits, options.room);
-    this.parents = new Parents(options.lanes, executors);
+    const places = new ParentPlaces({
+      clock,
+      executors,
+      table: this.table,
+      isWaiting: (job) => this.parents.isWaiting(job),
+      place: (job) => this.#placeAgain(job),
+      ping: (job) => this.#ping(job),
+    });
+    this.parents = new Parents(options.lanes, executors, places);
     this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes ? name : []));
     this.replicas = new Replicas(
       () => this.all.flatMap(({ kind, entry, task }) => (kind.host ? [] : { part: task.shard, writes: entry.writes })),
@@ -170,6 +179,7 @@ export class Jobs implements JobsContext {
       job.exitListeners.push(() => void largeMemory.release(args));
     if (!job.kind.isBackground) this.#time(job);
     job.kind.gate?.enter(job);
+    if (arrival.cast.isChild === true) this.parents.places.addChild(job);
     const { ofMap } = arrival.cast;
     if (ofMap === undefined) this.#placeOrFail(job);
     else this.#maps.enter(job, ofMap);
@@ -212,6 +222,7 @@ export class Jobs implements JobsContext {
   #withSlot(job: Job, slot: Slot): void | Promise<void> {
     if (job.state !== 'queued') return slot();
     job.slot = slot;
+    if (this.parents.places.holds(job)) return;
     job.state = 'placing';
     return this.#acquire(job);
   }
@@ -242,8 +253,13 @@ export class Jobs implements JobsContext {
     this.termination.sendOrEnd(job, { type: 'ping', counter: job.counter }, () => (job.isPinging = false));
   }
 
+  /** The job has got an executor. False: it must give that back, and is placed again later. */
+  #admits(job: Job, wasSent: boolean): boolean {
+    return this.#maps.admits(job, wasSent) && (wasSent || !this.parents.places.holds(job));
+  }
+
   #granted(job: Job, executor: Executor, wasSent: boolean): void {
-    if (!this.#maps.admits(job, wasSent)) return this.executors.release(executor);
+    if (!this.#admits(job, wasSent)) return this.executors.release(executor);
     job.wasSentAhead = wasSent;
     if (job.state === 'dying') {
       this.table.assign(job, executor);
@@ -291,18 +307,23 @@ export class Jobs implements JobsContext {
       taken?.();
       job.state = 'queued';
       releaseSlot(job);
-      Promise.resolve(this.lanes.enterAgain(queueKeyOf(job), () => slotSignal(job)))
-        .then((given) => this.#withSlot(job, given))
-        .catch((error: unknown) => this.#notPlaced(job, error));
+      this.#placeAgain(job);
       return true;
     });
+  }
+
+  /** The job has given its slot back. */
+  #placeAgain(job: Job): void {
+    Promise.resolve(this.lanes.enterAgain(queueKeyOf(job), () => slotSignal(job)))
+      .then((given) => this.#withSlot(job, given))
+      .catch((error: unknown) => this.#notPlaced(job, error));
   }
 
   #withExecutor(job: Job, executor: Executor): void | Promise<void> {
     if (job.state !== 'placing') return this.executors.release(executor);
     // The executor may have been killed for another job in the meantime.
     if (executor.ending) return this.#acquire(job);
-    if (!this.#maps.admits(job, false)) return this.executors.release(executor);
+    if (!this.#admits(job, false)) return this.executors.release(executor);
     const refusal = this.admission.recheck(job, executor);
     if (refusal === undefined) return this.#run(job, executor);
     this.executors.release(executor);
@@ -312,6 +333,7 @@ export class Jobs implements JobsContext {
   #run(job: Job, executor: Executor): void {
     const { gate } = job.kind;
     job.slotWait = undefined;
+    this.parents.places.begins(job);
     if (gate?.holds(job) !== true) return this.run(job, executor, new JobEvents(this, job));
     const begin = (): void => this.#placeOrFail(job, executor);
     gate.ask(job, begin, () => this.executors.release(executor));

@@ -2,6 +2,7 @@ import type { Executors, Suspension } from '../../contract/executor.ts';
 import type { Lanes } from '../lanes/lanes.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
+import type { ParentPlaces } from './parent-places.ts';
 
 interface ChildWait {
   /** Number of children or requests that it waits for. */
@@ -14,11 +15,13 @@ interface ChildWait {
  * executors, because its children may need them.
  */
 export class Parents {
+  readonly places: ParentPlaces;
   readonly #lanes: Lanes;
   readonly #executors: Executors;
   readonly #waits: Map<Job, ChildWait> = new Map();
 
-  constructor(lanes: Lanes, executors: Executors) {
+  constructor(lanes: Lanes, executors: Executors, places: ParentPlaces) {
+    this.places = places;
     this.#lanes = lanes;
     this.#executors = executors;
   }
@@ -31,6 +34,7 @@ export class Parents {
     const wait = this.#waits.get(job);
     if (wait !== undefined) return void (wait.open += 1);
     if (job.executor === undefined || (job.state === 'dying' && !job.stillAsks)) return;
+    this.places.suspended(job);
     this.#waits.set(job, { open: 1, suspension: this.#executors.suspend?.(job.executor) });
     job.slot?.();
     job.slot = undefined;
@@ -43,6 +47,7 @@ export class Parents {
   async resume(job: Job): Promise<void> {
     const wait = this.#waits.get(job);
     if (wait === undefined || (wait.open -= 1) > 0) return;
+    this.places.moved();
     // A hosted job has no slot, and a stream may wait for credit.
     if (job.state === 'running' || job.state === 'streaming') await this.#enter(job);
     // Another request may have started while the job waited for its slot.
@@ -51,8 +56,13 @@ export class Parents {
     if (wait.open === 0 && this.#waits.get(job) === wait) this.#waits.delete(job);
   }
 
+  isWaiting(job: Job): boolean {
+    return this.#waits.has(job);
+  }
+
   /** The job has ended completely. */
   over(job: Job): void {
+    this.places.over(job);
     if (this.#waits.size === 0) return;
     this.#waits.get(job)?.suspension?.end();
     this.#waits.delete(job);

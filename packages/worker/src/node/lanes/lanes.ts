@@ -58,10 +58,10 @@ export class Lanes {
     return this.#lane(lane).slots.enter(client, priority, left);
   }
 
-  /** The error if the client already has too many waiting jobs. Undefined: one more may wait. */
-  full(lane: string, client: string): string | undefined {
+  /** The error if the client already has too many waiting jobs. Undefined: one more may wait. `held`: those that wait elsewhere. */
+  full(lane: string, client: string, held: number = 0): string | undefined {
     const { queue: most, slots } = this.#lane(lane);
-    if (slots.waitingOf(client) < most) return undefined;
+    if (slots.waitingOf(client) + held < most) return undefined;
     return `${most} jobs of this client already wait in the lane "${lane}", which is the limit.`;
   }
 

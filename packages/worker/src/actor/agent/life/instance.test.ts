@@ -1,6 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import type { Executor, ExecutorEvents, Executors, Task } from '../../../contract/executor.ts';
+import { Room } from '../room.ts';
 import type { InstanceOptions } from './instance.ts';
 import { Instance } from './instance.ts';
 import { overdue } from '../../define/orders.ts';
@@ -14,6 +15,7 @@ function optionsIn(executor: Executor, own: Pick<InstanceOptions, 'rules' | 'clo
   return {
     executors: executors as Executors,
     name: 'a/k',
+    room: new Room(),
     kind: 'a',
     task: 1,
     args: () => Promise.resolve(Buffer.alloc(0)),

@@ -9,12 +9,14 @@ import type { ActorEnd } from '../../define/actor.ts';
 import { Crash } from '../../../contract/crash.ts';
 import type { ActorExit } from '../../define/orders.ts';
 import { overdue, trapOf } from '../../define/orders.ts';
+import type { Room } from '../room.ts';
 import { maxPackingMs, ProcessTime } from './process-time.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 
 export interface InstanceOptions {
   readonly executors: Executors;
   readonly rules: ActorRules;
+  readonly room: Room;
   /** A unique name: `index/shard-7`. */
   readonly name: string;
   /** Its kind. */
@@ -76,6 +78,7 @@ export class Instance implements Running {
   /** Whether its subscriptions were told to end. */
   isDraining = false;
   readonly #options: InstanceOptions;
+  readonly #isShared: boolean;
   readonly #time: ProcessTime;
   /** The jobs of the module with which it has started. */
   readonly #jobs: Executors['jobs'];
@@ -100,14 +103,11 @@ export class Instance implements Running {
 
   /** Starts the actor. Resolves when its state is ready. @throws ClusterError */
   static async start(options: InstanceOptions, signal: AbortSignal): Promise<Instance> {
-    const { rules, task, kind } = options;
     const args = await options.args();
-    // The owner is this run, or the kind, so that no other tasks share the executor.
-    const owner = rules.isolation === 'exclusive' ? `actor ${task}` : `actors ${kind}`;
-    let executor: Executor;
-    do executor = await acquire(options, owner, signal);
-    while (executor.ending);
-    const instance = new Instance(options, executor, owner);
+    let home: Home;
+    do home = await findHome(options, signal);
+    while (home.executor.ending);
+    const instance = new Instance(options, home);
     if (signal.aborted) {
       instance.#over();
       throw signal.reason;
@@ -117,9 +117,10 @@ export class Instance implements Running {
     return instance;
   }
 
-  private constructor(options: InstanceOptions, executor: Executor, owner: string) {
-    const { executors, rules, task } = options;
+  private constructor(options: InstanceOptions, { executor, isShared }: Home) {
+    const { executors, task } = options;
     this.#options = options;
+    this.#isShared = isShared;
     this.executor = executor;
     this.task = task;
     this.#jobs = executors.jobs;
@@ -138,7 +139,7 @@ export class Instance implements Running {
         options.down(failed?.text);
         executors.release(executor);
         // If it has its own executor, all leftovers end with that.
-        if (rules.isolation === 'exclusive') executors.retire(owner);
+        if (!isShared) executors.retire(ownerOf(options, false));
         if (failed === undefined) resolve();
         else reject(failed);
       };
@@ -283,8 +284,10 @@ export class Instance implements Running {
   }
 
   async #begin(args: Uint8Array): Promise<void> {
-    const { name, kind, task: id } = this.#options;
-    const task: Task = { id, job: kind, ref: name, args, shard: empty };
+    const { name, kind, rules, task: id } = this.#options;
+    // The part tells the executor if the actor shares it, contrary to the rules of its kind.
+    const shard = this.#isShared && rules.isolation === 'exclusive' ? codec.pack('shared') : empty;
+    const task: Task = { id, job: kind, ref: name, args, shard };
     const up = new Promise<void>((resolve) => (this.#up = resolve));
     this.executor.run(task, this.#events());
     await Promise.race([up, this.ended]);
@@ -324,7 +327,7 @@ export class Instance implements Running {
     if (this.#isOver) return;
     const { clock, rules } = this.#options;
     if (this.#postpone(() => this.#forceEnd(why))) return;
-    if (rules.isolation === 'exclusive') return this.#kill(why);
+    if (!this.#isShared) return this.#kill(why);
     if (this.#askedAt !== undefined) {
       this.executor.abort(this.task, overdue);
       clock.after(rules.stopMs, () => this.#kill(why));
@@ -387,9 +390,46 @@ export class Instance implements Running {
   }
 }
 
+/** Where an actor runs. */
+interface Home {
+  readonly executor: Executor;
+  readonly isShared: boolean;
+}
+
+/** The owner is this run, or the kind, so that no other tasks share the executor. */
+function ownerOf({ kind, task }: InstanceOptions, isShared: boolean): string {
+  return isShared ? `actors ${kind}` : `actor ${task}`;
+}
+
+/** An executor as its kind declares, or else the kind's extra process. @throws ClusterError */
+async function findHome(options: InstanceOptions, signal: AbortSignal): Promise<Home> {
+  const { executors, rules, room, kind, said } = options;
+  const { turns } = room;
+  const isShared = rules.isolation === 'shared';
+  try {
+    return { executor: await acquire(options, ownerOf(options, isShared), signal), isShared };
+  } catch (error) {
+    // While others get their turn, it asks again.
+    if (!isOverloaded(error) || rules.mayShare !== true || room.turns > turns) throw error;
+    const executor = await executors.acquire('shared', ownerOf(options, true), {
+      left: () => signal,
+      fresh: true,
+      aside: true,
+      yields: options.yields,
+    });
+    if (!isShared && !room.extraProcesses.has(kind)) said('actors-share', { kind });
+    room.extraProcesses.set(kind, executor);
+    return { executor, isShared: true };
+  }
+}
+
+function isOverloaded(error: unknown): boolean {
+  return error instanceof ClusterError && error.code === 'overloaded';
+}
+
 /** On a full node, it waits for actors that are about to be idle, but leaves half of `startMs` for its start. @throws ClusterError */
 async function acquire(
-  { executors, rules, yields, clock }: InstanceOptions,
+  { executors, rules, room, kind, yields, clock }: InstanceOptions,
   owner: string,
   signal: AbortSignal,
 ): Promise<Executor> {
@@ -398,7 +438,7 @@ async function acquire(
   try {
     return await executors.acquire('shared', owner, wish);
   } catch (error) {
-    if (!(error instanceof ClusterError) || error.code !== 'overloaded') throw error;
+    if (!isOverloaded(error) || room.extraProcesses.get(kind)?.ending === false) throw error;
     const over = new AbortController();
     const timer = clock.after(Math.max(0, until - clock.now()), () => over.abort(error));
     const left = (): AbortSignal => AbortSignal.any([signal, over.signal]);

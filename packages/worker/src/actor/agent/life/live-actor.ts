@@ -357,7 +357,7 @@ export class LiveActor {
   }
 
   #start(): void {
-    const { clock, room } = this.#options;
+    const { clock, room, kind } = this.#options;
     const { turns } = room;
     const start = (signal: AbortSignal): Promise<Instance> => Instance.start(this.#instanceOptions(), signal);
     const rules = (): ActorRules => this.#rules;
@@ -367,7 +367,8 @@ export class LiveActor {
       intensity: intensityOf(rules),
       // The time that a shared executor may need to pack the state, to abandon the actor and to end.
       get killMs() {
-        return 5_000 + 3 * rules().stopMs + maxPackingMs + (rules().isolation === 'shared' ? maxOwedMs : 0);
+        const isShared = rules().isolation === 'shared' || room.extraProcesses.has(kind);
+        return 5_000 + 3 * rules().stopMs + maxPackingMs + (isShared ? maxOwedMs : 0);
       },
       seams: { clock },
     });
@@ -386,13 +387,14 @@ export class LiveActor {
   }
 
   #instanceOptions(): InstanceOptions {
-    const { kind, executors, nextTask, clock, note } = this.#options;
+    const { kind, executors, room, nextTask, clock, note } = this.#options;
     const rules = (this.#rules = this.#nextRules);
     this.#core.useRules(rules);
     const task = nextTask();
     return {
       executors,
       rules,
+      room,
       kind,
       task,
       clock,

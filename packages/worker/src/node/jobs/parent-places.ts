@@ -1,0 +1,222 @@
+import type { Clock } from '@muster/rexi';
+import type { Executors } from '../../contract/executor.ts';
+import { Turns } from '../../pool/turns.ts';
+import type { JobTable } from './job-table.ts';
+import type { Job } from './job.ts';
+import { releaseSlot } from './job.ts';
+
+// A parent keeps its process while it waits, and a node can hold only so many. So further calls of a job that has had children wait here,
+// without a slot or an executor. Children never do. A call is held back while
+//
+//   the node is full      all places are taken, or memory is short. It begins anyway once nothing has moved for `stallMs`, since the
+//                         parents may be waiting for it. If there is no place then, its requests fail with `overloaded`.
+//   the node is crowded   children wait, or may need the remaining places. One call of each job still begins every `passMs`.
+
+const stallMs = 30_000;
+const passMs = 1_000;
+/** Time between two looks in ms, while calls are held back. */
+const lookMs = 100;
+/** So many calls of a job run although children wait or memory is short. */
+const few = 4;
+/** The part of the places that is left to children with children of their own. */
+const reserve = 1 / 4;
+/** So many calls of a job go on to wait for an executor at a time. */
+const maxReleased = 8;
+/** So many callers hear that their calls wait, as those in the slots of a lane would. */
+const maxPinged = 64;
+
+/** The calls of one job that has had children. */
+interface Calls {
+  readonly running: Set<Job>;
+  readonly held: Turns<Job>;
+  /** They were held back, and have not begun yet. */
+  readonly released: Set<Job>;
+  /** How many parents one call has lately led to, and when that was seen. */
+  size: number;
+  sizeAt: number;
+  /** When the latest call has begun. */
+  begunAt: number;
+}
+
+export interface ParentPlacesOptions {
+  readonly clock: Clock;
+  readonly executors: Executors;
+  readonly table: JobTable;
+  /** Whether the job waits for its children. */
+  readonly isWaiting: (job: Job) => boolean;
+  /** The call may ask for a slot again. */
+  readonly place: (job: Job) => void;
+  readonly ping: (job: Job) => void;
+}
+
+/** Decides when a call of a job that has had children may begin. */
+export class ParentPlaces {
+  readonly #options: ParentPlacesOptions;
+  readonly #calls: Map<string, Calls> = new Map();
+  /** The jobs with a process of their own that are parents, or may become some. */
+  readonly #parents: Set<Job> = new Set();
+  readonly #held: Set<Job> = new Set();
+  readonly #children: Set<Job> = new Set();
+  readonly #waitingChildren: Set<Job> = new Set();
+  #movedAt = 0;
+  #isLooking = false;
+  #isWaking = false;
+
+  constructor(options: ParentPlacesOptions) {
+    this.#options = options;
+  }
+
+  /** Number of calls of this job and client that are held back. */
+  heldOf(name: string, client: string): number {
+    return this.#calls.get(name)?.held.waitingOf(client) ?? 0;
+  }
+
+  addChild(job: Job): void {
+    this.#children.add(job);
+    if (job.kind.host === undefined) this.#waitingChildren.add(job);
+    job.exitListeners.push(() => {
+      this.#children.delete(job);
+      this.#waitingChildren.delete(job);
+      this.moved();
+    });
+  }
+
+  /** The job waits for children. */
+  suspended(job: Job): void {
+    const { clock, table } = this.#options;
+    const { name } = job.entry;
+    if (!takesPlace(job)) return;
+    if (!this.#calls.has(name)) {
+      this.#calls.set(name, {
+        running: new Set(),
+        held: new Turns(),
+        released: new Set(),
+        size: 1,
+        sizeAt: 0,
+        begunAt: 0,
+      });
+      for (const other of table.all) if (other.entry.name === name && other.executor !== undefined) this.begins(other);
+    }
+    if (!this.#children.has(job)) return;
+    const users = [...this.#calls.values()].filter(({ running }) => running.size > 0);
+    const size = Math.ceil(this.#parents.size / users.reduce((sum, { running }) => sum + running.size, 0));
+    for (const calls of users) {
+      if (size < this.#sizeOf(calls)) continue;
+      calls.size = size;
+      calls.sizeAt = clock.now();
+    }
+  }
+
+  /** Holds the job back if it must not begin now. Returns whether it has. */
+  holds(job: Job): boolean {
+    const calls = this.#callsOf(job);
+    // An earlier coordinator does not say which jobs are children.
+    if (calls === undefined || this.#children.has(job) || !job.session.supports('child-casts')) return false;
+    const hasWaited = calls.released.has(job);
+    const isNext = hasWaited || job.state === 'placing';
+    if (calls.running.has(job) || ((isNext || calls.held.size === 0) && this.#hasRoom(calls, hasWaited))) return false;
+    job.state = 'queued';
+    releaseSlot(job);
+    if (this.#held.size === 0 && !hasWaited) this.moved();
+    calls.released.delete(job);
+    this.#held.add(job);
+    const priority = isNext ? job.priority + 0.5 : job.priority;
+    calls.held.enqueue(job, { id: job.task.ref, client: job.session.incarnation, priority });
+    this.#lookLater();
+    return true;
+  }
+
+  /** The job has got its executor. */
+  begins(job: Job): void {
+    if (this.#waitingChildren.size > 0 && this.#waitingChildren.delete(job)) this.#wakeSoon();
+    const calls = this.#callsOf(job);
+    if (calls === undefined) return;
+    this.#parents.add(job);
+    if (this.#children.has(job)) return;
+    calls.running.add(job);
+    calls.released.delete(job);
+    calls.begunAt = this.#options.clock.now();
+    this.#wakeSoon();
+  }
+
+  /** A child has ended, or a parent goes on. */
+  moved(): void {
+    this.#movedAt = this.#options.clock.now();
+    this.#wakeSoon();
+  }
+
+  over(job: Job): void {
+    const calls = this.#callsOf(job);
+    if (calls === undefined) return;
+    this.#parents.delete(job);
+    calls.running.delete(job);
+    calls.released.delete(job);
+    if (this.#held.delete(job)) calls.held.remove(job.task.ref);
+    this.#wakeSoon();
+  }
+
+  #callsOf(job: Job): Calls | undefined {
+    return this.#calls.size > 0 && takesPlace(job) ? this.#calls.get(job.entry.name) : undefined;
+  }
+
+  #sizeOf({ size, sizeAt }: Calls): number {
+    return this.#options.clock.now() - sizeAt < stallMs ? size : 1;
+  }
+
+  #hasRoom(calls: Calls, hasWaited: boolean): boolean {
+    const { clock, executors, isWaiting } = this.#options;
+    const room = executors.roomForParents?.();
+    const now = clock.now();
+    if (room === undefined || (hasWaited && this.#isStalled(now))) return true;
+    const taken = room.waiting + [...this.#parents].filter((job) => !isWaiting(job)).length;
+    const size = Math.min(room.most, this.#sizeOf(calls));
+    const running = calls.running.size;
+    if (taken + size > room.most || (running >= few && room.isMemoryShort)) return false;
+    const isCrowded =
+      Math.max(taken, running * size) >= (1 - reserve) * room.most ||
+      (running >= few && this.#waitingChildren.size > 0);
+    return !isCrowded || (hasWaited && now - calls.begunAt >= passMs);
+  }
+
+  #wakeSoon(): void {
+    if (this.#held.size === 0 || this.#isWaking) return;
+    this.#isWaking = true;
+    this.#options.clock.soon(() => {
+      this.#isWaking = false;
+      for (const calls of this.#calls.values()) this.#release(calls);
+    });
+  }
+
+  #release(calls: Calls): void {
+    while (calls.held.size > 0 && calls.released.size < maxReleased && this.#hasRoom(calls, true)) {
+      const job = calls.held.dequeue() as Job;
+      this.#held.delete(job);
+      calls.released.add(job);
+      this.#options.place(job);
+    }
+  }
+
+  #lookLater(): void {
+    const { clock, ping } = this.#options;
+    if (this.#held.size === 0 || this.#isLooking) return;
+    this.#isLooking = true;
+    clock.after(lookMs, () => {
+      this.#isLooking = false;
+      for (const job of [...this.#held].slice(0, maxPinged)) ping(job);
+      this.#wakeSoon();
+      this.#lookLater();
+    });
+  }
+
+  #isStalled(now: number): boolean {
+    if (now - this.#movedAt < stallMs) return false;
+    const computes = ({ executor }: Job): boolean => executor?.usage()?.isComputing === true;
+    if ([...this.#children, ...this.#parents].some(computes)) this.#movedAt = now;
+    return this.#movedAt !== now;
+  }
+}
+
+/** A statement waits for its turn in the service. */
+function takesPlace({ isolation, kind, entry }: Job): boolean {
+  return isolation === 'exclusive' && kind.host === undefined && entry.isFinite !== true;
+}

@@ -1,0 +1,31 @@
+import type { Clock } from '@muster/rexi';
+import type { Waiter } from './waiters.ts';
+
+/** How long a turn lasts at most after its first call, in ms. An actor that waited for many long calls could not start in time. */
+const turnMs = 1_000;
+
+/** The calls that waited when an actor last got a new executor. It is their turn now, or busy actors would take every new one. */
+export class Overtaken {
+  readonly #clock: Clock;
+  #calls: readonly Waiter[] = [];
+  #until = Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get haveTurn(): boolean {
+    return this.#clock.now() < this.#until && this.#calls.some(({ isWaiting }) => isWaiting);
+  }
+
+  /** An actor has gone before these. */
+  passed(waiters: Iterable<Waiter>): void {
+    this.#calls = [...waiters].filter(({ wish }) => wish.fresh !== true);
+    this.#until = Infinity;
+  }
+
+  /** A call has gone before an actor. */
+  served(): void {
+    this.#until = Math.min(this.#until, this.#clock.now() + turnMs);
+  }
+}

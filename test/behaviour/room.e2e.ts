@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest';
+import { Project } from '../harness/project.ts';
+
+const actors = `
+  import { actor } from 'muster/jobs';
+  const handlers = {
+    add: async ({ items }, item) => ({ count: items.push(item), pid: process.pid }),
+    fail: async () => { throw new Error('on purpose'); },
+  };
+  const kind = (options) => actor({ init: () => ({ items: [] }), handlers, ...options });
+  export const cart = kind();
+  export const alone = kind({ isolation: 'exclusive' });
+  export const limited = kind({ limits: { cpu: 100 } });
+  export const stubborn = kind({ stopMs: 200, idleMs: 1_000, terminate: () => new Promise(() => {}) });
+  export const price = async () => process.pid;`;
+
+const parents = `
+  export const countWords = async (text) => text.split(' ').length;
+  export async function countAll(texts, { cluster }) {
+    const counts = await Promise.all(texts.map((text) => cluster.jobs.countWords(text)));
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+  export const descend = async (depth, { cluster }) => (depth === 0 ? 0 : 1 + (await cluster.jobs.descend(depth - 1)));`;
+
+describe('On a node that is full of actors', { timeout: 120_000 }, () => {
+  it('further ones share a process unless their kind forbids it, calls still run, and no actor loses its state', async () => {
+    const { output, errors } = await new Project(actors).run(
+      `const addAll = () => Promise.all(Array.from({ length: 20 }, (_, n) => cluster.actors.cart('key ' + n).add('tea')));
+      const first = await addAll();
+      const pids = new Set(first.map(({ pid }) => pid));
+      const refusal = (kind) => cluster.actors[kind]('key').add('tea').catch(({ code }) => code);
+      console.log(pids.size, pids.has(await cluster.jobs.price()), await refusal('alone'), await refusal('limited'));
+      await cluster.actors.cart('another').fail().catch(() => {});
+      console.log((await addAll()).every(({ count, pid }, n) => count === 2 && pid === first[n].pid));`,
+      { options: { executors: 2 } },
+    );
+    expect(output.trim().split('\n')).toEqual(['3 false overloaded overloaded', 'true']);
+    expect(errors.match(/isolation: 'shared'.*/g)).toEqual([expect.stringContaining('kind="cart"')]);
+  });
+
+  it('one that does not end in the extra process is given up without its neighbours', async () => {
+    const { output } = await new Project(actors).run(
+      `await cluster.actors.cart('first').add('tea');
+      const stays = () => cluster.actors.stubborn('stays').add('tea');
+      const { pid } = await stays();
+      await cluster.actors.stubborn('hangs').add('tea');
+      let isDown = false;
+      cluster.actor('stubborn', 'hangs').monitor().down.then(() => (isDown = true));
+      for (const until = Date.now() + 30_000; !isDown && Date.now() < until; await sleep(50)) await stays();
+      console.log(isDown, (await stays()).pid === pid);
+      process.exit();`,
+      { options: { executors: 1 } },
+    );
+    expect(output.trim()).toBe('true true');
+  });
+});
+
+it('A burst of parents finishes, also if their children are calls of the same job', { timeout: 180_000 }, async () => {
+  const { output } = await new Project(parents).run(
+    `const burst = async (call) => [...new Set(await Promise.all(Array.from({ length: 100 }, call)))];
+    console.log(await burst(() => cluster.jobs.countAll(['one two', 'three'])), await burst(() => cluster.jobs.descend(2)));`,
+  );
+  expect(output.trim()).toBe('[ 3 ] [ 2 ]');
+});
