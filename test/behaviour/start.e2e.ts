@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, realpathSync, statSync, writeFileSync } from 'no
 import { availableParallelism, hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { actors } from '../harness/command.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 import { errorsOf, Project } from '../harness/project.ts';
 import { root } from '../harness/root.ts';
@@ -288,6 +289,24 @@ describe('The state of Cluster.start', slow, () => {
     expect(move(file)).toContain('0 snapshots');
     expect(await project.run(count, { options: { database: url } })).toEqual(printed('42 2 2 2\n'));
     expect((await project.run(count)).errors).toContain('was moved to a database');
+  });
+
+  it.skipIf(lacksPostgres())('moves to the URL of a database, whose password no command prints', async () => {
+    const project = new Project(stateful);
+    const url = (await newDatabase(await lazyServer())).replace('postgres@', 'postgres:hidden@');
+    await project.run(count);
+    const said = [
+      await actors('move', project.path('.muster/state'), url),
+      await actors('list', '--logs', url),
+      await actors('move', url, project.path('logs')),
+      await actors('list', '--logs', url),
+      await actors('move', project.path('logs'), url),
+      await actors('list', '--logs', url.replace('hidden', 'hid/den#hidden')),
+      await actors('list', '--logs', 'redis://ann:hidden@127.0.0.1'),
+    ];
+    expect(said.map((text) => text.startsWith('0 '))).toEqual([true, true, true, false, false, false, false]);
+    expect(said[0]).toContain('2 actors');
+    expect(said.join()).not.toContain('hidden');
   });
 
   it.skipIf(lacksPostgres())('is reached by commands through any copy, and its queue tells them apart', async () => {

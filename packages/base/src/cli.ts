@@ -137,6 +137,20 @@ export function storePath(text: string, name: string): string {
   throw badUsage(`--${name} takes a path, not an address: ${why}.`);
 }
 
+export function isPostgresUrl(text: string): boolean {
+  return /^postgres(?:ql)?:\/\//.test(text);
+}
+
+/** The same for `--logs`, which also takes the URL of PostgreSQL, since services have that at hand. */
+export function logsPlace(text: string, name: string): string {
+  return isPostgresUrl(text) ? text : storePath(text, name);
+}
+
+/** The log store of such a value, unless it names a file that describes one. */
+export function logStoreAt(place: string): { kind: string; url?: string; directory?: string } {
+  return isPostgresUrl(place) ? { kind: 'postgres', url: place } : { kind: 'lmdb', directory: place };
+}
+
 /** A number of bytes above 0, with or without a unit. `said`: as for `whole`. */
 export function byteSize(size: string, name: string, said: string = size): number {
   const [, digits, prefix = '', binary] = /^(\d+) ?(?:([kmg])(i)?b)?$/.exec(size.toLowerCase()) ?? [];

@@ -101,11 +101,24 @@ export function isStoreErrorCode(code: string): code is StoreErrorCode {
 /** The `detail` of `corrupt` where Muster itself is the cause, and not the storage. */
 export const lostNames = 'an earlier build of Muster wrote them without the names of some fields';
 
+/** The `detail` of `lost` in a service with several copies. Their nodes have the same names, so a key does not say which of the two it is. */
+const ofAnotherCopy = 'another copy of this service has made the object, or a node that has ended';
+const todoWithCopies =
+  'A key is valid only in the copy that made it. Send the request to that copy, or keep the value in a store that all copies share.';
+
+/** For a service with several copies: throws the error again, and names the likely cause if the object is `lost`. */
+export function blameAnotherCopy(cause: unknown): never {
+  if (!(cause instanceof StoreError && cause.code === 'lost')) throw cause;
+  throw new StoreError('lost', { key: cause.key, store: cause.store, detail: ofAnotherCopy, cause });
+}
+
 function sentence(code: StoreErrorCode, { key, store, detail }: StoreErrorContext): string {
+  const about = [key && `key ${printable(key)}`, store && `store ${printable(store)}`];
+  if (detail === ofAnotherCopy) return explained({ says: detail, todo: todoWithCopies }, undefined, about);
   const { says } = storeCodes[code];
   const todo =
     detail === lostNames ? 'Upgrade every process that writes, and create the object again.' : storeCodes[code].todo;
-  return explained({ says, todo }, detail, [key && `key ${printable(key)}`, store && `store ${printable(store)}`]);
+  return explained({ says, todo }, detail, about);
 }
 
 /** A refused key may hold anything: what reaches a log is short and has no control characters. */

@@ -31,7 +31,7 @@ export { BlockingReader, serveBlocking } from './lazy/blocking.ts';
 export type { BlockingLink } from './lazy/blocking.ts';
 export { isObjectRef, keyOf, ObjectRef, refHook } from './object-ref.ts';
 export type { KeyLike, Resolver } from './object-ref.ts';
-export { isStoreErrorCode, StoreError, storeCodes } from './errors.ts';
+export { blameAnotherCopy, isStoreErrorCode, StoreError, storeCodes } from './errors.ts';
 export type { StoreErrorCode, StoreErrorContext } from './errors.ts';
 
 // For authors and users of connectors.

@@ -119,6 +119,7 @@ export class Coordinator {
     this.#objects = new ClusterObjects({
       clock,
       codec: () => objectCodec,
+      hasCopies: nodeOwner.hasCopies === true,
       find: (name) => this.incarnation?.node(name),
       reach: async (name) => this.current().reach(name, 'an object'),
       keepAlive: (work) => this.keepAlive(work),

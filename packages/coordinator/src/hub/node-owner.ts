@@ -11,6 +11,8 @@ export interface NodeOwner {
   readonly needsShardMap?: boolean;
   /** An error advises to give up the actors of a node that does not answer. Default: yes. */
   readonly advisesGiveUp?: boolean;
+  /** Other copies of the service have nodes of the same names. Default: no. */
+  readonly hasCopies?: boolean;
   /** Receives the warnings of jobs. Default: they are warnings of the process. */
   readonly warn?: (text: string, code: string) => void;
   /** Receives a function that finds the async context of a job's request. Default: contexts are not kept. */

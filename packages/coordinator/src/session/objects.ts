@@ -2,6 +2,7 @@ import type { Clock } from '@muster/base';
 import type { Message } from '@muster/rexi';
 import type { CallOptions, PassedPort, Resolver, StoreCodec } from '@muster/store';
 import {
+  blameAnotherCopy,
   ByteCache,
   channelPort,
   isObjectAsk,
@@ -16,6 +17,8 @@ import type { ServiceObjects } from './service-objects.ts';
 export interface ClusterObjectsOptions {
   readonly clock: Clock;
   readonly codec: () => StoreCodec;
+  /** Other copies of the service have nodes of the same names. */
+  readonly hasCopies?: boolean;
   readonly find: (node: string) => ClusterNode | undefined;
   /** Resolves when the node is up. */
   readonly reach: (node: string) => Promise<unknown>;
@@ -88,12 +91,13 @@ export class ClusterObjects implements Resolver {
 
   /** Uses the client of the node that has the object. A node that is resting is dialled first. */
   #at<T>(key: string, use: (client: Holder) => Promise<T>): Promise<T> {
-    const { find, reach, keepAlive } = this.#options;
+    const { find, reach, keepAlive, hasCopies = false } = this.#options;
     return keepAlive(async () => {
-      const { node } = parseObjectKey(key);
+      const { node, incarnation } = parseObjectKey(key);
       // If that fails, the state of the node says why.
       if (find(node)?.state === 'resting') await reach(node).catch(() => undefined);
-      return use(this.#client(key, node));
+      const ask = async (): Promise<T> => use(this.#client(key, node));
+      return hasCopies && find(node)?.incarnation !== incarnation ? ask().catch(blameAnotherCopy) : ask();
     });
   }
 

@@ -8,6 +8,7 @@ import {
   isObject,
   oneOf,
   wallClock,
+  warn,
   warnOfUnknown,
   within,
   type Rules,
@@ -83,6 +84,12 @@ interface Orders {
   readonly early: Order[];
   readonly cancel: AbortController;
   conductor?: Conductor;
+}
+
+/** The job in which the engine runs. Its warnings reach the service through the log of its node. */
+interface HostJob {
+  readonly isQueued: boolean;
+  readonly warn: (text: string) => void;
 }
 
 type Survey = Planning & Described & { readonly changes: Changes };
@@ -306,6 +313,7 @@ export class Engine extends Run {
       signal.throwIfAborted();
       // The owner would still take its messages, but would give the run to the next process that asks.
       lost.signal.throwIfAborted();
+      this.#warnOfChange(plan, survey.changes, options);
       orders.conductor = conductor;
       for (const order of orders.early) conductor.order(order);
       const running = this.#entry('running', ahead);
@@ -326,9 +334,27 @@ export class Engine extends Run {
     }
   }
 
+  /** A deployment changes steps without anybody looking at a plan. `muster run` shows the plan, and asks. */
+  #warnOfChange({ undo }: Plan, { changed }: Changes, options: ExecuteOptions): void {
+    const [first = '', ...later] = undo.toReversed();
+    const isAsked = first === (options.from ?? options.backTo) || (this.#command && options.confirm) !== undefined;
+    if (!changed.has(first) || options.changed !== undefined || options.dryRun === true || isAsked) return;
+    const also = later.length === 0 ? '' : `, and with it ${later.join(', ')}`;
+    const tell = this.#job?.warn ?? warn;
+    tell(
+      `The run "${this.run}" undoes its completed checkpoint ${first}, which ${changed.get(first)}${also}. Pass changed: 'keep' to execute to keep completed checkpoints, 'refuse' to fail instead, or 'again' to repeat them without this warning.`,
+    );
+  }
+
+  /** Undefined: the cluster handle is not that of a job. */
+  get #job(): HostJob | undefined {
+    return Reflect.get(this.#cluster.actor(runsKind, this.run), Symbol.for('muster.job')) as HostJob | undefined;
+  }
+
   #entry(status: RunStatus, pauseBefore: string | undefined): ListedRun {
     const command = this.#command && { command: this.#command };
-    const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...command };
+    const queued = status === 'running' && { isQueued: this.#job?.isQueued === true };
+    const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...command, ...queued };
     return pauseBefore === undefined ? run : { ...run, pauseBefore };
   }
 

@@ -91,6 +91,8 @@ export class LiveRun {
   readonly wakeUp: WakeUp = new WakeUp();
   /** Until when a process that had the run and has fallen silent may hang, by the clock of the owner. */
   silentUntil: number = -Infinity;
+  /** The number of processes that wait for the one that had the run, and take it if that does not come back. */
+  successors: number = 0;
   #holder: Holder | undefined;
   /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
   readonly #holders: Set<Holder> = new Set();
@@ -120,6 +122,11 @@ export class LiveRun {
   /** A process has the run, or may come back to it. */
   get mayBeExecuted(): boolean {
     return this.#holder !== undefined || this.state.status === 'running';
+  }
+
+  /** Its process has gone in the middle of an execution, and no other is about to continue it. */
+  get isInterrupted(): boolean {
+    return this.state.status === 'running' && this.#holder === undefined && this.successors === 0;
   }
 
   overview(): Overview {

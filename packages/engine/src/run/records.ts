@@ -119,6 +119,8 @@ export interface ListedRun {
   readonly command?: readonly string[] | undefined;
   /** The pause that its last execution was to make, if that has not got so far. */
   readonly pauseBefore?: string | undefined;
+  /** While it is `running`: whether a queued job executes it, and so continues it after an interruption. Earlier releases do not say that. */
+  readonly isQueued?: boolean;
 }
 
 /** Work that has to be done before the run can continue. */

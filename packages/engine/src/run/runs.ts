@@ -51,7 +51,9 @@ function recorded(ctx: Context, decide: () => readonly RunEvent[]): Reply {
 async function untilBack(run: LiveRun, signal: AbortSignal): Promise<void> {
   const wait = { isOver: false };
   const timer = systemClock.after(returnMs, () => ((wait.isOver = true), run.wakeUp.all()));
+  run.successors += 1;
   while (run.mayBeHeldElsewhere && !wait.isOver && !signal.aborted) await run.wakeUp.next(signal);
+  run.successors -= 1;
   timer.cancel();
 }
 
@@ -107,7 +109,21 @@ export const runs: Actor = ownActor({
     // These concern only what this life has in memory, or end it.
     ...{ rehearse: 'none', abort: 'none', report: 'none', remove: 'none' },
   },
-  concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'facts', 'inRows', 'follow', 'lines', 'tail'],
+  concurrent: [
+    'ask',
+    'askInRows',
+    'watch',
+    'hold',
+    'report',
+    'overview',
+    'facts',
+    'inRows',
+    'follow',
+    'lines',
+    'tail',
+    'running',
+    'isInterrupted',
+  ],
   init: (key: string) => new LiveRun(key),
   apply: (run: LiveRun, event: RunEvent) => run.apply(event),
   snapshot: (run: LiveRun) => run.state.keep(),
@@ -260,5 +276,9 @@ export const runs: Actor = ownActor({
         return run !== undefined;
       }),
     runs: (run: LiveRun) => reply(() => [...run.state.runs.values()]),
+
+    /** With these two, a service finds the runs that nobody continues. The first is for the list. */
+    running: (run: LiveRun) => [...run.state.runs.values()].filter(({ status }) => status === 'running'),
+    isInterrupted: (run: LiveRun) => run.isInterrupted,
   },
 }) as Actor; // its messages are the engine's own

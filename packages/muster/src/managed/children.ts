@@ -24,6 +24,7 @@ export async function startChildren<Jobs>(settings: Settings): Promise<Cluster<J
   const log = new ServiceLog(settings.logger);
   const nodes = new ChildNodes(settings, directory, log);
   const keepsQueues = logs === undefined ? dataDir !== undefined : logs.kind !== 'memory';
+  const hasCopies = logs?.kind === 'postgres';
   const lifecycle = new Lifecycle({
     nodes,
     directory,
@@ -41,6 +42,7 @@ export async function startChildren<Jobs>(settings: Settings): Promise<Cluster<J
     const seams = lifecycle.seams({
       ...log.hooks,
       repeatsOnNamedNode: false,
+      hasCopies,
       resharded: (map) => directory.announceShards(map),
     });
     const options = { ...toConnectOptions(settings), secret: directory.secret, seams };
@@ -51,6 +53,7 @@ export async function startChildren<Jobs>(settings: Settings): Promise<Cluster<J
     new LogKeepers(cluster).expectNoOthers();
     await nodes.supervise(cluster);
     await lifecycle.watchQueues(cluster);
+    if (keepsQueues) await lifecycle.watchRuns(cluster, hasCopies);
     return cluster;
   } catch (error) {
     await lifecycle.close();

@@ -117,7 +117,7 @@ class EmbeddedNode {
     const pageSecret = this.#pageSecret(lasting);
     if (database !== undefined && holdsState(folder))
       this.#warn(
-        `the state in ${folder} is not in the database; bring it into an empty one with "muster actors move ${folder} postgres.json", or remove it`,
+        `the state in ${folder} is not in the database; bring it into an empty one with "muster actors move ${folder} $DATABASE_URL", or remove it`,
       );
     const pool = await this.#startPool(join(folder, nodeId));
     this.#executors = pool.executors;
@@ -132,6 +132,7 @@ class EmbeddedNode {
     this.lifecycle.followSaves(module);
     await this.lifecycle.watchQueues(cluster);
     if (hasState) {
+      await this.lifecycle.watchRuns(cluster, database !== undefined);
       this.#closeBeforeExit(cluster);
       if (statefulKinds(jobs).some(({ rules }) => !rules.durable)) this.#warnAtExit();
       this.#forgetSignals = beforeFatalSignal(() => this.#stopUnheard());
@@ -179,6 +180,7 @@ class EmbeddedNode {
     const [, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest(this.#code);
     const transport = directTransport({ clock, entropy });
     const { warn } = this.#serviceLog.hooks;
+    const hasCopies = state.database !== undefined;
     const node = await this.#startNode(pool, state, {
       transport,
       spawn: noGuardian,
@@ -196,7 +198,14 @@ class EmbeddedNode {
       secret: directory.secret,
       rest: false,
       seams: {
-        ...this.lifecycle.seams({ ...ofOneNode, ...this.#serviceLog.hooks, resharded, pageSecret, pageAdvice }),
+        ...this.lifecycle.seams({
+          ...ofOneNode,
+          ...this.#serviceLog.hooks,
+          resharded,
+          pageSecret,
+          pageAdvice,
+          hasCopies,
+        }),
         transport: { ...transport, dial },
         spawn: noGuardian,
       },
@@ -226,6 +235,8 @@ class EmbeddedNode {
       if (state.options.isTemporary && !temporary && statefulKinds(executors.jobs).length > 0)
         this.#warn('the jobs module now declares state, which lasts only after a restart of this service');
     };
+    const met = (hasOthers: boolean): void => void (this.#hasOtherCopies = hasOthers);
+    const left = (): void => this.lifecycle.copyLeft();
     // The node only reports that number, since its pool runs already.
     return this.#nodes.start(
       { spares: 1, ...this.#settings },
@@ -240,7 +251,7 @@ class EmbeddedNode {
         savesAtClose: true,
         polling: false,
         seams: { transport: seams.transport },
-        ...(database !== undefined && { copies: { work, plainActors, met: (has) => (this.#hasOtherCopies = has) } }),
+        ...(database !== undefined && { copies: { work, plainActors, met, left } }),
         embedding: { executors, metrics, reloaded, startRunner: () => new InsideRunner(inside) },
       },
     );

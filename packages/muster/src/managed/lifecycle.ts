@@ -5,8 +5,9 @@
 //   3. the nodes give queued jobs back   6. the temporary directory is removed
 //
 // A handle ends its own jobs between 3 and 4. If no state outlasts the nodes, it does so first, and 2 is left out.
-import { holdProcess } from '@muster/base';
+import { holdProcess, systemClock } from '@muster/base';
 import type { Cluster, NodeOwner, Seams } from '@muster/coordinator';
+import type { InterruptedRuns } from './interrupted-runs.ts';
 import type { Warn } from './log.ts';
 import { LocalQueues } from './local-queues.ts';
 import { reloadOnSave } from './watcher.ts';
@@ -41,6 +42,7 @@ export class Lifecycle {
   readonly #warn: Warn;
   readonly #ending: AbortController = new AbortController();
   readonly #queues: LocalQueues;
+  #runs: InterruptedRuns | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(options: LifecycleOptions) {
@@ -78,6 +80,19 @@ export class Lifecycle {
   /** From now on, the end lets running background jobs finish, and warns of those that it loses. */
   watchQueues(cluster: Cluster): Promise<void> {
     return this.#queues.watch(cluster);
+  }
+
+  /** Warns of the workflows that an earlier run of the service has left unfinished. */
+  async watchRuns(cluster: Cluster, hasCopies: boolean): Promise<void> {
+    if (!cluster.nodes().some(({ jobs }) => jobs.includes('runs.isInterrupted'))) return;
+    const { InterruptedRuns } = await import('./interrupted-runs.ts');
+    this.#runs = new InterruptedRuns({ cluster, hasCopies, clock: systemClock, ending: this.ending, warn: this.#warn });
+    void this.#runs.watch();
+  }
+
+  /** Another copy of the service has ended, perhaps in the middle of a workflow. */
+  copyLeft(): void {
+    void this.#runs?.watch();
   }
 
   /** May be called twice, and after a start that has failed. */

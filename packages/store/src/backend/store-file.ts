@@ -28,5 +28,5 @@ export function readStoreFile(name: string, path: string): StoreFile {
 
 /** Whether a word of a command line names such a file, and no directory. */
 export function isStoreFile(path: string): boolean {
-  return path.endsWith('.json') || isPipe(path);
+  return (path.endsWith('.json') && !path.includes('://')) || isPipe(path);
 }

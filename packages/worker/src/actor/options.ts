@@ -24,5 +24,7 @@ export interface StorageOptions {
     readonly plainActors?: 'shared' | 'separate' | undefined;
     /** Hears whether there is another copy. */
     readonly met?: (hasOthers: boolean) => void;
+    /** Hears that a node of any copy has ended. */
+    readonly left?: () => void;
   };
 }

@@ -27,6 +27,11 @@ describe('--limit', () => {
   });
 });
 
+it('--logs takes the URL of PostgreSQL', () => {
+  const url = 'postgres://ann@127.0.0.1/app';
+  expect(read('--logs', url).logs).toEqual({ kind: 'postgres', url });
+});
+
 describe.each(['--logs', '--snapshots'])('%s', (option) => {
   it.each(['redis://ann:hidden@127.0.0.1', '{"kind": "nats", "token": "hidden"}'])(
     'does not take %s for a directory, and does not repeat it',

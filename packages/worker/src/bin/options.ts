@@ -9,6 +9,8 @@ import {
   defined,
   group,
   helpText,
+  logsPlace,
+  logStoreAt,
   needed,
   option,
   portAddress,
@@ -74,8 +76,8 @@ const flags = {
     ),
     logs: option(
       'WHERE',
-      'keeps the state of durable actors in a directory (LMDB), or in a log store that a .json file (mode 0600) describes: {"kind": "nats", "servers": ["nats://…"]}. Nodes may share the latter (default: logs in the data directory)',
-      storePath,
+      'keeps the state of durable actors in a directory (LMDB), at a postgres:// URL (all users see a command line; PGPASSWORD hides the password), or in a log store that a .json file (mode 0600) describes: {"kind": "nats", "servers": ["nats://…"]}. Nodes may share a server (default: logs in the data directory)',
+      logsPlace,
     ),
     'snapshots-in-logs': toggle(
       'keeps snapshots of actors in the server of --logs, and brings those of this node there',
@@ -204,7 +206,7 @@ function nodeOptions(values: Values): NodeOptions {
     constants: Object.fromEntries(values.set),
     ...defined({ advertise, peers, snapshots, tls, runnerTls: runnerCertificate(values) }),
     ...defined({ health: values['health-port'], metrics: values['metrics-port'], objectBudget: values.objects }),
-    ...(logs !== undefined && { logs: { kind: 'lmdb', directory: logs } }),
+    ...(logs !== undefined && { logs: logStoreAt(logs) }),
     ...(values['snapshots-in-logs'] && { snapshotsInLogs: true }),
     ...(dial.length > 0 && { dial }),
     pool: {

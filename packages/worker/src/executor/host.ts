@@ -19,6 +19,8 @@ export interface HostedTask extends Holder {
   /** The task in which it runs. Undefined: it runs by itself. */
   readonly resident: Resident | undefined;
   readonly state: 'open' | 'aborting' | 'ended';
+  /** It is a queued job, or descends from one. */
+  readonly isBackground: boolean;
   /** The number of ticks of `BusySigns` at its last step. */
   steppedAt: number;
   readonly notices: Notices;

@@ -146,6 +146,8 @@ export class JobCluster implements Caller {
       key,
       // For the client of a catalog, which may be of another build.
       [Symbol.for('muster.drained')]: this.#port.drained?.(),
+      // The same for the engine of a run.
+      [Symbol.for('muster.job')]: this.#port.job,
       call: (job, args, options) => this.#value({ verb: 'actor.call', job, actor }, args, options),
       stream: (job, args, options) => this.#rows({ verb: 'actor.stream', job, actor }, args, options),
       delete: (options) => this.#value({ verb: 'actor.call', job: '$delete', actor }, undefined, options).then(noop),

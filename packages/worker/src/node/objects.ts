@@ -3,6 +3,7 @@ import type { Clock, Constants, Entropy, Identity, Message, Transport } from '@m
 import { Channel, CloseCode, ClusterError } from '@muster/rexi';
 import type { ObjectOwner, ObjectPort, PassedPort } from '@muster/store';
 import {
+  blameAnotherCopy,
   ByteCache,
   channelPort,
   chunkFor,
@@ -34,6 +35,8 @@ export interface ObjectsOptions {
   readonly budget?: number;
   /** A drain also waits for objects that have been read. Default: no. */
   readonly awaitsHeldResults?: boolean;
+  /** Other copies of the service have nodes of the same names. Default: no. */
+  readonly hasCopies?: boolean;
 }
 
 /** The transfers of one link. */
@@ -151,9 +154,9 @@ export class Objects implements HandOver {
         return Buffer.alloc(0);
       }
       case 'get':
-        return framed(await this.#sourceOf(key, job).get(key));
+        return this.#get(key, job);
       case 'getIn':
-        return framed(await this.#sourceOf(key, job).get(key, { timeout: Buffer.from(payload).readUIntBE(0, 6) }));
+        return this.#get(key, job, { timeout: Buffer.from(payload).readUIntBE(0, 6) });
       case 'exists':
         return Buffer.of((await this.#sourceOf(key, job).exists(key)) ? 1 : 0);
       case 'evict':
@@ -190,6 +193,11 @@ export class Objects implements HandOver {
 
   #transfersOf(session: Session | undefined): Transfers | undefined {
     return session?.link === undefined ? undefined : this.#services.get(session.link);
+  }
+
+  async #get(key: string, job: Job, options?: { readonly timeout: number }): Promise<Uint8Array> {
+    const bytes = this.#sourceOf(key, job).get(key, options);
+    return framed(await (this.#options.hasCopies === true ? bytes.catch(blameAnotherCopy) : bytes));
   }
 
   #sourceOf(key: string, { session }: Job): Pick<PeerResolver, 'get' | 'exists'> {

@@ -23,6 +23,8 @@ export interface NodeRules {
   readonly reloaded?: () => void;
   /** It ends when no executor starts any more, so that somebody restarts it. Default: yes. */
   readonly endsWithPool?: boolean;
+  /** Other copies of its service may have nodes of the same names. Default: no. */
+  readonly hasCopies?: boolean;
   /** An operator may drain it. Default: yes. */
   readonly allowsDrain?: boolean;
   /** Its runner delivers reminders and messages of actors while no service does. Default: yes. */

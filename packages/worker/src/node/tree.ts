@@ -372,6 +372,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     const address = (): string => publicAddress(this.listener.address, this.#options.advertise);
     const objects = new Objects({
       identity: this.identity,
+      hasCopies: this.#options.rules?.hasCopies === true,
       // Known when the node listens. That comes last, and nobody reads it before.
       get address() {
         return address();

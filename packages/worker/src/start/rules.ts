@@ -1,4 +1,5 @@
 import type { Registry } from '@muster/metrics';
+import type { StorageOptions } from '../actor/options.ts';
 import type { Executors } from '../contract/executor.ts';
 import type { NodeRules, RunnerChild } from '../node/options.ts';
 
@@ -11,19 +12,21 @@ export interface Embedding {
   readonly reloaded: () => void;
 }
 
-interface Place {
+interface Place extends Pick<StorageOptions, 'copies' | 'logs'> {
   readonly embedding?: Embedding;
   readonly hasService?: boolean;
   readonly isTemporary?: boolean;
 }
 
 /** Turns who has started a node into what it does. Nothing below this folder knows the former. */
-export function rulesOf({ embedding, hasService, isTemporary }: Place): NodeRules {
-  if (embedding === undefined) return { wakesActors: !hasService };
+export function rulesOf({ embedding, hasService, isTemporary, copies, logs }: Place): NodeRules {
+  const hasCopies = copies !== undefined && logs?.kind === 'postgres';
+  if (embedding === undefined) return { wakesActors: !hasService, hasCopies };
   return {
     ...embedding,
     registry: embedding.metrics,
     wakesActors: !hasService,
+    hasCopies,
     // Nobody would restart it.
     endsWithPool: false,
     allowsDrain: false,

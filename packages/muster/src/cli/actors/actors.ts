@@ -23,7 +23,9 @@ export const actors = command({
   about: 'looks after durable actors and their logs (see the guide "Where state lives").',
   forms: verbs.forms,
   terms: {
-    Arguments: { 'FROM, TO, STORE': 'as for --logs of muster-worker: a directory, or a .json file (mode 0600)' },
+    Arguments: {
+      'FROM, TO, STORE': 'as for --logs of muster-worker: a directory, a postgres:// URL, or a .json file (mode 0600)',
+    },
   },
   flags,
   takesWords: true,

@@ -13,7 +13,7 @@ import { locatedAtAnyCopy } from '../whereabouts.ts';
 import { ofNodes, type Action, type Arguments } from './action.ts';
 import type { ActorLog } from './backup-file.ts';
 import { readBackup, writeBackup } from './backup-file.ts';
-import { openStore } from './move.ts';
+import { openStore, shownStore } from './move.ts';
 
 /** A running cluster, or a log store. */
 interface Source {
@@ -251,7 +251,8 @@ async function withStore(
     try {
       const stored = new StoredActors(store);
       const target = await stored.movedTo();
-      if (target !== undefined) throw badUsage(`The logs of ${word} were moved to ${target}, and are outdated.`);
+      if (target !== undefined)
+        throw badUsage(`The logs of ${shownStore(word)} were moved to ${target}, and are outdated.`);
       if (use === 'read') await stored.expectFinished();
       await work(stored);
       return 0;

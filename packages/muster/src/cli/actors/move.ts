@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, isPostgresUrl, logsPlace, logStoreAt } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import type { LogStore } from '@muster/log';
 import { LogError, openLogs } from '@muster/log';
@@ -19,8 +19,8 @@ export const move: Action = {
     const sources = await Promise.all(from.map(async (word) => (services.includes(word) ? logsOfService(word) : word)));
     const places: { store: LogStore; label: string }[] = [];
     try {
-      for (const word of sources.flat()) places.push({ store: await openStore(word, true), label: resolve(word) });
-      const target = { store: await openStore(to, false), label: resolve(to) };
+      for (const word of sources.flat()) places.push({ store: await openStore(word, true), label: labelOf(word) });
+      const target = { store: await openStore(to, false), label: labelOf(to) };
       places.push(target);
       if (services.length > 0 && target.store.reach !== 'network')
         throw badUsage(`The dataDir of a service can move only to a server, such as PostgreSQL; ${to} is none.`);
@@ -29,7 +29,8 @@ export const move: Action = {
         terminal.out(`Moved ${many(await moveSnapshots(await sharedSnapshots(folder), target.store), 'snapshot')}.\n`);
         writeFileSync(join(folder, movedFile), '');
       }
-      const next = services.length > 0 ? 'Start the service with that database' : `Start the nodes with --logs ${to}`;
+      const next =
+        services.length > 0 ? 'Start the service with that database' : `Start the nodes with --logs ${shownStore(to)}`;
       terminal.out(`Moved the logs of ${many(count, 'actor')}. ${next}.\n`);
       return 0;
     } catch (cause) {
@@ -40,9 +41,21 @@ export const move: Action = {
   },
 };
 
+/** A URL may have a password, before its host or among its parameters. */
+export function shownStore(word: string): string {
+  if (!isPostgresUrl(word)) return word;
+  const url = URL.parse(word);
+  return url === null ? 'postgres://…' : `${url.protocol}//${url.host}${url.pathname}`;
+}
+
+/** What the store that the logs have left remembers of their new one. */
+function labelOf(word: string): string {
+  return isPostgresUrl(word) ? shownStore(word) : resolve(word);
+}
+
 /** `word`: as for `--logs`. */
 export async function openStore(word: string, isSource: boolean): Promise<LogStore> {
-  const config = isStoreFile(word) ? readStoreFile('logs', word) : { kind: 'lmdb', directory: word };
+  const config = isStoreFile(logsPlace(word, 'logs')) ? readStoreFile('logs', word) : logStoreAt(word);
   const { kind, directory } = config as { readonly kind: string; readonly directory?: unknown };
   if (kind === 'memory') throw badUsage(`${word} describes logs in memory, which end with this command.`);
   if (kind !== 'lmdb' || typeof directory !== 'string') return openLogs(config);

@@ -1,7 +1,7 @@
 import { makeDirectory } from '@muster/base/files';
 import { descriptorIn, isPipe } from '@muster/base/os';
 import { operate } from '@muster/coordinator';
-import { badUsage, choice, group, option, storePath, toggle, whole } from '@muster/base/cli';
+import { badUsage, choice, group, isPostgresUrl, logsPlace, logStoreAt, option, toggle, whole } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
@@ -33,7 +33,11 @@ export const dev = command({
       secret: option('FILE', 'file (mode 0600) with the cluster secret (default .muster/secret, which is created)'),
       directory: option('DIR', 'the working directory of jobs (default: a temporary one for each process)'),
       data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default: it is removed)'),
-      logs: option('FILE', 'a .json file (mode 0600) with the log store of actors, as for muster-worker', storePath),
+      logs: option(
+        'STORE',
+        'the log store of actors: a postgres:// URL, or a .json file as for muster-worker',
+        logsPlace,
+      ),
       leftovers: option('keep|kill', 'as for muster-worker (default kill)', choice(['keep', 'kill'] as const)),
       set: option('NAME=N,…', 'changes constants of the nodes, as for muster-worker'),
     }),
@@ -61,7 +65,7 @@ export const dev = command({
       constants: changes,
       directory: args.directory,
       leftovers: args.leftovers,
-      logs: logs === undefined ? undefined : readStoreFile('logs', logs),
+      logs: logs === undefined ? undefined : isPostgresUrl(logs) ? logStoreAt(logs) : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
       data:
         data === undefined ? undefined : await waitFor(keptDirectory(data, count, '--count', changes.drain), terminal),

@@ -56,7 +56,8 @@ export class FirstUse {
       if (!isWanted && !inUse.has(name)) this.#usedAt.delete(name);
       else if (isFree && (inUse.has(name) || membership.mayStart(kindOf(name)))) listed.add(name);
       // A run that is executed has a running stream.
-      const isSurplus = surplus > 0 && !isWanted && (actor === undefined || actor.info.running + actor.info.waiting === 0);
+      const isSurplus =
+        surplus > 0 && !isWanted && (actor === undefined || actor.info.running + actor.info.waiting === 0);
       if (isSurplus) surplus -= 1;
       if ((isSurplus || !isFree) && actor?.isLeaving === false) void actor.end('moved');
     }

@@ -20,6 +20,8 @@ export interface HostingOptions
   /** Undefined: each copy has its own, which nobody has chosen. */
   readonly plainActors: 'shared' | 'separate' | undefined;
   readonly met: ((hasOthers: boolean) => void) | undefined;
+  /** A node has left the roll, or was struck off. */
+  readonly left: (() => void) | undefined;
   /** A message may have another place now. */
   readonly changed: () => void;
   /** The others have given up all messages from and to this node. */
@@ -54,6 +56,7 @@ export class Hosting {
   #hadOthers = false;
   #hasWithdrawn = false;
   #lacksRelay = false;
+  #memberCount = 0;
 
   constructor(options: HostingOptions) {
     this.#options = options;
@@ -202,6 +205,9 @@ export class Hosting {
     const hasOthers = this.membership.hasJoined && !this.membership.isAlone;
     this.#hadOthers ||= hasOthers;
     this.#options.met?.(hasOthers);
+    const { size } = this.membership.roll.members;
+    if (size < this.#memberCount) this.#options.left?.();
+    this.#memberCount = size;
     if (this.membership.hasMetOthers) this.#warnOfPlainActors();
     this.#options.changed();
   }

@@ -1,0 +1,36 @@
+import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
+import { expect, it } from 'vitest';
+import { changeFirstStep, ingest } from '../harness/ingest.ts';
+import { lazyServer } from '../harness/postgres-subjects.ts';
+import { Project } from '../harness/project.ts';
+
+const patience = { timeout: 120_000 };
+
+it.skipIf(lacksPostgres())(
+  'A service hears of the workflow that a killed copy has left, while a queued one continues',
+  async () => {
+    const project = new Project(ingest);
+    const options = { database: await newDatabase(await lazyServer()), spares: 0 };
+    const killed = project.start(
+      `const job = await cluster.queue('documents').add('ingest', { id: 'queued', changed: 'keep' });
+      writeFileSync('job', job.id);
+      await cluster.call('ingest', { id: 'direct' });`,
+      { options },
+    );
+    await Promise.all([project.read('queued-began'), project.read('direct-began')]);
+    await changeFirstStep(project);
+    const next = project.start(
+      `writeFileSync('up', 'yes'); await whenThere('go');
+      console.log(await cluster.queue('documents').result('${await project.read('job')}'));
+      await whenThere('end'); await cluster.close();`,
+      { options },
+    );
+    await project.read('up');
+    killed.signal('SIGKILL');
+    await expect.poll(() => next.errors, patience).toMatch(/workflows were interrupted.*direct/);
+    project.write('go');
+    await expect.poll(() => next.output, patience).toBe('completed\n');
+    expect(await project.read('queued')).toBe('extract embed');
+    expect(next.errors.match(/interrupted.*/g)).toEqual([expect.not.stringMatching(/runs\W+queued|, queued/)]);
+  },
+);
