@@ -30,7 +30,9 @@ export function withAdvice(
     ];
     return `The table "${name}" was read as ${how}, and has the columns ${columns.slice(0, 40).join(', ')}${columns.length > 40 ? ', …' : ''}. ${advice}`;
   });
-  return lines.length === 0 ? error : badOptions([text, ...lines].join('\n'), { cause: error, detail: 'sql' });
+  return lines.length === 0
+    ? error
+    : badOptions([withOriginals(text), ...lines].join('\n'), { cause: error, detail: 'sql' });
 }
 
 function adviceOn(text: string, table: string, { kind }: Reading): string | undefined {
@@ -47,9 +49,13 @@ function adviceOn(text: string, table: string, { kind }: Reading): string | unde
 
 /** For an error of DuckDB's first look at the files. */
 export function withReaderAdvice(error: unknown, table: string): unknown {
-  if (error instanceof Error && isFaultOfStatement(error))
-    error.message += /magic bytes|too small/i.test(error.message)
-      ? '\nA file counts as Parquet unless its name ends in .csv, .tsv, .json, .jsonl or .ndjson.'
-      : `\nGive DuckDB's options as ${optionsFor(table)}.`;
+  if (!(error instanceof Error && isFaultOfStatement(error))) return error;
+  const advice = /magic bytes|too small/i.test(error.message)
+    ? 'A file counts as Parquet unless its name ends in .csv, .tsv, .json, .jsonl or .ndjson.'
+    : `Give DuckDB's options as ${optionsFor(table)}.`;
+  error.message = `${withOriginals(error.message)}\n${advice}`;
   return error;
 }
+
+/** The path of a temporary copy ends with that of its file. */
+const withOriginals = (text: string): string => text.replace(/[^\s"']*copy-[\da-f-]{36}/g, '');

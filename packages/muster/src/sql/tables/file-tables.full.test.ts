@@ -168,6 +168,11 @@ describe('files that are being written', () => {
     expect((await tablesOf({}).list('t')).columns).not.toEqual([]);
   });
 
+  it('names a damaged file, and not its copy', async () => {
+    write({ 'a.jsonl': '{"n":1}\n{no}\n{"n":2}\n' }, 0);
+    await expect(read()).rejects.toThrow(`file "${pathOf('a.jsonl')}"`);
+  });
+
   it('fails for a new file that is damaged in another way', async () => {
     write({ 'a.parquet': await parquet('SELECT 1'), 'b.parquet': 'this has never been Parquet' }, 0);
     await expect(read()).rejects.toThrow(/b\.parquet.*\nA file counts as Parquet unless/s);

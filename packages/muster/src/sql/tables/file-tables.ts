@@ -171,7 +171,7 @@ export class FileTables implements Tables {
     const mayGrow = isCurrent || file.size !== length || isBeingWritten(file);
     if (mayGrow && hasLines(file.path) && !this.#copies.has(file)) {
       // Folders may be partitions.
-      const copy = join(this.#ctx.tmpDir, crypto.randomUUID(), file.path.replace(/^\w:/, ''));
+      const copy = join(this.#ctx.tmpDir, `copy-${crypto.randomUUID()}`, file.path.replace(/^\w:/, ''));
       await mkdir(dirname(copy), { recursive: true });
       await clone(file.path, copy).catch((error: Error) => Promise.reject(existsSync(file.path) ? error : new Stale()));
       if (statSync(copy).size < length) throw new Stale();
