@@ -1,5 +1,5 @@
 // Statements over files, with real nodes. The tests beside file-tables.ts have the forms that files may take.
-import { appendFileSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -96,6 +96,46 @@ describe('tables of files', () => {
     expect(rows.plan?.queries[0]?.shards).toHaveLength(4);
   });
 
+  describe('during a long result in one executor', () => {
+    const pathOf = (file: number): string => join(folder, `rested/${file}.csv`);
+
+    /** How many rows each file has given. */
+    async function countsWith(change: () => void): Promise<number[]> {
+      rmSync(join(folder, 'rested'), { recursive: true, force: true });
+      for (const file of [0, 1, 2]) {
+        write(`rested/${file}.csv`, `file,text\n${`${file},${'x'.repeat(100)}\n`.repeat(100_000)}`);
+        utimesSync(pathOf(file), 0, 0);
+      }
+      const rows = query<{ file: bigint }>(await lab.cluster(addresses.slice(0, 1)), sql`FROM rested`, {
+        explain: true,
+      });
+      const counts: number[] = [];
+      for await (const { file } of rows) {
+        if (counts.length === 0) change();
+        counts[Number(file)] = (counts[Number(file)] ?? 0) + 1;
+      }
+      expect(rows.plan?.way).toBe('one executor');
+      return counts;
+    }
+
+    it('goes on when a file that had rested begins to grow', async () => {
+      let stop = (): void => {};
+      onTestFinished(() => stop());
+      const grow = (): void => {
+        appendFileSync(pathOf(2), '2,more\n2');
+        // The line stays unfinished, however long the statement takes.
+        const writer = setInterval(() => utimesSync(pathOf(2), new Date(), new Date()), 100);
+        stop = () => clearInterval(writer);
+      };
+      expect(await countsWith(grow)).toEqual([100_000, 100_000, 100_001]);
+    });
+
+    it('has no row twice when files are rotated', async () => {
+      const rotate = (): void => [2, 1, 0].forEach((file) => renameSync(pathOf(file), pathOf(file + 1)));
+      expect(await countsWith(rotate)).toEqual([100_000, 100_000, 100_000]);
+    });
+  });
+
   it('reads one large Parquet file on every node', async () => {
     const one = await (await DuckDBInstance.create()).connect();
     await one.run(`COPY (SELECT range AS n, hash(range) AS h FROM range(2_000_000)) TO '${folder}/large.parquet'`);
@@ -137,6 +177,11 @@ describe('tables of files', () => {
       ),
     });
     expect(await rowsOf(cluster, 'SELECT sum(price) AS sum FROM advised')).toEqual([{ sum: 1.5 }]);
+  });
+
+  it('says so when the files have no rows to show their types', async () => {
+    write('titled.csv', 'day\n');
+    await expect(rowsOf(cluster, 'SELECT year(day) FROM titled')).rejects.toThrow(/no values yet.*columns:/);
   });
 
   it('says which option skips a title when a column is missing', async () => {

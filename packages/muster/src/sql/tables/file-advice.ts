@@ -22,7 +22,10 @@ export function withAdvice(
   const lines = names.flatMap((name, at) => {
     const all = shards.flatMap(({ tables }) => tables[at] ?? []);
     const reading = all.find(({ columns }) => columns.length > 0)?.reading;
-    const advice = reading && reading.kind !== 'parquet' && adviceOn(text, name, reading);
+    if (!reading || reading.kind === 'parquet') return [];
+    if (all.every(({ columns }) => columns.every(({ type }) => type === '"NULL"')))
+      return `The files of the table "${name}" have no values yet that show its columns and types. Give them as ${optionsFor(name, "columns: { day: 'DATE' }")}.`;
+    const advice = adviceOn(text, name, reading);
     if (!advice) return [];
     const how = `${reading.kind.toUpperCase()}${reading.options && ` with ${reading.options}`}`;
     const columns = [

@@ -48,13 +48,13 @@ export async function finishedLength(file: LocalFile): Promise<number> {
   // In UTF-16, a line break is no single byte.
   if (head.includes('\0')) return size;
   if (kindOf(path) === 'json') return size - unfinishedJson(head, tail, size);
-  const last = unfinishedRecord(tail);
+  const last = unfinishedRecord(tail, head);
   if (last === '' || !looksComplete(last, head)) return size - last.length;
   // Only time tells 12 from the beginning of 123.
   const deadline = Math.min(Date.now(), file.mtimeMs) + restingTime;
   for (;;) {
     const now = statSync(path).size;
-    if (now !== size) return now - unfinishedRecord(textAt(path, now - longestLine, now)).length;
+    if (now !== size) return now - unfinishedRecord(textAt(path, now - longestLine, now), head).length;
     if (Date.now() >= deadline) return size;
     await sleep(20);
   }
@@ -74,7 +74,7 @@ const lineStart = (text: string, at: number): number =>
   Math.max(text.lastIndexOf('\n', at), text.lastIndexOf('\r', at)) + 1;
 
 /** What follows the last line break of CSV that is not inside quotes. */
-function unfinishedRecord(tail: string): string {
+function unfinishedRecord(tail: string, head: string): string {
   const text = tail.replaceAll('""', '__');
   let start = lineStart(text, text.length);
   for (;;) {
@@ -84,6 +84,13 @@ function unfinishedRecord(tail: string): string {
       quote >= 0 &&
       /^[,;|\t\r\n]"[^,;|\t\r\n]/.test((text[quote - 1] ?? ',') + text.slice(quote, quote + 2));
     if (!opensField) return tail.slice(start);
+    // Where whole rows follow, the quote is an ordinary character, as it usually is between tabs.
+    const [opening = '', ...rows] = text
+      .slice(lineStart(text, quote), start)
+      .split(/[\r\n]+/)
+      .filter(Boolean);
+    if (rows.length > 0 ? rows.every((row) => looksComplete(row, head)) : opening.includes('\t'))
+      return tail.slice(start);
     start = lineStart(text, quote);
   }
 }

@@ -4,7 +4,7 @@ import type { Session } from './engine.ts';
 import { hasLines, textAt } from './file-ends.ts';
 import { escaped, type FileKind, printed, readerOf, type ReaderOptions } from './file-options.ts';
 import type { Layout } from './messages.ts';
-import { literal, quoted } from './tree.ts';
+import { folded, literal, quoted } from './tree.ts';
 
 export interface Sniffed {
   readonly layout: Layout;
@@ -54,12 +54,28 @@ export async function sniff(
   }
   const layout = { dialect, columns, formats };
   const signature = JSON.stringify([columns, flags]);
-  if (kind === 'csv' || !/DATE|TIMESTAMP|"json"/.test(signature)) return { layout, signature };
-  // In JSON, DuckDB also finds formats of dates that no option can name, such as one for each field.
-  const reader = readerOf(kind, [path], optionsOf(layout, lenient));
+  const isExact = kind === 'csv' || (await readsJsonExactly(session, path, layout, lenient));
+  return { layout: isExact ? layout : { dialect: { union_by_name: true }, columns: [], formats: {} }, signature };
+}
+
+/** DuckDB finds more in JSON than its options can name, such as a format of dates for each field. */
+async function readsJsonExactly(
+  session: Session,
+  path: string,
+  layout: Layout,
+  options: ReaderOptions,
+): Promise<boolean> {
+  const names = layout.columns.map(({ name }) => name);
+  // Of the keys id and Id, the second becomes the column Id_1.
+  const isRenamed = (name: string, at: number): boolean =>
+    names.slice(0, at).some((other) => folded(name).replace(/_\d+$/, '') === folded(other) && !name.startsWith(other));
+  if (layout.dialect['records'] === 'false' || names.some((name, at) => /_\d+$/.test(name) && isRenamed(name, at)))
+    return false;
+  if (!layout.columns.some(({ type }) => /DATE|TIMESTAMP/.test(type))) return true;
+  const reader = readerOf('json', [path], optionsOf(layout, options));
   return session.run(`SELECT count(COLUMNS(*)) FROM (FROM ${reader} LIMIT ${sampleRows})`).then(
-    () => ({ layout, signature }),
-    () => ({ layout: { dialect: { union_by_name: true }, columns: [], formats: {} }, signature }),
+    () => true,
+    () => false,
   );
 }
 

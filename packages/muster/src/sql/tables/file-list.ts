@@ -70,9 +70,10 @@ export function queryOf(
   for (const { type } of columns) checkType(type);
   const isWhole = pieces.filter(({ rows }) => !rows).length === list.files.filter(({ length }) => length > 0).length;
   const options = { ...given, ...partitioning(list.partitions) };
-  const byLayout = list.layouts.map((layout) => optionsOf(typedFor(list, layout), options, proven));
-  const texts = byLayout.map((each) => printed(each).join());
   const filename = given['filename'] === true ? 'filename' : given['filename'];
+  const added = [filename, given['file_row_number'] && 'file_row_number', ...list.partitions.map(({ name }) => name)];
+  const byLayout = list.layouts.map((layout) => optionsOf(typedFor(list, layout, added), options, proven));
+  const texts = byLayout.map((each) => printed(each).join());
   const isRenamed = ({ copy }: PlacedPiece): boolean => copy !== undefined && typeof filename === 'string';
   // Neighbours share a reader if they can.
   const runs: [PlacedPiece, ...PlacedPiece[]][] = [];
@@ -101,8 +102,8 @@ export function queryOf(
   return isWhole && readers.length > 1 ? `${all} LIMIT ${2n ** 61n}` : all;
 }
 
-/** Cells are read with the type of the whole table. A number that became text afterwards would have lost its zeros. */
-function typedFor({ columns }: FileList, layout: Layout): Layout {
+/** Cells are read with the type of the whole table. A number that became text afterwards would have lost its zeros. `added`: by the reader. */
+function typedFor({ kind, columns }: FileList, layout: Layout, added: readonly unknown[]): Layout {
   const wanted = new Map(columns.map(({ name, type }) => [folded(name), type]));
   const typed = layout.columns.map(({ name, type: own }) => {
     const type = wanted.get(folded(name)) ?? 'VARCHAR';
@@ -110,7 +111,11 @@ function typedFor({ columns }: FileList, layout: Layout): Layout {
     const needsFormat = `${own.toLowerCase()}format` in layout.formats && type.startsWith('TIMESTAMP');
     return { name, type: needsFormat ? own : type };
   });
-  return { ...layout, columns: typed };
+  if (kind === 'csv' || typed.length === 0) return { ...layout, columns: typed };
+  // A field of other files may appear in this one after its sample.
+  const own = new Map(typed.map((column) => [folded(column.name), column]));
+  const all = columns.flatMap((column) => own.get(folded(column.name)) ?? (added.includes(column.name) ? [] : column));
+  return { ...layout, columns: all };
 }
 
 /** Any caller can send a list, and its types become part of a query. */

@@ -12,6 +12,7 @@ export interface LocalFile {
   /** The same on all nodes, wherever they have mounted the files. */
   readonly name: string;
   readonly path: string;
+  readonly ino: number;
   readonly size: number;
   readonly mtimeMs: number;
   readonly ctimeMs: number;
@@ -44,7 +45,7 @@ export async function findFiles(
       const stats = statSync(path, { throwIfNoEntry: false });
       if (stats === undefined) continue;
       const name = `${at} ${relative(root, path).replaceAll(sep, '/')}`;
-      files.set(path, { name, path, size: stats.size, mtimeMs: stats.mtimeMs, ctimeMs: stats.ctimeMs });
+      files.set(path, { name, path, ino: stats.ino, size: stats.size, mtimeMs: stats.mtimeMs, ctimeMs: stats.ctimeMs });
     }
   }
   const kinds = new Set([...files.keys()].map(kindOf));

@@ -162,6 +162,20 @@ describe('files that are being written', () => {
     expect(await read({ meanwhile: () => appendFileSync(pathOf('a.jsonl'), '\n{"n":2}') })).toEqual(['1']);
   });
 
+  it.each(['k\tn\na\t"b\nc\td\n', 'k\tn\nc\td\na\t"b\n', 'k,n\na,"b\nc,d\n'])(
+    'keeps the rows after a stray quote: %j',
+    async (text) => {
+      write({ 'a.csv': text }, 0);
+      expect((await read({ options: { quote: '' } })).sort()).toEqual(['a "b', 'c d']);
+    },
+  );
+
+  it.each(['a.csv', 'a.jsonl'])('has the given columns while %s is still empty', async (name) => {
+    write({ [name]: '' }, 0);
+    const [query = ''] = await queriesOf({ options: { columns: { day: 'DATE' } } });
+    expect(await session.describe(query)).toEqual([{ name: 'day', type: 'DATE' }]);
+  });
+
   it('has no rows while its only file is still empty', async () => {
     write({ 'a.csv': '' }, 0);
     expect(await read()).toEqual([]);
@@ -235,7 +249,8 @@ describe('kinds of files', () => {
   });
 
   it.each([
-    '{"json":1}',
+    '{"json":{"x":1}}',
+    '{"id":1,"Id":5}',
     '1',
     '{"a":"13-03-2025","b":"2025-03-13","o":{"t":"03-13-2025 01:00:00 PM"}}',
     '{"n":1}\n{"n":',
@@ -243,6 +258,12 @@ describe('kinds of files', () => {
     write({ 'a.jsonl': `${line}\n` });
     const one = await linesOf(`FROM read_json('${pathOf('a.jsonl')}', ignore_errors = ${line.includes('\n')})`);
     expect(await read({ options: { ignore_errors: line.includes('\n') } })).toEqual(one);
+  });
+
+  it('finds a field of other JSON files after the sample of one', async () => {
+    write({ 'y=1/a.jsonl': `${'{"a":1}\n'.repeat(30_000)}{"a":2,"err":"x"}\n`, 'y=2/b.jsonl': '{"a":3,"err":"y"}\n' });
+    const rows = await read({ options: { filename: true } });
+    expect(rows.slice(-2)).toEqual([`2 x ${pathOf('y=1/a.jsonl')} 1`, `3 y ${pathOf('y=2/b.jsonl')} 2`]);
   });
 
   it("counts a folder's JSON only if it has nothing else, and takes unknown extensions for Parquet", async () => {

@@ -123,6 +123,14 @@ export class FileTables implements Tables {
     return [...this.#inPlace].some(isOutdated);
   }
 
+  /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before its turn. */
+  isReplaced(): boolean {
+    return [...this.#inPlace].some(({ path, ino, size, mtimeMs }) => {
+      const now = statSync(path, { throwIfNoEntry: false });
+      return now && (now.ino !== ino || (now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size)));
+    });
+  }
+
   #sourceOf(table: string): FileSource {
     return this.#declaration.files.get(table) as FileSource;
   }

@@ -48,7 +48,7 @@ export async function listOf(session: Session, all: readonly Measured[], given: 
     kind,
     files: hidesRowNumber ? files.map((file) => ({ ...file, groups: undefined })) : files,
     layouts: [...layouts.values()].map(({ layout }) => layout),
-    columns: hasRows ? columns : columns.map(({ name }) => ({ name, type: '"NULL"' })),
+    columns: hasRows || given['columns'] ? columns : columns.map(({ name }) => ({ name, type: '"NULL"' })),
     partitions,
   };
 }

@@ -5,14 +5,14 @@ import { type Asked, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
 import { isShared, withProofs } from './file-tables.ts';
-import type { Description, KnownFiles, Rows, Shard } from './messages.ts';
+import { type Description, type KnownFiles, type Rows, type Shard, Stale } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
 import { compareIds, hasAll } from './placement.ts';
 import { Reader, versionOf } from './reader.ts';
 import { batchesOf } from './results.ts';
 import { asUnified, projection, type Table } from './schema.ts';
 import { ShardData, type Stored } from './shard-data.ts';
-import { quoted } from './tree.ts';
+import { isSelect, quoted } from './tree.ts';
 
 /** Up to so many bytes of files, other nodes would not save the time that it takes to ask them. */
 const smallBytes = 2 ** 23;
@@ -43,21 +43,21 @@ const surveys = new LruCache<string, Survey>(2 ** 12);
 
 /** Returns why it has not run the statement. Undefined: it has. */
 export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | undefined> {
-  let hasBegun = false;
-  try {
-    for await (const rows of run(asked)) {
-      hasBegun = true;
-      yield rows;
+  let last: Rows | undefined;
+  for (let tries = 1; ; tries += 1) {
+    try {
+      for await (last of run(asked, last)) yield last;
+      return undefined;
+    } catch (error) {
+      asked.ctx.signal.throwIfAborted();
+      if (last === undefined) return messageOf(error).split('\n')[0];
+      if (tries === 3 || !(error instanceof Stale)) throw error;
     }
-    return undefined;
-  } catch (error) {
-    asked.ctx.signal.throwIfAborted();
-    if (hasBegun) throw error;
-    return messageOf(error).split('\n')[0];
   }
 }
 
-async function* run(asked: Asked): AsyncGenerator<Rows, void> {
+/** `sent`: the last batch of a run whose files have changed. */
+async function* run(asked: Asked, sent: Rows | undefined): AsyncGenerator<Rows, void> {
   const { request, ctx } = asked;
   const opened: ShardData[] = [];
   const { reader, statement, replicas } = await prepare(asked, opened).finally(async () => {
@@ -72,10 +72,23 @@ async function* run(asked: Asked): AsyncGenerator<Rows, void> {
   report(0);
   const result = await session.stream(statement);
   report(replicas.length);
-  for await (const rows of batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx)) {
-    if (rows.count === 1 && opened.some(({ files }) => files.hasChanged()))
-      throw new Error('a file has changed meanwhile');
-    yield rows;
+  const hasChanged = (): boolean => opened.some(({ files }) => files.hasChanged());
+  // DuckDB opens each file by its name when it gets there. To sort or group, it has read them all before the first row.
+  const { tree } = asked.parsed;
+  const isReading =
+    !tree.modifiers.some(({ type }) => type === 'ORDER_MODIFIER') && !(isSelect(tree) && tree.group_sets.length > 0);
+  let checkAt = 0;
+  try {
+    for await (const rows of batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx, sent)) {
+      if (rows.count === 1 && hasChanged()) throw new Stale();
+      if (rows.count > 1 && isReading && (rows.isLast || performance.now() > checkAt)) {
+        if (opened.some(({ files }) => files.isReplaced())) throw new Stale();
+        checkAt = performance.now() + 100;
+      }
+      yield rows;
+    }
+  } catch (error) {
+    throw hasChanged() ? new Stale() : error;
   }
 }
 

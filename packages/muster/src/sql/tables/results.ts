@@ -80,14 +80,14 @@ function* bounded(rows: unknown[][]): Generator<readonly [unknown[][], Buffer]> 
   for (let at = 0; at < rows.length; at += length) yield* bounded(rows.slice(at, at + length));
 }
 
-/** If this job continues for one whose node was lost, it leaves out the batches that the service has, provided that they are the same. */
+/** If this run continues another one, it leaves out the batches that the service has, provided that they are the same. */
 export async function* batchesOf(
   api: typeof Api,
   result: Api.DuckDBResult,
   head: Rows['head'],
   ctx: JobContext,
+  before = ctx.startAfter as Rows | undefined,
 ): AsyncGenerator<Rows, void> {
-  const before = ctx.startAfter as Rows | undefined;
   const pieces = piecesOf(api, result);
   let [count, digest, next] = [0, '', await pieces.next()];
   do {
@@ -103,7 +103,7 @@ export async function* batchesOf(
     else if (count === before.count ? digest !== before.digest : isLast)
       throw new ClusterError(
         'unavailable',
-        'The node of the last stage was lost, and another one gets other rows, or another order; repeat the request.',
+        'The node of the last stage was lost, or a file has changed, and another run gets other rows, or another order; repeat the request.',
       );
   } while (!next.done);
 }

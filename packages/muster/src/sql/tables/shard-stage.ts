@@ -139,6 +139,7 @@ async function copy(
       `COPY (${text}\n) TO ${literal(file)} (FORMAT parquet, WRITE_BLOOM_FILTER false)`,
       values,
     );
+    if (files.isReplaced()) throw new Stale();
     const bytes = rows === 0 ? 0 : sizeOf();
     return bytes > budget ? undefined : { rows, bytes };
   } catch (error) {
