@@ -146,9 +146,15 @@ describe('A process that is killed for a job that does not stop', slow, () => {
       writeFileSync('pid', String(process.pid));
       await whenThere(until);
     }
+    export async function cleansUp(ms, { signal }) {
+      render({ hook: 'writes' });
+      writeFileSync('pid', String(process.pid));
+      await sleep(600_000, undefined, { signal }).catch(() => sleep(ms));
+      appendFileSync('notes', 'released ');
+    }
     export const waitShared = job({ isolation: 'shared', run: wait });`;
   const options = { executors: 1, constants: { killGrace: 2_500, kill: 60_000 } };
-  const cancel = (name: string, args: object = {}): string => `
+  const cancel = (name: string, args: unknown = {}): string => `
     const controller = new AbortController();
     const call = cluster.call('${name}', ${JSON.stringify(args)}, { signal: controller.signal }).catch(() => undefined);
     await whenThere('pid');
@@ -186,6 +192,15 @@ describe('A process that is killed for a job that does not stop', slow, () => {
     project.write('go');
     await untilKilled(project);
     expect(textsOf(project, 'notes')).toEqual(['hook ']);
+  });
+
+  it.each([
+    ['after a job that cleans up for more than half of its grace', 2_200, 'released '],
+    ['beside one that cleans up for ever', 600_000, 'hook '],
+  ])('runs its hooks only %s', async (_, ms, first) => {
+    const project = new Project(jobs);
+    project.start(cancel('cleansUp', ms) + stay, { options: { constants: { killGrace: 4_000, kill: 60_000 } } });
+    expect(await project.read('notes')).toBe(first);
   });
 
   it('is killed although a hook spins', async () => {

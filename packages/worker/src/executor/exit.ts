@@ -2,10 +2,10 @@
 import type { EventEmitter } from 'node:events';
 import { flushSpans, hasTracer, holdProcess, within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { flushTime } from '../contract/flush-time.ts';
 import { exitHookEvent } from '../job/exit-hook.ts';
 import { asNoJob, outside } from './job-contexts.ts';
 import { described } from './tasks/failure.ts';
+import type { RunningTask } from './tasks/running-task.ts';
 
 export interface ExitOptions {
   readonly clock: Clock;
@@ -20,6 +20,9 @@ const events: EventEmitter = process;
 
 /** The part of the time for asynchronous work. The rest is for the listeners of `exit`. */
 const asyncShare = 0.8;
+
+/** A job that knows of its abort may be in a `finally` that needs what hooks close. So it keeps this part of their time. */
+const cleanUpShare = 2 / 3;
 
 /** Work is over after so many looks in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
 const looks = { quiet: 3, ms: 4 };
@@ -52,16 +55,20 @@ export class Exit {
     events.on('newListener', added);
   }
 
-  get hasHooks(): boolean {
-    return events.listenerCount(exitHookEvent) > 0;
+  /** Exports the spans that a kill would lose. That harms no job. */
+  flushSpans(): void {
+    void asNoJob(() => this.#call([flushSpans]));
   }
 
-  /** Saves what a kill would lose, while jobs still run. After its hooks, the process is fit for no other job. */
-  flush(withHooks: boolean): void {
-    asNoJob(() => {
-      void this.#call([flushSpans]);
-      if (withHooks) void this.#runHooks();
-    });
+  /** Runs the hooks beside aborted tasks that will be killed after `ms`, unless those end first. `spoil`: the process is fit for no other job. */
+  flushBeside(tasks: readonly RunningTask[], ms: number, spoil: () => void): void {
+    const mayCleanUp = tasks.some(({ job, context }) => job.stream || context.hasSignal());
+    const begin = (): void => {
+      if (events.listenerCount(exitHookEvent) === 0 || tasks.every(({ isOver }) => isOver)) return;
+      spoil();
+      void asNoJob(() => this.#runHooks());
+    };
+    outside(() => this.#options.clock.after(mayCleanUp ? cleanUpShare * ms : 0, begin));
   }
 
   /** Runs hooks and listeners, and ends the process. Somebody else kills it after `ms`. `isReady`: whether its jobs have ended. */
@@ -73,9 +80,7 @@ export class Exit {
     events.on('exit', kill);
     outside(holdProcess); // Its socket may be closed.
     const until = clock.now() + ms;
-    const late = outside(() => clock.after(ms - flushTime(ms), () => this.flush(true)));
     while (!isReady()) await this.#pause();
-    late.cancel();
     const left = asyncShare * (until - clock.now());
     const isDone = await within(
       asNoJob(() => this.#finish()),

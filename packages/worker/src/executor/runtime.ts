@@ -271,9 +271,14 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.flush();
   }
 
+  /** The tasks that somebody has called, without those in which others run. */
+  get called(): RunningTask[] {
+    return [...this.#tasks.values()].filter((task) => !this.residents.has(task.id));
+  }
+
   /** Aborts all that somebody has called. Returns a function that says whether it has ended. */
   abortAll(reason: string): () => boolean {
-    const called = [...this.#tasks.values()].filter((task) => !this.residents.has(task.id));
+    const { called } = this;
     for (const task of called) task.abort(reason);
     for (const validation of this.#validations.values()) validation.isAborted = true;
     return () => called.every(({ isOver }) => isOver);

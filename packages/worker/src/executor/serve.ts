@@ -8,6 +8,7 @@ import type { LoadedJob, LoadModule } from '../job/load.ts';
 import { outsideWaits } from './tasks/outside-waits.ts';
 import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from './job-contexts.ts';
 import { addon } from '../native/load-addon.ts';
+import { flushTime } from '../contract/flush-time.ts';
 import { Backlog } from './backlog.ts';
 import { DirectSink } from './direct-sink.ts';
 import { Exit } from './exit.ts';
@@ -299,16 +300,17 @@ function uncaught(error: unknown, origin?: unknown): void {
   else giveUp({ type: 'fit', verdict: 'spoiled', why }, unattributable);
 }
 
-function flush(mayRunHooks: boolean): void {
-  const runsHooks = mayRunHooks && exit.hasHooks && runtime?.isIdle === false;
-  if (runsHooks) runtime?.spoil('');
-  exit.flush(runsHooks);
+function flush(hooksMs: number | undefined): void {
+  exit.flushSpans();
+  if (hooksMs !== undefined) exit.flushBeside(runtime?.called ?? [], hooksMs, () => runtime?.spoil(''));
 }
 
 /** The agent has died with its service. Jobs get their signal as if it had lived, and the watchdog ends those that take too long. */
 function endJobs(jobs: Runtime, graceMs: number): void {
   if (exit.hasBegun) return;
   backlog.handle({ type: 'hold' });
+  const ms = flushTime(graceMs);
+  outside(() => systemClock.after(graceMs - ms, () => flush(ms)));
   void exit.run(graceMs, jobs.abortAll('down'));
 }
 
@@ -327,7 +329,7 @@ export function serve(
   const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
     if (message.type === 'exit') return void exit.run(message.ms);
-    if (message.type === 'flush') return flush(message.hooks);
+    if (message.type === 'flush') return flush(message.hooksMs);
     if (message.type !== 'init') return backlog.handle(message);
     setGrace((graceMs = message.graceMs ?? 0));
     exit.skipsListeners = message.skipsExitListeners === true;

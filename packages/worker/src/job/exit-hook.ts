@@ -9,8 +9,9 @@ export const exitHookEvent = 'muster:executor-exit';
  * the jobs module or a `ctx.local` value loads. Returns a function that removes the hook.
  *
  * All hooks and listeners of `beforeExit` run at once, and get 2 s together. They get 0.2 s if the service has died or a job has left
- * something behind. If a cancelled job does not stop, hooks run beside it, in the last 150 ms before the kill. They do not run if the event
- * loop is blocked, or if other jobs are killed too. An error is logged. Other processes never call the hook.
+ * something behind. If a cancelled job does not stop, hooks run beside it, in the last 150 ms before the kill, or the last 50 ms if it is
+ * a generator or has used its signal. They do not run if the event loop is blocked, or if other jobs are killed too. An error is logged.
+ * Other processes never call the hook.
  * @example
  * onExecutorExit(() => provider.shutdown());
  */

@@ -209,9 +209,9 @@ export class ExecutorProcess implements PooledExecutor {
   flush(hooksMs?: number): void {
     if (this.ending || !this.understands('flush')) return;
     // One of the tasks that were sent ahead may be running by now.
-    const hooks = hooksMs !== undefined && (this.ahead?.size ?? 0) === 0;
-    if (hooks) this.#hooksMs = hooksMs;
-    this.#send({ type: 'flush', hooks });
+    const ms = (this.ahead?.size ?? 0) === 0 ? hooksMs : undefined;
+    this.#hooksMs = ms ?? Infinity;
+    this.#send({ type: 'flush', hooksMs: ms });
   }
 
   drained(task: number): void {

@@ -84,7 +84,7 @@ export const toExecutor: Layouts<ToExecutor> = {
   drop: { since: 'ahead', fields: { count: u32 } },
   drained: { since: 'drained', fields: { task: u48 } },
   exit: { since: 'orderly-exit', fields: { ms: f64 } },
-  flush: { since: 'flush', fields: { hooks: flag } },
+  flush: { since: 'flush', fields: { hooksMs: optional(f64) } },
 };
 
 export const fromExecutor: Layouts<FromExecutor> = {

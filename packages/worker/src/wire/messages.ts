@@ -198,10 +198,10 @@ interface ExitOrder {
   readonly ms: number;
 }
 
-/** An aborted task has not ended, so a kill may follow. The executor exports its spans. With `hooks`, it runs those, and is then spoiled. */
+/** An aborted task has not ended, so a kill may follow. The executor exports its spans. With `hooksMs`, it runs its hooks within that time, and is then spoiled. */
 interface Flush {
   readonly type: 'flush';
-  readonly hooks: boolean;
+  readonly hooksMs?: number | undefined;
 }
 
 export type ToExecutor =

@@ -241,6 +241,11 @@ export class TaskContext implements JobContext {
     this.#task.host.inside(this.#task, () => this.#cluster?.drained.abort());
   }
 
+  /** Whether the job has asked for its signal. */
+  hasSignal(): boolean {
+    return this.#controller !== undefined;
+  }
+
   /** Aborts the signal, also if it is created later. */
   abort(reason: Error): void {
     this.#aborted ??= reason;
