@@ -1,0 +1,118 @@
+import { DuckDBInstance } from '@duckdb/node-api';
+import { freePort } from '@muster/rigs/servers';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
+import { blocksOf, copyPrograms, root } from '../harness/pages.ts';
+import { errorsOf, Project } from '../harness/project.ts';
+import { skipsFor } from '../harness/skips.ts';
+import { until } from '../harness/wait.ts';
+
+const lacksCgroups = skipsFor(!hasCgroup('memory') && 'No cgroup can be made: run as root.');
+
+/** The code of a file of the README. */
+function printed(name: string): string {
+  return (
+    blocksOf('README.md')
+      .find(({ file }) => file === name)
+      ?.code.join('\n') ?? ''
+  );
+}
+
+/** The README's server, with routes for its other examples. One service has one jobs module, so that joins the printed ones. */
+function writeService(project: Project): void {
+  copyPrograms('README.md', project.dir);
+  project.write('thumbnails.mjs', printed('jobs.mjs'));
+  project.write(
+    'jobs.mjs',
+    `export * from './thumbnails.mjs';
+    export * from './carts.mjs';
+    export * from './tables.mjs';
+    export function hungry() {
+      const parts = [];
+      while (parts.length < 64) parts.push(Buffer.alloc(16 * 2 ** 20, 1));
+    }`,
+  );
+  const [statement] = /query\(cluster, .*\)/.exec(printed('report.mjs')) ?? [];
+  const routes = `express()
+    .post('/cart/:name', async (req, res) => res.json(await cluster.actors.cart(req.params.name).add('tea')))
+    .post('/report', async (req, res) => res.json(await ${statement}.toArray()))
+    .post('/hungry', async (req, res) => res.json(await cluster.jobs.hungry().catch(({ message }) => message)))`;
+  const server = printed('server.mjs').replace('express()', routes);
+  project.write('server.mjs', `import { query, sql } from 'muster/sql';\n${server}`);
+}
+
+async function writeSales(project: Project): Promise<void> {
+  mkdirSync(project.path('sales'));
+  const instance = await DuckDBInstance.create();
+  const connection = await instance.connect();
+  const rows = "SELECT ['Bern', 'Oslo'][i % 2 + 1] AS city, (i % 4)::DOUBLE AS price FROM range(1000000) t(i)";
+  for (const file of ['a', 'b']) await connection.run(`COPY (${rows}) TO '${project.path(`sales/${file}.parquet`)}'`);
+  connection.closeSync();
+  instance.closeSync();
+}
+
+/** The sample of the examples with 3 megapixels and the grain of a camera, which decide what it costs. Loading sharp here would change the environment. */
+async function writePhoto(project: Project): Promise<void> {
+  project.write(
+    'photo.js',
+    `import sharp from 'sharp';
+    const size = { width: 2_000, height: 1_500 };
+    const create = { ...size, channels: 3, background: 'grey', noise: { type: 'gaussian', mean: 128, sigma: 8 } };
+    await sharp(process.argv[2]).resize(size).composite([{ input: { create }, blend: 'overlay' }]).jpeg({ quality: 85 }).toFile('photo.jpg');`,
+  );
+  await project.node(['photo.js', join(root, 'examples/thumbnails/photos/hills.jpg')]).gone('sharp', 120_000);
+}
+
+it.skipIf(lacksCgroups)(
+  "The README's examples serve a busy day in one container of 512 MiB, which survives a job that asks for 1 GiB",
+  { timeout: 900_000 },
+  async () => {
+    const group = new Cgroup('memory');
+    onTestFinished(() => group.close());
+    group.limit(512 * 2 ** 20);
+    const project = new Project('');
+    writeService(project);
+    await writeSales(project);
+    await writePhoto(project);
+    project.write(
+      'wait.js',
+      `import { existsSync } from 'node:fs'; while (!existsSync('enclosed')) await new Promise((go) => setTimeout(go, 20));`,
+    );
+    const port = await freePort();
+    const service = project.node(['--import', './wait.js', 'server.mjs'], { PORT: String(port) });
+    group.add([service.pid]);
+    project.write('enclosed');
+
+    const post = (path: string, init?: RequestInit): Promise<Response> =>
+      fetch(`http://127.0.0.1:${port}/${path}`, { method: 'POST', ...init });
+    const answer = async (path: string): Promise<string> => (await post(path)).text();
+    const body = readFileSync(project.path('photo.jpg'));
+    const thumbnail = async (): Promise<string> => {
+      const response = await post('', { body, headers: { 'content-type': 'image/jpeg' } });
+      const text = await response.text();
+      return response.ok ? text.slice(0, 4) : text.slice(0, 250);
+    };
+    /** A hundred customers at a time. Returns the different answers. */
+    const addToCarts = async (): Promise<string[]> => {
+      const answers = new Set<string>();
+      const shop = async (_: unknown, first: number): Promise<void> => {
+        for (let customer = first; customer < 10_000; customer += 100) answers.add(await answer(`cart/${customer}`));
+      };
+      await Promise.all(Array.from({ length: 100 }, shop));
+      return [...answers];
+    };
+    const busyDay = async (): Promise<unknown[]> => {
+      const burst = Promise.all(Array.from({ length: 200 }, thumbnail));
+      const [carts, thumbnails, report] = await Promise.all([addToCarts(), burst, answer('report')]);
+      return [carts, [...new Set(thumbnails)], report];
+    };
+    const averages = '[{"city":"Bern","price":1},{"city":"Oslo","price":2}]';
+
+    await until('the service listens', () => answer('none').catch(() => undefined), 60_000);
+    expect(await busyDay(), errorsOf(service)).toEqual([['1'], ['RIFF'], averages]);
+    expect(await answer('hungry')).toMatch(/likely cause .* out of memory/);
+    expect(await busyDay(), errorsOf(service)).toEqual([['2'], ['RIFF'], averages]);
+  },
+);
