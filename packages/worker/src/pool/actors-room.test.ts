@@ -33,6 +33,15 @@ describe('While actors that cannot be stopped hold all executors,', () => {
     expect(extra.ending).toBe(false);
   });
 
+  it('streams that never end share one more, and leave another one to calls', async () => {
+    const b = await fullOfActors();
+    const [feeds, first] = await b.during(Promise.all([b.acquire('shared', 'a'), b.acquire('exclusive', 'a', call)]));
+    b.finish(first, 0);
+    expect(await b.run('shared', 3, 'a')).toBe(feeds);
+    expect(await b.run('exclusive', 4, 'a', call)).toBe(first);
+    expect(b.pool.size).toBe(4);
+  });
+
   it('a call may have children', async () => {
     const b = await fullOfActors();
     const parent = await b.run('exclusive', 3, 'a', call);
@@ -49,8 +58,15 @@ describe('While actors that cannot be stopped hold all executors,', () => {
     await b.run('shared', 3, 'a');
     const extra = await b.run('shared', 4, 'actors cart', { ...actor, aside: true });
     expect(await b.run('shared', 5, 'actors cart', { ...actor, aside: true })).toBe(extra);
-    expect(b.pool.size).toBe(4);
   });
+});
+
+it('Calls get one more executor if actors and a stream hold all', async () => {
+  const b = await PoolBench.open(settings);
+  await b.run('shared', 1, 'actor 1', actor);
+  await b.run('shared', 2, 'a');
+  await b.run('exclusive', 3, 'a', call);
+  expect(b.pool.size).toBe(3);
 });
 
 it('A call is not refused for actors that still wait for their executors', async () => {

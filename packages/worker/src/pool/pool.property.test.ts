@@ -250,9 +250,9 @@ it('No task gets an ending executor, no request is lost, and there are never too
   );
 }, 120_000);
 
-it('However actors and calls come and go, no call is refused, and actors have one process beyond the maximum at most', async () => {
+it('However actors, feeds and calls come and go, no call is refused, and actors have one process beyond the maximum at most', async () => {
   const event = fc.record({
-    do: fc.constantFrom('actor', 'actor', 'actor', 'call', 'call', 'rest', 'wake', 'end'),
+    do: fc.constantFrom('actor', 'actor', 'actor', 'call', 'call', 'feed', 'rest', 'wake', 'end'),
     which,
     ms: fc.constantFrom(0, 0, 1, 50, 500),
   });
@@ -284,6 +284,7 @@ it('However actors and calls come and go, no call is refused, and actors have on
       for (const [task, event] of events.entries()) {
         const [chosen = 0, actor] = [...actors][event.which % actors.size] ?? [];
         if (event.do === 'actor') done.push(start(task));
+        else if (event.do === 'feed') done.push(b.acquire('shared', 'a').then((executor) => executor.put(task)));
         else if (event.do === 'call') done.push(call(task));
         else if (event.do === 'end' && actor !== undefined) end(chosen);
         else if (event.do === 'rest' && actor !== undefined)
@@ -294,7 +295,7 @@ it('However actors and calls come and go, no call is refused, and actors have on
         }
         await b.clock.pass(event.ms);
         expect(new Set([...actors.values()].map(({ executor }) => executor)).size).toBeLessThanOrEqual(4);
-        expect(b.alive.length).toBeLessThanOrEqual(5);
+        expect(b.alive.length).toBeLessThanOrEqual(6);
       }
       await expect(b.during(Promise.all(done))).resolves.toHaveLength(done.length);
     }),

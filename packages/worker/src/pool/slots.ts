@@ -134,10 +134,16 @@ export function choose<S extends Slot>(
   if (wish.isolation === 'shared' && all.some((own) => canShare(own, wish))) return { do: 'wait' };
   if (idle !== undefined) return { do: 'evict', slot: idle };
   if (isActor(wish)) return { do: all === every && waiting().some(willRelease) ? 'wait' : 'refuse' };
-  // See `extraRoom`.
-  const calls = [...before.filter((other) => !isActor(other)), wish];
-  const isBehindActors = all.filter(isWorking).every(hasActors) && executorsFor(calls) === 1;
-  return { do: isBehindActors || wish.aside === true || waiting().some(willRelease) ? 'wait' : 'refuse' };
+  const mayWait = wish.aside === true || waiting().some(willRelease) || getsExtraRoom(all, [...before, wish], limits);
+  return { do: mayWait ? 'wait' : 'refuse' };
+}
+
+/** Whether `extraRoom` will have a place for the last of these requests, after those before it have got theirs. */
+function getsExtraRoom(all: readonly Slot[], requests: readonly ExecutorRequest[], limits: Limits): boolean {
+  if (!all.some(hasActors) && !requests.some(isActor)) return false;
+  const others = all.filter((slot) => isWorking(slot) && !hasActors(slot));
+  const needed = executorsFor(requests.filter((request) => !isActor(request)));
+  return others.every(({ state }) => state.is === 'shared') && others.length + needed <= limits.shared + 1;
 }
 
 /** The executors that count for this request. Once actors have the maximum, a further actor gets none that is meant for calls. */
@@ -147,13 +153,15 @@ export function openTo<S extends Slot>(all: readonly S[], wish: ExecutorRequest,
 }
 
 /**
- * Places beyond the maximum. Calls get one while actors that cannot be stopped have all others. An executor that will not count
- * anyway gets one to start in, unless it can wait for a place.
+ * Places beyond the maximum. Calls get one while actors that cannot be stopped have all others, or leave them to shared jobs, which
+ * may never end either. An executor that will not count anyway gets one to start in, unless it can wait for a place.
  */
 export function extraRoom(slots: Iterable<Slot>, waiting: readonly ExecutorRequest[], limits: Limits): number {
   const all = [...slots];
-  const kept = all.filter((slot) => hasActors(slot) && !willBeFree(slot)).length;
-  const forCalls = Math.max(0, kept + 1 - limits.executors);
+  const kept = all.filter((slot) => tasksOf(slot) > 0 && !isBeyondLimit(slot) && !willBeFree(slot));
+  const ofActors = kept.filter(hasActors).length;
+  const ofJobs = Math.min(kept.length - ofActors, limits.shared);
+  const forCalls = ofActors === 0 ? 0 : Math.max(0, ofActors + ofJobs + 1 - limits.executors);
   return waiting.some(({ aside }) => aside) && !all.some(willBeFree) ? forCalls + 1 : forCalls;
 }
 
@@ -182,7 +190,11 @@ export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorReques
     else busy += 1;
     if (tasks > 0 && (least === undefined || tasks < tasksOf(least))) least = slot;
   }
-  return busy >= mostShared(wish, limits) ? least : (idle ?? findSpare(all, wish) ?? least);
+  if (busy >= mostShared(wish, limits)) return least;
+  const spare = idle ?? findSpare(all, wish);
+  // A spare beyond the maximum is for those who have no other.
+  const isExtra = spare !== idle && least !== undefined && all.filter(isWorking).length >= limits.executors;
+  return isExtra ? least : (spare ?? least);
 }
 
 /** The oldest spare that fits, if possible one with the normal priority, and one that this finite stream has warmed up. */

@@ -144,7 +144,10 @@ describe('Calls of a job that has had children', () => {
     await node.run(35_000);
     expect([node.begun.length, node.failures]).toEqual([most, []]);
     isComputing = false;
-    await node.run(35_000);
+    for (let other = 0; other < 7; other += 1) {
+      node.cast(leaf(0), { isChild: true });
+      await node.run(5_000);
+    }
     expect([node.failures[0], node.left]).toEqual(['overloaded', 0]);
   });
 
@@ -162,6 +165,28 @@ describe('Calls of a job that has had children', () => {
     node.burst(30, parentOf(leaf(1_500)));
     await node.run();
     expect([node.peak, node.begun.length]).toEqual([4, 30]);
+  });
+
+  it('are not slowed down by the many parents of another job', async () => {
+    const node = await Node.open(roomy);
+    node.burst(12, { name: 'other', children: [{ name: 'leaf', isDone: () => false }] });
+    node.cast(parentOf(leaf(0)));
+    await node.run(5_000);
+    for (let call = 0; call < 5; call += 1) {
+      const counter = node.cast(parentOf(leaf(0)));
+      await node.run(400);
+      expect(node.begun.at(-1)).toBe(counter);
+    }
+  });
+
+  it('are fewer while memory is short if their children are parents too', async () => {
+    const node = await Node.open({ memory: { limit: 100, nodes: 1, used: () => 80, of: () => 1 } });
+    const work = parentOf(parentOf(leaf(200)), parentOf(leaf(200)), parentOf(leaf(200)));
+    node.cast(work);
+    await node.run();
+    node.burst(6, work);
+    await node.run();
+    expect([node.peak, node.left]).toEqual([4, 0]);
   });
 
   describe('that are held back', () => {

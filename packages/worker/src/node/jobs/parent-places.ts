@@ -8,16 +8,18 @@ import { releaseSlot } from './job.ts';
 // A parent keeps its process while it waits, and a node can hold only so many. So further calls of a job that has had children wait here,
 // without a slot or an executor. Children never do. A call is held back while
 //
-//   the node is full      all places are taken, or memory is short. It begins anyway once nothing has moved for `stallMs`, since the
-//                         parents may be waiting for it. If there is no place then, its requests fail with `overloaded`.
+//   the node is full      all places are taken, or memory is short. It begins anyway once no parent has got an answer for `stallMs`,
+//                         since they may be waiting for it. If there is no place then, its requests fail with `overloaded`.
 //   the node is crowded   children wait, or may need the remaining places. One call of each job still begins every `passMs`.
 
 const stallMs = 30_000;
 const passMs = 1_000;
 /** Time between two looks in ms, while calls are held back. */
 const lookMs = 100;
-/** So many calls of a job run although children wait or memory is short. */
-const few = 4;
+/** The calls of a job get so many places although memory is short. */
+const leastPlaces = 4;
+/** So many calls of a job may wait for their children although the node is crowded. */
+const leastWaiting = 2;
 /** The part of the places that is left to children with children of their own. */
 const reserve = 1 / 4;
 /** So many calls of a job go on to wait for an executor at a time. */
@@ -77,7 +79,6 @@ export class ParentPlaces {
     job.exitListeners.push(() => {
       this.#children.delete(job);
       this.#waitingChildren.delete(job);
-      this.moved();
     });
   }
 
@@ -117,7 +118,7 @@ export class ParentPlaces {
     if (calls.running.has(job) || ((isNext || calls.held.size === 0) && this.#hasRoom(calls, hasWaited))) return false;
     job.state = 'queued';
     releaseSlot(job);
-    if (this.#held.size === 0 && !hasWaited) this.moved();
+    if (this.#held.size === 0 && !hasWaited) this.#movedAt = this.#options.clock.now();
     calls.released.delete(job);
     this.#held.add(job);
     const priority = isNext ? job.priority + 0.5 : job.priority;
@@ -139,10 +140,9 @@ export class ParentPlaces {
     this.#wakeSoon();
   }
 
-  /** A child has ended, or a parent goes on. */
-  moved(): void {
-    this.#movedAt = this.#options.clock.now();
-    this.#wakeSoon();
+  /** A request of the job has got its answer. */
+  answered(job: Job): void {
+    if (this.#parents.has(job)) this.#movedAt = this.#options.clock.now();
   }
 
   over(job: Job): void {
@@ -170,11 +170,11 @@ export class ParentPlaces {
     if (room === undefined || (hasWaited && this.#isStalled(now))) return true;
     const taken = room.waiting + [...this.#parents].filter((job) => !isWaiting(job)).length;
     const size = Math.min(room.most, this.#sizeOf(calls));
-    const running = calls.running.size;
-    if (taken + size > room.most || (running >= few && room.isMemoryShort)) return false;
-    const isCrowded =
-      Math.max(taken, running * size) >= (1 - reserve) * room.most ||
-      (running >= few && this.#waitingChildren.size > 0);
+    const needed = calls.running.size * size;
+    if (taken + size > room.most || (needed >= leastPlaces && room.isMemoryShort)) return false;
+    const areMany = [...calls.running].filter(isWaiting).length >= leastWaiting;
+    const usual = (1 - reserve) * room.most;
+    const isCrowded = needed >= usual || (areMany && (taken >= usual || this.#waitingChildren.size > 0));
     return !isCrowded || (hasWaited && now - calls.begunAt >= passMs);
   }
 

@@ -45,9 +45,9 @@ export class Parents {
    * killed.
    */
   async resume(job: Job): Promise<void> {
+    this.places.answered(job);
     const wait = this.#waits.get(job);
     if (wait === undefined || (wait.open -= 1) > 0) return;
-    this.places.moved();
     // A hosted job has no slot, and a stream may wait for credit.
     if (job.state === 'running' || job.state === 'streaming') await this.#enter(job);
     // Another request may have started while the job waited for its slot.
