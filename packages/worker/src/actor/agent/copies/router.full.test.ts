@@ -6,7 +6,7 @@ import type { Log } from '@muster/log';
 import { memoryLogs } from '@muster/log';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { rounds } from '@muster/rexi/testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Executor, ExecutorEvents, JobEntry } from '../../../contract/executor.ts';
 import type { JobView } from '../../../contract/views.ts';
 import type { MessageListener } from '../life/message.ts';
@@ -378,6 +378,19 @@ describe('The router of actors', { timeout: 120_000 }, () => {
   it('fails no call that was made after an outage, however late the other copy reports it', async () => {
     expect(await afterOutage()).toEqual(['ok']);
     expect(await afterOutage('breaks-for-each-outage')).toContain('executor_lost');
+  });
+
+  it('looks for the place of an actor, not of each message, and less often, while a burst waits for the database', async () => {
+    const world = new World(1);
+    world.delayMs = 3_000;
+    world.add();
+    const calls = Array.from({ length: 3_000 }, () => world.send(false));
+    using placeOf = vi.spyOn(Hosting.prototype, 'placeOf');
+    await world.clock.pass(1_000);
+    expect(placeOf.mock.calls.length).toBeLessThan(50);
+    world.delayMs = 2;
+    await world.clock.pass(15_000);
+    expect(new Set(calls.map(({ end }) => end))).toEqual(new Set(['ok']));
   });
 
   it.each([

@@ -44,6 +44,8 @@ interface Trip extends Placed {
 
 /** Milliseconds until a refused message is tried again, if the roll does not change before. */
 const retryMs = 25;
+/** A try looks at all messages that wait, so it comes later for each so many. */
+const tripsPerRetry = 500;
 /** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
 const patienceMs = 10_000;
 /** Milliseconds for which the relay counts as failing. Copies of 0.5 report the same outage up to 1 s later, which ends all that was sent to them. */
@@ -242,7 +244,10 @@ export class Router {
   #hold(name: string): void {
     this.#held.add(name);
     if (this.#retry !== undefined) return;
-    this.#retry = this.#options.clock.after(retryMs, () => ((this.#retry = undefined), this.#routeHeld()));
+    this.#retry = this.#options.clock.after(retryMs * (1 + Math.floor(this.#trips.size / tripsPerRetry)), () => {
+      this.#retry = undefined;
+      this.#routeHeld();
+    });
   }
 
   #routeHeld(): void {
@@ -251,17 +256,22 @@ export class Router {
 
   /** No message passes an earlier one that waits, or that another node may still send back. */
   #route(name: string): void {
-    let [isBlocked, earlierAt]: [boolean, string?] = [false];
+    let earlierAt: string | undefined;
+    let blocked: { readonly trip: Trip; readonly place: Place } | undefined;
     for (const trip of [...(this.#lines.get(name) ?? [])]) {
       if (trip.at !== undefined || !this.#trips.has(trip.job.task.id)) {
         earlierAt ??= trip.at;
         continue;
       }
-      const place = this.#placeOf(trip);
+      // Finding a place takes digests, and a burst must leave time for the renewal that it waits for.
+      const isAlike = blocked?.trip.joins === trip.joins && blocked.trip.pin === trip.pin;
+      const place = isAlike && blocked ? blocked.place : this.#placeOf(trip);
       const to = place === 'here' ? place : 'at' in place ? place.at : undefined;
-      const isBehind = !trip.joins && (isBlocked || (earlierAt ?? to) !== to);
-      if (to === undefined || isBehind || this.#known.get(to) === true) isBlocked = this.#wait(trip, place);
-      else if (to === 'here') this.#enterHere(trip);
+      const isBehind = !trip.joins && (blocked !== undefined || (earlierAt ?? to) !== to);
+      if (to === undefined || isBehind || this.#known.get(to) === true) {
+        blocked = { trip, place };
+        this.#wait(trip, place);
+      } else if (to === 'here') this.#enterHere(trip);
       else if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
       else {
         earlierAt = to;
@@ -278,7 +288,7 @@ export class Router {
     return place !== 'here' && 'at' in place && clock.now() < this.#restsUntil ? { waitsFor: 'database' } : place;
   }
 
-  #wait(trip: Trip, place: Place): true {
+  #wait(trip: Trip, place: Place): void {
     const lacks = typeof place === 'object' && 'waitsFor' in place ? place.waitsFor : 'move';
     const now = this.#options.clock.now();
     trip.stuckAt = lacks === 'move' ? undefined : (trip.stuckAt ?? now);
@@ -290,7 +300,6 @@ export class Router {
     if (lacks === 'host' && trip.job instanceof Visit) this.#fail(trip, elsewhere);
     else if (now - (trip.stuckAt ?? now) < patienceMs) this.#hold(trip.name);
     else this.#fail(trip, { code: 'unavailable', text, detail: 'copy' });
-    return true;
   }
 
   #enterHere(trip: Trip): void {
