@@ -119,16 +119,23 @@ describe('tables of files', () => {
       return counts;
     }
 
+    function growLast(): void {
+      appendFileSync(pathOf(2), '2,more\n2');
+      // The line stays unfinished, however long the statement takes.
+      const writer = setInterval(() => utimesSync(pathOf(2), new Date(), new Date()), 100);
+      onTestFinished(() => clearInterval(writer));
+    }
+
     it('goes on when a file that had rested begins to grow', async () => {
-      let stop = (): void => {};
-      onTestFinished(() => stop());
+      expect(await countsWith(growLast)).toEqual([100_000, 100_000, 100_001]);
+    });
+
+    it('goes on when a file that it has read grows too', async () => {
       const grow = (): void => {
-        appendFileSync(pathOf(2), '2,more\n2');
-        // The line stays unfinished, however long the statement takes.
-        const writer = setInterval(() => utimesSync(pathOf(2), new Date(), new Date()), 100);
-        stop = () => clearInterval(writer);
+        appendFileSync(pathOf(0), '0,more\n');
+        growLast();
       };
-      expect(await countsWith(grow)).toEqual([100_000, 100_000, 100_001]);
+      expect(await countsWith(grow)).toEqual([100_000, 100_000, 100_000]);
     });
 
     it('has no row twice when files are rotated', async () => {

@@ -50,6 +50,8 @@ export class FileTables implements Tables {
   readonly #known: readonly KnownFiles[] | undefined;
   /** A fragment reads the files that were described, even if there are others by now. */
   readonly #seen = new Map<string, Seen>();
+  /** The lists of an earlier run of the statement. */
+  readonly #earlier = new Map<string, FileList>();
   /** By table and name. */
   readonly #local = new Map<string, ReadonlyMap<string, LocalFile>>();
   readonly #inPlace = new Set<LocalFile>();
@@ -63,8 +65,15 @@ export class FileTables implements Tables {
     this.#known = known;
   }
 
+  /** Keeps the lists of files that have at most grown since `earlier` has read them, so that the rows are the same. */
+  continueAfter(earlier: FileTables): void {
+    for (const [table, { list }] of earlier.#seen)
+      if (earlier.filesOf(table).every((file) => existsSync(file.path) && !hasOtherContent(file)))
+        this.#earlier.set(table, list);
+  }
+
   async describe(table: string, key: string | undefined): Promise<Found> {
-    const { list: given, listedAt = 0 } = this.#knownOf(table) ?? {};
+    const { list: given = this.#earlier.get(table), listedAt = 0 } = this.#knownOf(table) ?? {};
     if (given) {
       if (!stillHolds(given, listedAt, await this.#find(table))) throw new Stale();
       this.#seen.set(table, { list: given });
@@ -125,10 +134,7 @@ export class FileTables implements Tables {
 
   /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before its turn. */
   isReplaced(): boolean {
-    return [...this.#inPlace].some(({ path, ino, size, mtimeMs }) => {
-      const now = statSync(path, { throwIfNoEntry: false });
-      return now && (now.ino !== ino || (now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size)));
-    });
+    return [...this.#inPlace].some(hasOtherContent);
   }
 
   #sourceOf(table: string): FileSource {
@@ -192,6 +198,11 @@ export class FileTables implements Tables {
 
 const isOutdated = ({ path, ctimeMs }: LocalFile): boolean =>
   statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs;
+
+function hasOtherContent({ path, ino, size, mtimeMs }: LocalFile): boolean {
+  const now = statSync(path, { throwIfNoEntry: false });
+  return now !== undefined && (now.ino !== ino || (now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size)));
+}
 
 /** Whether this node has the files of a list. They may have grown since, and others may have arrived. */
 function stillHolds({ files }: FileList, listedAt: number, local: ReadonlyMap<string, LocalFile>): boolean {

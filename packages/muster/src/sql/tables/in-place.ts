@@ -1,6 +1,6 @@
 // Runs the statement's own text in this executor, over views of all the data. Whatever fails before the first row is left to the shards.
 import { statSync } from 'node:fs';
-import { LruCache, messageOf } from '@muster/base';
+import { ClusterError, LruCache, messageOf } from '@muster/base';
 import { type Asked, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
@@ -38,28 +38,38 @@ interface Survey {
   readonly isCurrent: () => boolean;
 }
 
+interface Attempt extends Asked {
+  /** The replicas of an earlier run, whose lists of files this one keeps. */
+  readonly earlier: readonly ShardData[];
+}
+
 /** Only of tables in databases, since files are listed for each statement. */
 const surveys = new LruCache<string, Survey>(2 ** 12);
 
 /** Returns why it has not run the statement. Undefined: it has. */
 export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | undefined> {
   let last: Rows | undefined;
+  let changed: readonly ShardData[] = [];
+  let earlier: readonly ShardData[] = [];
   for (let tries = 1; ; tries += 1) {
+    const opened: ShardData[] = [];
     try {
-      for await (last of run(asked, last)) yield last;
+      for await (last of run({ ...asked, earlier }, opened, last)) yield last;
       return undefined;
     } catch (error) {
       asked.ctx.signal.throwIfAborted();
       if (last === undefined) return messageOf(error).split('\n')[0];
-      if (tries === 3 || !(error instanceof Stale)) throw error;
+      if (tries === 3 || !(error instanceof ClusterError && error.code === 'unavailable')) throw error;
+      // A new list gives other rows if a file has grown after its turn. The old one does if it has grown before.
+      if (error instanceof Stale) changed = opened;
+      earlier = error instanceof Stale ? [] : changed;
     }
   }
 }
 
 /** `sent`: the last batch of a run whose files have changed. */
-async function* run(asked: Asked, sent: Rows | undefined): AsyncGenerator<Rows, void> {
+async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined): AsyncGenerator<Rows, void> {
   const { request, ctx } = asked;
-  const opened: ShardData[] = [];
   const { reader, statement, replicas } = await prepare(asked, opened).finally(async () => {
     for (const data of opened) await data[Symbol.asyncDispose]();
   });
@@ -93,7 +103,7 @@ async function* run(asked: Asked, sent: Rows | undefined): AsyncGenerator<Rows, 
 }
 
 /** Makes the views. It adds the replicas that it opens to `opened`. @throws the reason why the shards must run the statement */
-async function prepare(asked: Asked, opened: ShardData[]) {
+async function prepare(asked: Attempt, opened: ShardData[]) {
   const { declaration, request, parsed, ctx } = asked;
   const { needsShards, connections } = declaration;
   const { dialect = 'duckdb', settings: ofDatabase = {} } = connections?.driver ?? {};
@@ -132,7 +142,7 @@ async function prepare(asked: Asked, opened: ShardData[]) {
 }
 
 async function surveyOf(
-  { declaration, parsed, ctx }: Asked,
+  { declaration, parsed, ctx, earlier }: Attempt,
   shards: readonly Shard[],
   isAlone: boolean,
   opened: ShardData[],
@@ -143,6 +153,8 @@ async function surveyOf(
   const sizes = new Map<string, number>();
   for (const context of declaration.needsShards ? shards.map((shard) => atShard(ctx, shard)) : [ctx]) {
     const data = await ShardData.open(withoutKeys(declaration), context, known);
+    const previous = earlier[opened.length];
+    if (previous) data.files.continueAfter(previous.files);
     opened.push(data);
     const description = await data.describe(parsed.tables);
     described.push(description);
