@@ -20,13 +20,21 @@ it.skipIf(lacksPostgres())(
     await Promise.all([project.read('queued-began'), project.read('direct-began')]);
     await changeFirstStep(project);
     const next = project.start(
-      `writeFileSync('up', 'yes'); await whenThere('go');
+      `const { listRuns } = await import('@muster/engine');
+      await listRuns(cluster);
+      writeFileSync('up', 'yes'); await whenThere('killed');
+      void cluster.call('ingest', { id: 'later' });
+      while (!(await listRuns(cluster)).some(({ name }) => name === 'later')) await sleep(100);
+      writeFileSync('listed', 'yes'); await whenThere('go');
       console.log(await cluster.queue('documents').result('${await project.read('job')}'));
       await whenThere('end'); await cluster.close();`,
       { options },
     );
     await project.read('up');
     killed.signal('SIGKILL');
+    // The list was with that copy, whose end nobody has noticed yet.
+    project.write('killed');
+    await project.read('listed');
     await expect.poll(() => next.errors, patience).toMatch(/workflows were interrupted.*direct/);
     project.write('go');
     await expect.poll(() => next.output, patience).toBe('completed\n');

@@ -78,6 +78,8 @@ const resourceRules: Rules<ResourceOptions> = {
 
 /** Milliseconds that a run waits for the list of runs. */
 const listMs = 2_000;
+/** The same in a job, whose end would cancel the message. Another copy of the service has taken the list over by then. */
+const jobListMs = 15_000;
 
 /** An execution before and after it has a conductor. */
 interface Orders {
@@ -364,7 +366,8 @@ export class Engine extends Run {
 
   /** The list of runs may be on a node that is away, and no run waits long for that. */
   #soon<T>(answer: Promise<T>): Promise<T | undefined> {
-    return within(answer, { ms: listMs, clock: this.clock }).catch(() => undefined);
+    const ms = this.#job === undefined ? listMs : jobListMs;
+    return within(answer, { ms, clock: this.clock }).catch(() => undefined);
   }
 
   /** @throws EngineError `bad_options` with what is wrong with a checkpoint; then nothing runs */

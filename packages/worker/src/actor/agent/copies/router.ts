@@ -57,7 +57,7 @@ const elsewhere: Refused = { code: 'maintenance', text: 'The actor is in another
 
 /**
  * Brings each message to the one node that may run its actor, in order. A message that has not begun follows the actor without a word to
- * its caller. One that may have begun is never repeated, unless it has an idempotency key.
+ * its caller. One that may have begun is never repeated, unless that is harmless, as with an idempotency key.
  */
 export class Router {
   readonly #options: RouterOptions;
@@ -82,7 +82,7 @@ export class Router {
 
   /** @throws ClusterError `bad_options` for a cast without an actor */
   enter(job: JobView, told: MessageListener): void {
-    const { kind = '', order, concurrent } = job.entry.actor ?? {};
+    const { kind = '', order, concurrent, rules } = job.entry.actor ?? {};
     const {
       key,
       isKeyed,
@@ -92,7 +92,9 @@ export class Router {
     const pin = this.#options.hosting.hasSiblings && isPinned(job.task.shard) ? this.#options.logs.node : undefined;
     if (from !== undefined && concurrent === false && !(job instanceof Visit))
       this.#options.deadlocks.add(job, from, `${kind}/${key}`);
-    this.#line({ job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats: isKeyed ? 3 : 0 });
+    // Messages to a run may arrive twice. Nobody else would repeat those to the list of runs, or keep their order.
+    const repeats = isKeyed || (rules?.isOwn === true && concurrent === false) ? 3 : 0;
+    this.#line({ job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats });
     this.#route(`${kind}/${key}`);
     if (!this.#options.hosting.membership.hasJoined && !this.#isJoining) this.#join();
   }
