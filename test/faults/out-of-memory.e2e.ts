@@ -16,6 +16,25 @@ const jobs = `
   export const killedProgram = () => void execFileSync('sh', ['-c', 'kill -9 $$']);
   export const double = (n) => 2 * n;`;
 
+it(
+  'The kernel prefers the process of a call to that of an actor, and both to the service',
+  { timeout: 120_000 },
+  async () => {
+    const project = new Project(`
+    import { readFileSync } from 'node:fs';
+    import { actor } from 'muster/jobs';
+    export const score = () => Number(readFileSync('/proc/self/oom_score_adj', 'utf8'));
+    export const cart = actor({ init: () => ({}), handlers: { score } });`);
+    const { output } = await project.run(`
+    const { score } = await import('./jobs.js');
+    console.log(await cluster.actor('cart', 'a').call('score'), await cluster.jobs.score(), score());`);
+    const [ofActor = 0, ofCall = 0, ofService = 0] = output.split(' ').map(Number);
+    expect(ofCall).toBe(1_000);
+    expect(ofActor).toBeLessThan(ofCall);
+    expect(ofActor).toBeGreaterThan(Math.max(ofService, 899));
+  },
+);
+
 describe.skipIf(lacksCgroups)('When the memory of a container runs out', { timeout: 120_000 }, () => {
   it('the kernel takes a job or its program although the service is larger, and only those errors name memory', async () => {
     const group = new Cgroup('memory');

@@ -144,6 +144,8 @@ export interface Processes {
   privateMemory?(pid: number): number | undefined;
   /** The result tells whether the kernel has killed any process of the machine for lack of memory since this call. */
   watchMemory?(): () => boolean;
+  /** When memory runs out, the kernel takes other trees before this one unless it is much larger, but still this one before its parent. */
+  spare?(tree: ProcessTree): void;
   view(): ProcessView;
   /** The least time between two regular views, in ms. */
   readonly viewPauseMs: number;

@@ -211,11 +211,17 @@ class EmbeddedNode {
       },
     });
     new LogKeepers(cluster).expectNoOthers();
+    this.#announce(node, state);
+    return cluster;
+  }
+
+  /** Lets commands find the node. */
+  #announce(node: WorkerNode, state: State): void {
+    const directory = this.#directory;
     directory.write('secret', directory.secret);
     directory.announce([node.address], this.#settings.jobs, state.database);
     directory.announceShards(this.#settings.shards);
     mark(directory.path, 'serving');
-    return cluster;
   }
 
   /** `seams`: those of its runner of queues. */

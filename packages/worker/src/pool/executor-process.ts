@@ -116,6 +116,7 @@ export class ExecutorProcess implements PooledExecutor {
   /** Whether it has reported the result of loading the jobs. */
   #hasReported = false;
   #spoiled = false;
+  #hasHadActors = false;
   /** How many checks have found it in a timer of an ended job. Undefined: it is in none. */
   #strayFor: number | undefined;
   #checksStray = false;
@@ -186,6 +187,10 @@ export class ExecutorProcess implements PooledExecutor {
     this.#events.set(task.id, events);
     if (this.ahead?.runs(task) === true) return;
     this.#limitMemory(task);
+    if (task.actor !== undefined && !this.#hasHadActors) {
+      this.#hasHadActors = true;
+      processes.spare?.(this.#tree); // Its end would lose their state, and not only a call.
+    }
     const alone = this.isolation === 'exclusive';
     this.#send(runOf(task, alone));
     // The job starts while the agent is still busy in this turn, unless others will probably share the write.

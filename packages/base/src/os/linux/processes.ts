@@ -31,8 +31,7 @@ export function linuxProcesses(): Processes {
     writesDirectly: true,
     handsOnSockets: true,
     adopt({ pid }, marker) {
-      // The maximum outweighs any difference in size. Programs inherit it, and raising it needs no privilege.
-      orUndefined(() => writeFileSync(`/proc/${pid}/oom_score_adj`, '1000'));
+      setOomScore(pid, maxOomScore);
       return { pid, start: startOf(pid), marker };
     },
     ownTree: (marker) => ({ pid: process.pid, start: startOf(process.pid), marker }),
@@ -44,6 +43,11 @@ export function linuxProcesses(): Processes {
     watchMemory() {
       const before = memoryKills();
       return () => memoryKills() > before;
+    },
+    spare({ pid }) {
+      // Kubernetes gives the parent a high score too.
+      const own = Math.max(0, Number(readOr('/proc/self/oom_score_adj')));
+      setOomScore(pid, maxOomScore - Math.floor((maxOomScore - own) / 10));
     },
     view: () => view,
     viewPauseMs: 0,
@@ -85,6 +89,14 @@ function marked(variable: string, ending: string): ProcessTree[] {
     const stat = marker === undefined ? undefined : statOf(pid);
     return marker !== undefined && stat !== undefined && isAlive(stat) ? [{ pid, start: stat.start, marker }] : [];
   });
+}
+
+/** The kernel adds so many thousandths of all memory to the size of a process, so this outweighs any difference. */
+const maxOomScore = 1_000;
+
+/** Its programs inherit it. A score above that of this process needs no privilege. */
+function setOomScore(pid: number, score: number): void {
+  orUndefined(() => writeFileSync(`/proc/${pid}/oom_score_adj`, String(score)));
 }
 
 /** It includes the kills in all cgroups. NaN: the kernel does not tell. */
