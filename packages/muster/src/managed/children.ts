@@ -38,13 +38,9 @@ export async function startChildren<Jobs>(settings: Settings): Promise<Cluster<J
     directory.announceShards(settings.shards);
     // The nodes load their own code meanwhile.
     const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
+    const resharded = (map: object): void => directory.announceShards(map);
     // The nodes come back by themselves, which must not repeat a request that has named one of them.
-    const seams = lifecycle.seams({
-      ...log.hooks,
-      repeatsOnNamedNode: false,
-      hasCopies,
-      resharded: (map) => directory.announceShards(map),
-    });
+    const seams = lifecycle.seams({ ...log.hooks, repeatsOnNamedNode: false, hasCopies, resharded });
     const options = { ...toConnectOptions(settings), secret: directory.secret, seams };
     const cluster = await connectWhen<Jobs>(
       nodes.ready().then((all) => ({ ...options, nodes: all, minNodes: all.length })),
