@@ -164,6 +164,16 @@ describe('a message to an actor', () => {
 });
 
 describe('an actor that finds no free executor', () => {
+  it('waits for longer than its startMs while processes start for other actors', async () => {
+    const b = new Bench({ startMs: 1_000 }, undefined, { starts: 400 });
+    await b.ask('quick', 1, 'other');
+    Object.assign(b.executors.options, { starts: 5_000 });
+    await b.ask('quick', 2);
+    Object.assign(b.executors.options, { starts: 600 });
+    await b.clock.pass(1_400);
+    expect(b.ends(2)).toEqual(['reply done']);
+  });
+
   it('refuses its messages with overloaded, and starts as soon as one is free', async () => {
     const b = new Bench({ idleMs: 100 }, undefined, { most: 1 });
     await b.ask('quick', 1, 'other');

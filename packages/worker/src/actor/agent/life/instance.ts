@@ -435,18 +435,28 @@ async function acquire(
 ): Promise<Executor> {
   const wish = { left: () => signal, fresh: true, aside: rules.isOwn === true, yields };
   const until = clock.now() + rules.startMs / 2;
+  const { turns } = room;
+  let timer: Timer | undefined;
+  // Many processes take longer to start than one actor may. While others get theirs, it gives up in time to ask again.
+  const whileSlow = (): AbortSignal => {
+    const slow = new AbortController();
+    timer = clock.after(rules.startMs / 2, () => {
+      if (room.turns > turns) slow.abort(new ClusterError('overloaded', 'Many actors wait for their executors.'));
+    });
+    return AbortSignal.any([signal, slow.signal]);
+  };
   try {
-    return await executors.acquire('shared', owner, wish);
+    const mayAskAgain = rules.mayShare === true && rules.isolation === 'exclusive';
+    return await executors.acquire('shared', owner, mayAskAgain ? { ...wish, left: whileSlow } : wish);
   } catch (error) {
+    timer?.cancel();
     if (!isOverloaded(error) || room.extraProcesses.get(kind)?.ending === false) throw error;
     const over = new AbortController();
-    const timer = clock.after(Math.max(0, until - clock.now()), () => over.abort(error));
+    timer = clock.after(Math.max(0, until - clock.now()), () => over.abort(error));
     const left = (): AbortSignal => AbortSignal.any([signal, over.signal]);
-    try {
-      return await executors.acquire('shared', owner, { ...wish, left, isPatient: true });
-    } finally {
-      timer.cancel();
-    }
+    return await executors.acquire('shared', owner, { ...wish, left, isPatient: true });
+  } finally {
+    timer?.cancel();
   }
 }
 
