@@ -26,12 +26,20 @@ interface Query extends Request {
   readonly signal?: AbortSignal | undefined;
   /** Asked when it is its turn. */
   readonly isGivenUp?: (() => boolean) | undefined;
+  /** It takes the reserved connection, or else the next one that is free. */
+  readonly isUrgent?: boolean;
+}
+
+interface Pool {
+  /** How many more requests may begin. */
+  free: number;
+  readonly idle: PostgresSocket[];
 }
 
 interface Waiter {
   readonly query: Query;
-  /** Without an error: it is its turn. */
-  readonly end: (error?: BackendError) => void;
+  /** With a pool: it is its turn. */
+  readonly end: (outcome: Pool | BackendError) => void;
 }
 
 /** Tables are missing; and somebody else has created them meanwhile. */
@@ -56,11 +64,16 @@ export class PostgresConnection {
   readonly #user: PostgresUser;
   readonly #outage: Outage | undefined;
   readonly #newSocket: () => PostgresSocket;
-  readonly #idle: PostgresSocket[] = [];
+  readonly #shared: Pool;
+  readonly #reserved: Pool = { free: 1, idle: [] };
   readonly #busy = new Set<PostgresSocket>();
   readonly #line = new Set<Waiter>();
+  readonly #urgentLine = new Set<Waiter>();
   readonly #listeners: PostgresListener[] = [];
-  #free: number;
+  /** Counts the answers to requests that are not urgent. */
+  #ordinaryAnswers = 0;
+  /** That count, when such a request has timed out and none was answered in all its time. */
+  #stalledAt: number | undefined;
   #preparing: Promise<void> | undefined;
   #isClosed = false;
 
@@ -71,7 +84,7 @@ export class PostgresConnection {
     this.table = `${this.schema}.${table.name}`;
     this.#channel = `${table.name}.${schema}`.slice(0, 63);
     this.#user = user;
-    this.#free = connections;
+    this.#shared = { free: connections, idle: [] };
     this.#outage = user.reportsOutages ? undefined : new Outage({ subject: `The ${kind}`, clock, report });
     const silent = (error: BackendError): void => this.#silent(error);
     this.#newSocket = () => new PostgresSocket({ library, url, tls, timeout: timeoutOf(options), silent });
@@ -112,6 +125,11 @@ export class PostgresConnection {
     }
   }
 
+  /** Whether requests that are not urgent have had no answer at all for the timeout, and none since. */
+  get isStalled(): boolean {
+    return this.#stalledAt === this.#ordinaryAnswers;
+  }
+
   /**
    * An expression that tells the listeners of this table when its transaction commits. All such commits of a server take turns, so keep it
    * out of transactions that wait for a flush. A topic is a word.
@@ -136,8 +154,8 @@ export class PostgresConnection {
   close(): void {
     this.#isClosed = true;
     for (const listener of this.#listeners) listener.close();
-    for (const { end } of this.#line) end(closed());
-    for (const socket of [...this.#idle.splice(0), ...this.#busy]) socket.close();
+    for (const { end } of [...this.#urgentLine, ...this.#line]) end(closed());
+    for (const socket of [...this.#reserved.idle, ...this.#shared.idle, ...this.#busy]) socket.close();
   }
 
   async #warnIfUnsafe(): Promise<void> {
@@ -176,44 +194,50 @@ export class PostgresConnection {
   }
 
   async #run(query: Query): Promise<Row[]> {
-    if (this.#free > 0) this.#free -= 1;
-    else await this.#turn(query);
+    let pool = query.isUrgent && this.#reserved.free > 0 ? this.#reserved : this.#shared;
+    if (pool.free > 0) pool.free -= 1;
+    else pool = await this.#turn(query);
+    const answered = this.#ordinaryAnswers;
     let socket: PostgresSocket | undefined;
     try {
       if (this.#isClosed) throw closed();
       if (isLeft(query)) throw left();
       // The one that was used last, so that those of a busy moment can expire.
-      do socket = this.#idle.pop();
+      do socket = pool.idle.pop();
       while (socket?.isOver);
       this.#busy.add((socket ??= this.#newSocket()));
       const rows = await socket.run(query);
       this.answers.count += 1;
-      this.#idle.push(socket);
+      if (!query.isUrgent) this.#ordinaryAnswers += 1;
+      pool.idle.push(socket);
       return rows;
     } catch (error) {
       // The address may lead to another server by now.
       if (isReadOnly(error)) this.#closeIdle();
+      const isSilent = socket !== undefined && error instanceof BackendError && error.code === 'timeout';
+      if (isSilent && !query.isUrgent && answered === this.#ordinaryAnswers) this.#stalledAt = answered;
       // `pg` reads the files that an address names.
       throw failureOf(error, 'its address');
     } finally {
       if (socket) this.#busy.delete(socket);
-      const [next] = this.#line;
-      if (next) next.end();
-      else this.#free += 1;
+      const [next] = pool === this.#reserved || this.#urgentLine.size > 0 ? this.#urgentLine : this.#line;
+      if (next) next.end(pool);
+      else pool.free += 1;
     }
   }
 
-  #turn(query: Query): Promise<void> {
+  #turn(query: Query): Promise<Pool> {
+    const line = query.isUrgent ? this.#urgentLine : this.#line;
     return new Promise((resolve, reject) => {
       if (isLeft(query)) return reject(left());
-      const end = (error?: BackendError): void => {
-        this.#line.delete(waiter);
+      const end = (outcome: Pool | BackendError): void => {
+        line.delete(waiter);
         forget?.();
-        if (error) reject(error);
-        else resolve();
+        if (outcome instanceof BackendError) reject(outcome);
+        else resolve(outcome);
       };
       const waiter = { query, end };
-      this.#line.add(waiter);
+      line.add(waiter);
       const forget = query.signal && onAbort(query.signal, () => end(left()));
     });
   }
@@ -221,11 +245,11 @@ export class PostgresConnection {
   /** The other connections are probably silent too, and the line would grow with each attempt of its callers. */
   #silent(error: BackendError): void {
     this.#closeIdle();
-    for (const { query, end } of this.#line) if (!query.patience) end(error);
+    for (const { query, end } of [...this.#urgentLine, ...this.#line]) if (!query.patience) end(error);
   }
 
   #closeIdle(): void {
-    for (const socket of this.#idle.splice(0)) socket.close();
+    for (const socket of [...this.#reserved.idle.splice(0), ...this.#shared.idle.splice(0)]) socket.close();
   }
 }
 

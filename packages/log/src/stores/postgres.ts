@@ -105,14 +105,17 @@ class PostgresBackend implements LogBackend {
       insert into ${this.#table} select ${key}, ${last}, ${sqlOf(idOf(record))}, id, ${sqlOf(record)}
       from (select) as one left join newest on true
       where coalesce(last, 0) = ${first - 1} ${behind ? `and id = ${sqlOf(behind)}` : ''} returning ${this.#notices.of(log, idOf(record))}`;
-    const isStored = (await this.#connection.query({ text, isGivenUp })).length > 0;
+    const isUrgent = isLease(log);
+    // A node that cannot do its work must lose its leases, however well their own connection does.
+    if (isUrgent && this.#connection.isStalled) await this.#connection.query({ text: 'select 1', isGivenUp });
+    const isStored = (await this.#connection.query({ text, isGivenUp, isUrgent })).length > 0;
     if (isStored) this.#watchers.wake(log);
     return isStored;
   }
 
   async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     const text = `${reading} select encode(record, 'base64') from (${this.#newest('record', keyOf(log))}) as newest`;
-    const [row] = await this.#connection.query({ text, signal });
+    const [row] = await this.#connection.query({ text, signal, isUrgent: isLease(log) });
     return row && bytesOf(row[0]);
   }
 
@@ -131,7 +134,7 @@ class PostgresBackend implements LogBackend {
             where log = ${keyOf(log)} and last >= ${from} order by last limit ${page.records}
           ) as near
         ) as counted where coalesce(bytes, 0) < ${page.bytes} order by last`;
-      const rows = await this.#connection.query({ text, signal });
+      const rows = await this.#connection.query({ text, signal, isUrgent: isLease(log) });
       if (before && !continues(rows[0], from, idOf(before)))
         throw new LogError('conflict', { log, detail: `the entries up to ${from} were lost or removed` });
       const records = rows.flatMap(([, , , record]) => (record === null ? [] : [bytesOf(record)]));
@@ -153,7 +156,8 @@ class PostgresBackend implements LogBackend {
         and last < (select last from (${this.#newest('last, id', key)}) as newest where substr(id, 1, ${writer.length}) = ${sqlOf(writer)})
         returning 1
       ) select count(*) from gone`;
-    for (let gone = rowsAtOnce; gone === rowsAtOnce;) gone = Number((await this.#connection.query({ text }))[0]?.[0]);
+    const query = { text, isUrgent: isLease(log) };
+    for (let gone = rowsAtOnce; gone === rowsAtOnce;) gone = Number((await this.#connection.query(query))[0]?.[0]);
   }
 
   remove(log: string): Promise<void> {
@@ -218,7 +222,8 @@ class PostgresBackend implements LogBackend {
     const { logs } = this.#watchers;
     const text = `${reading} select encode((${this.#newest('id', 'name')}), 'hex')
       from unnest(array[${logs.map(keyOf).join()}]) with ordinality as followed (name, n) order by n`;
-    const rows = logs.length === 0 ? [] : await this.#connection.query({ text }).catch(() => []);
+    const query = { text, isUrgent: logs.some(isLease) };
+    const rows = logs.length === 0 ? [] : await this.#connection.query(query).catch(() => []);
     const isNews = (log: string, row: Row | undefined): boolean =>
       (row === undefined || row[0] !== this.#looked.get(log)) && !this.#notices.hasTold(log, row?.[0]);
     const changed = logs.filter((log, at) => isNews(log, rows[at]));
@@ -246,6 +251,11 @@ class PostgresBackend implements LogBackend {
   #newest(columns: string, key: string): string {
     return `select ${columns} from ${this.#table} where log = ${key} order by last desc limit 1`;
   }
+}
+
+/** Whether copies of a service renew their leases in this log: the roll, or the claim of a queue. Those never wait behind work. */
+function isLease(log: string): boolean {
+  return log === '/copies' || log.startsWith('/owner/');
 }
 
 /** A name as an expression. One that UTF-8 would change begins with a byte that no text has. */

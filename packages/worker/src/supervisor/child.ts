@@ -77,6 +77,19 @@ export function startTimeoutOf({ startMs, kind }: ChildSpec): number {
   return startMs === 'infinity' ? Infinity : startMs;
 }
 
+export const startsAfter: unique symbol = Symbol('startsAfter');
+
+/** What only Muster's own children say. */
+export interface OwnChildSpec extends ChildSpec {
+  /** Until when the start has waited for something with a time limit of its own. `startMs` counts from then. */
+  readonly [startsAfter]?: () => number;
+}
+
+/** When a start that has had its `startMs` is too late. */
+export function startDeadlineOf(spec: OwnChildSpec, now: number): number {
+  return Math.min(now, spec[startsAfter]?.() ?? -Infinity) + startTimeoutOf(spec);
+}
+
 export function infoOf({ spec, phase, starts, notBefore }: Child): ChildInfo {
   const { id, kind = 'worker', restart = 'permanent' } = spec;
   const due = phase.is === 'waiting' ? { startsAt: notBefore } : {};

@@ -1,7 +1,7 @@
 import type { Entropy } from '@muster/rexi';
 import { Agenda } from './agenda.ts';
 import type { Child, Phase, AfterEnd } from './child.ts';
-import { endOf, stopTimeoutOf, infoOf, isMoving, newChild, runOf, startTimeoutOf } from './child.ts';
+import { endOf, stopTimeoutOf, infoOf, isMoving, newChild, runOf, startDeadlineOf, startTimeoutOf } from './child.ts';
 import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';
 import { Intensity, delayOf } from './intensity.ts';
 import type { ChildCount, ChildInfo, Exit, SupervisorEnd, SupervisorEvent, SupervisorRules } from './spec.ts';
@@ -285,6 +285,8 @@ export class SupervisorCore {
     const { phase, spec } = child;
     if (phase.is === 'waiting') this.#touched.add(child);
     else if (phase.is === 'starting') {
+      const until = startDeadlineOf(spec, now);
+      if (until > now) return this.#enter(child, { ...phase, until });
       this.#effects.push({ do: 'kill', run: phase.run, why: 'its start took too long' });
       const failure: Exit = { how: 'start-timeout' };
       this.#enter(child, {

@@ -11,6 +11,7 @@ import { GivenLogs } from '../placement/given-logs.ts';
 import { KeptRoster } from '../placement/kept-roster.ts';
 import { Recent } from '../recent.ts';
 import { hasLogsOf, identify, sealOf, unseal } from './store-identity.ts';
+import { StartLine } from './start-line.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Turns } from '../turns.ts';
 import { expectFinished, finish } from './unfinished-store.ts';
@@ -22,6 +23,8 @@ export interface ActorLogsOptions {
   /** Default: the kernel's. */
   readonly entropy?: Entropy;
 }
+
+const startsPerConnection = 4;
 
 /** A store that was found to be the right one. */
 interface Checked {
@@ -47,6 +50,8 @@ export class ActorLogs {
   /** Whether the logs outlive the node, and it remembers where they are. */
   readonly lasts: boolean;
   readonly vanished: VanishedLogs;
+  /** Only PostgreSQL has one, since it takes one request at a time on each connection. */
+  readonly startLine: StartLine | undefined;
   readonly #config: LogStoreConfig | LogStore;
   readonly #memory: StoreMemory | undefined;
   readonly #entropy: Entropy;
@@ -70,6 +75,8 @@ export class ActorLogs {
     this.vanished = new VanishedLogs(node);
     this.isShared = 'kind' in config ? isSharedKind(config.kind) : config.reach === 'network';
     this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
+    if ('kind' in config && config.kind === 'postgres')
+      this.startLine = new StartLine(startsPerConnection * Number(config['connections'] ?? 4));
     this.#config = config;
     this.#memory = memory;
     this.#entropy = entropy;

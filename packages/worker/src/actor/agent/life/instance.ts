@@ -26,7 +26,7 @@ export interface InstanceOptions {
   /** Whether it will give its executor back once its present messages are handled. Default: no. */
   readonly yields?: () => boolean;
   /** The packed arguments of `init`. */
-  readonly args: () => Promise<Uint8Array>;
+  readonly args: (signal: AbortSignal) => Promise<Uint8Array>;
   /** Stores a snapshot of its state. */
   readonly storeSnapshot: (snapshot: Uint8Array) => void;
   /** Handles the log operations of a durable actor. */
@@ -103,7 +103,7 @@ export class Instance implements Running {
 
   /** Starts the actor. Resolves when its state is ready. @throws ClusterError */
   static async start(options: InstanceOptions, signal: AbortSignal): Promise<Instance> {
-    const args = await options.args();
+    const args = await options.args(signal);
     let home: Home;
     do home = await findHome(options, signal);
     while (home.executor.ending);

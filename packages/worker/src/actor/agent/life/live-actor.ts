@@ -3,6 +3,8 @@ import { Alarm } from './alarm.ts';
 import { ClusterError } from '@muster/rexi';
 import type { Failure } from '../../../contract/executor.ts';
 import type { JobView } from '../../../contract/views.ts';
+import type { OwnChildSpec } from '../../../supervisor/child.ts';
+import { startsAfter } from '../../../supervisor/child.ts';
 import type { ChildSpec, SupervisorEnd, SupervisorRules } from '../../../supervisor/spec.ts';
 import { errorOf, Supervisor } from '../../../supervisor/supervisor.ts';
 import type { ActorEnd } from '../../define/actor.ts';
@@ -361,8 +363,9 @@ export class LiveActor {
     const { turns } = room;
     const start = (signal: AbortSignal): Promise<Instance> => Instance.start(this.#instanceOptions(), signal);
     const rules = (): ActorRules => this.#rules;
+    const waitedUntil = (): number => this.#persistence.waitedUntil;
     const supervisor = new Supervisor({
-      children: [specOf({ id: this.name, start, rules, nextRules: () => this.#nextRules })],
+      children: [specOf({ id: this.name, start, waitedUntil, rules, nextRules: () => this.#nextRules })],
       autoShutdown: 'any-significant',
       intensity: intensityOf(rules),
       // The time that a shared executor may need to pack the state, to abandon the actor and to end.
@@ -400,7 +403,7 @@ export class LiveActor {
       clock,
       name: this.name,
       yields: () => this.#yields(),
-      args: () => this.#persistence.open(rules),
+      args: (signal) => this.#persistence.open(rules, signal),
       up: (instance) => this.#up(instance),
       down: (cause) => this.#down(task, cause),
       hung: (instance, cause) => this.#crash(instance, cause),
@@ -537,15 +540,17 @@ export class LiveActor {
 const snapshotRetryMs = 2_000;
 
 interface Spec extends Pick<ChildSpec, 'id' | 'start'> {
+  readonly waitedUntil: () => number;
   readonly rules: () => ActorRules;
   readonly nextRules: () => ActorRules;
 }
 
 /** The actor as a child of its supervisor. Its rules are read when needed, because they can change with each run. */
-function specOf({ id, start, rules, nextRules }: Spec): ChildSpec {
+function specOf({ id, start, waitedUntil, rules, nextRules }: Spec): OwnChildSpec {
   return {
     id,
     start,
+    [startsAfter]: waitedUntil,
     get restart() {
       return rules().policy;
     },

@@ -34,6 +34,8 @@ const codec = new ValueCodec();
 /** Keeps the state of one actor from run to run: in a log if its kind is durable, otherwise in snapshots, if it has any. */
 export class Persistence {
   readonly snapshots: SnapshotWriter;
+  /** Until when its start has last waited for PostgreSQL. Infinity: it does now. */
+  waitedUntil: number = -Infinity;
   readonly #options: PersistenceOptions;
   readonly #former: FormerState;
   #rules: ActorRules;
@@ -53,9 +55,9 @@ export class Persistence {
   }
 
   /** Resolves with the start arguments of a run with these rules. @throws ClusterError `unavailable` */
-  open(rules: ActorRules): Promise<Uint8Array> {
+  open(rules: ActorRules, signal: AbortSignal): Promise<Uint8Array> {
     this.#rules = rules;
-    if (rules.durable) return this.#beginJournal();
+    if (rules.durable) return this.#waitFor(this.#beginJournal(signal));
     // The kind may have been durable in the run before.
     void this.#journal?.close().catch(() => undefined);
     this.#journal = undefined;
@@ -63,17 +65,21 @@ export class Persistence {
   }
 
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
-  async #beginJournal(): Promise<Uint8Array> {
-    const { lives, kind, key } = this.#options;
+  async #beginJournal(signal: AbortSignal): Promise<Uint8Array> {
+    const { lives, logs, kind, key } = this.#options;
     await this.#journal?.close();
     this.#loss = undefined;
-    try {
-      if (this.#rules.claimMs !== undefined) await this.#options.claim?.(kind, this.#rules.claimMs);
+    const take = async (): Promise<void> => {
       const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
         this.#lostLog(life.journal, loss),
       );
       [this.#life, this.#journal] = [life, life.journal];
       await life.journal.begin();
+    };
+    try {
+      if (this.#rules.claimMs !== undefined) await this.#options.claim?.(kind, this.#rules.claimMs);
+      const line = this.#rules.isOwn === true ? undefined : logs.startLine;
+      await (line?.pass(take, signal) ?? take());
     } catch (cause) {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
@@ -81,11 +87,18 @@ export class Persistence {
     return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true, recurs: true });
   }
 
+  #waitFor<T>(answer: Promise<T>): Promise<T> {
+    const { logs, clock } = this.#options;
+    if (logs.startLine === undefined) return answer;
+    this.waitedUntil = Infinity;
+    return answer.finally(() => (this.waitedUntil = clock.now()));
+  }
+
   /** Handles a request of the actor's own task to its log. */
   async operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
-    if (operation === 'replay' && this.#rules.isOwn === true) return journal.page();
-    if (operation === 'replay') return this.#former.replayed(await journal.page());
+    if (operation === 'replay' && this.#rules.isOwn === true) return this.#waitFor(journal.page());
+    if (operation === 'replay') return this.#former.replayed(await this.#waitFor(journal.page()));
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     const refusal = operation === 'remind' ? this.#life?.schedule?.remind(payload) : undefined;
