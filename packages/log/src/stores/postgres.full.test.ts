@@ -1,4 +1,6 @@
 import { closing } from '@muster/rigs/cleanup';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo } from 'node:net';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PostgresConnection } from '@muster/backends/postgres';
@@ -70,6 +72,51 @@ describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
     }
     await (await silent!).append(one);
     await vi.waitFor(() => (clock.advance(250), expect(positions).toEqual([1, 2, 3])), 30_000);
+  });
+
+  it('renews leases on one more connection while the others wait, and hundreds of requests behind them', async () => {
+    const store = await opened({ url: `${url}?application_name=leases`, schema: 'leases', timeout: 60_000 });
+    await sql(
+      server,
+      `create function leases.slow() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock_shared(2); return new; end';
+      create trigger slow before insert on leases.records for each row when (get_byte(new.log, 0) <> 47) execute function leases.slow()`,
+    );
+    const release = await holding(server, 'select pg_advisory_xact_lock(2)');
+    const work = Promise.all(Array.from({ length: 200 }, (_, n) => store.open(`a/${n}`).append(one, { after: 0 })));
+    await untilWaiting(server, 'advisory', 4);
+    const renew = async (log: Log): Promise<number[]> => {
+      await log.append(one, { after: 0 });
+      await expect(log.append(one, { after: 0 })).rejects.toMatchObject({ code: 'conflict' });
+      await log.append(one, { after: await log.end() });
+      await log.trim(1);
+      return positionsOf(log);
+    };
+    const leases = ['/copies', '/owner/a', '/owner/b'].map((name) => store.open(name));
+    expect(await Promise.all(leases.map(renew))).toEqual([[2], [2], [2]]);
+    expect(await sql(server, "select from pg_stat_activity where application_name = 'leases'")).toHaveLength(5);
+    await release();
+    await work;
+  });
+
+  it('renews no lease from when its other connections have had no answer for the timeout, until they get one', async () => {
+    let isDeaf = false;
+    // It passes on nothing but the requests for the lease.
+    const proxy = createServer((near) => {
+      const far = connect(server.port, '127.0.0.1').on('error', () => {});
+      far.pipe(near.on('error', () => {}).on('close', () => far.destroy()));
+      near.on('data', (bytes) => (isDeaf && !bytes.includes(btoa('/copies'))) || far.write(bytes));
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void proxy.close());
+    const store = await opened({ url: at((proxy.address() as AddressInfo).port), schema: 'stalled', timeout: 1_500 });
+    const lease = store.open('/copies');
+    await lease.append(one, { after: 0 });
+    isDeaf = true;
+    await expect(store.open('a').end()).rejects.toMatchObject({ code: 'unavailable' });
+    await expect(lease.append(one, { after: 1 })).rejects.toMatchObject({ code: 'unavailable' });
+    expect(await lease.end()).toBe(1);
+    isDeaf = false;
+    expect(await lease.append(one, { after: 1 })).toBe(2);
   });
 
   it('lets followers catch up over a slow link, and appends meanwhile', async () => {

@@ -11,6 +11,8 @@ export interface ActorsOptions {
   readonly executors: Executors;
   /** Stores snapshots. */
   readonly snapshots: Snapshots;
+  /** Whether the store of the logs has them. Default: no. */
+  readonly snapshotsInLogs?: boolean;
   /** Stores the state of durable actors. */
   readonly logs: ActorLogs;
   /** Milliseconds since the epoch. */

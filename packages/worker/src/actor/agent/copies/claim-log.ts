@@ -27,6 +27,8 @@ export const renewalsPerLease = 5;
 export class ClaimLog<Entry> {
   /** The position of the newest entry that this node knows. */
   end = 0;
+  /** Milliseconds that an append takes. A single slow one raises it little. */
+  tripMs: number = Infinity;
   readonly #options: ClaimLogOptions<Entry>;
   readonly #turns: Turns = new Turns();
   readonly #ending: AbortController = new AbortController();
@@ -98,15 +100,20 @@ export class ClaimLog<Entry> {
   /** Within a turn. False: another node was faster, and its entry has been read. Entries before `needed` may be trimmed. */
   async write(entry: Entry, needed: () => number): Promise<boolean> {
     const [log, value] = [this.#log as Log, Buffer.from(JSON.stringify(entry))];
+    const after = this.end;
+    const sentAt = this.#options.clock.now();
+    const measure = (): void => {
+      this.tripMs = Math.min(this.#options.clock.now() - sentAt, 1.5 * this.tripMs + 10);
+    };
     try {
-      const position = await log.append([value], { after: this.end });
+      const position = await log.append([value], { after }).finally(measure);
       this.#read({ position, value });
       // Those who are reading the last entries still find them.
       if (position % entriesPerTrim === 0) await log.trim(Math.max(0, needed() - renewalsPerLease));
       return true;
     } catch (error) {
       if (!(error instanceof LogError) || error.code !== 'conflict') throw error;
-      await this.look();
+      if (this.end === after) await this.look();
       return false;
     }
   }

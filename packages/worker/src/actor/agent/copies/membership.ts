@@ -26,6 +26,10 @@ export interface MembershipOptions {
 const skewMs = 60_000;
 /** Milliseconds between renewals while actors wait for each other, at most. So a long lease does not prolong a deadlock. */
 const waitingMs = 1_000;
+/** The round trips from one entry until the next one is known: a notice, a read, an append, and the same again. */
+const tripsPerEntry = 3;
+/** The share of its lease after which a node lets no other go first. */
+const courtesy = 0.85;
 
 /** Keeps this node on the roll, and strikes off those that have stopped renewing. */
 export class Membership {
@@ -45,6 +49,8 @@ export class Membership {
   /** The position at which it has last come on the roll. */
   #joinedAt = Infinity;
   #renewedAt = -Infinity;
+  /** When it has read the newest entry. */
+  #sawAt = -Infinity;
   #lapse: Timer | undefined;
   /** The others wait for its next entry. */
   #isAwaited = false;
@@ -106,16 +112,29 @@ export class Membership {
   }
 
   async #tend(): Promise<void> {
-    const { clock, leaseMs, waits } = this.#options;
-    const everyMs = Math.min(leaseMs / renewalsPerLease, waits().length > 0 ? waitingMs : Infinity);
-    if (this.#others.some((member) => this.isSilent(member))) await this.#log.look();
+    // A look would only hold up the next renewal while entries arrive, or if that is due: it fails unless this node has read all.
+    const isQuiet = this.#options.clock.now() - this.#sawAt > tripsPerEntry * this.#log.tripMs;
+    if (isQuiet && !this.#isDue && this.#others.some((member) => this.isSilent(member))) await this.#log.look();
     while (!this.#isLeaving) {
       const dead = this.#others.find((member) => this.#isDead(member));
-      const isDue = this.#isAwaited || !this.#own || clock.now() >= this.#renewedAt + everyMs;
       if (dead !== undefined) await this.#write({ gone: dead.address });
-      else if (isDue) await this.#renew();
+      else if (this.#isDue) await this.#renew();
       else return;
     }
+  }
+
+  /**
+   * Of renewals that are on their way together, only one succeeds, and with a distant database the same node can lose until its lease is over.
+   * So those that have renewed earlier go first. Each of them gets the time for one entry, since it may be dead.
+   */
+  get #isDue(): boolean {
+    const { clock, leaseMs, waits } = this.#options;
+    const own = this.#own;
+    const age = clock.now() - this.#renewedAt;
+    if (this.#isAwaited || own === undefined || age >= courtesy * leaseMs) return true;
+    if (age < Math.min(leaseMs / renewalsPerLease, waits().length > 0 ? waitingMs : Infinity)) return false;
+    const earlier = this.#others.filter(({ position }) => position < own.position).length;
+    return clock.now() - this.#sawAt >= earlier * tripsPerEntry * this.#log.tripMs;
   }
 
   /** A service that starts again after a crash should not wait for its own earlier run. */
@@ -131,9 +150,12 @@ export class Membership {
   async #renew(): Promise<void> {
     const { self, claims, clock, wallClock, leaseMs, lapsed, changed } = this.#options;
     const sentAt = clock.now();
+    const wasAwaited = this.#isAwaited;
     this.#isAwaited = false;
-    if (!(await this.#write({ ...self, ...claims(), at: Math.round(wallClock()) })))
-      return void (this.#isAwaited = true);
+    if (!(await this.#write({ ...self, ...claims(), at: Math.round(wallClock()) }))) {
+      this.#isAwaited ||= wasAwaited;
+      return;
+    }
     this.#renewedAt = sentAt;
     this.#lapse?.cancel();
     this.#lapse = clock.after(Math.max(0, sentAt + leaseMs - clock.now()), () => this.isAlone || lapsed(false));
@@ -146,7 +168,8 @@ export class Membership {
   }
 
   #saw(entry: RollEntry, position: number): void {
-    const { self, changed } = this.#options;
+    const { self, changed, clock } = this.#options;
+    this.#sawAt = clock.now();
     const wasListed = this.#own !== undefined;
     const hasMoved = this.roll.apply(entry, position);
     if (!wasListed && this.#own !== undefined) this.#joinedAt = position;
@@ -160,6 +183,7 @@ export class Membership {
     const isNewcomer = hasMoved && !('gone' in entry) && entry.address !== self.address;
     const isAwaited = isNewcomer || this.roll.reshuffledAt === position;
     if (isAwaited && this.#own !== undefined) this.announce().catch(() => undefined);
+    else if (this.#own !== undefined && this.#isDue) this.#log.turn().catch(() => undefined);
   }
 
   #struckOff(): void {

@@ -24,7 +24,7 @@ export interface ActorLogsOptions {
   readonly entropy?: Entropy;
 }
 
-const startsPerConnection = 4;
+const startsPerConnection = 2;
 
 /** A store that was found to be the right one. */
 interface Checked {

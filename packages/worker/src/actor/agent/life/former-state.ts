@@ -60,8 +60,15 @@ export class FormerState {
   }
 
   #finds(search: Promise<boolean>, store: string): Promise<boolean> {
-    const { clock, note, name } = this.#options;
-    return within(search, { ms: patienceMs, clock }, () => {
+    const { clock, note, name, logs } = this.#options;
+    let passed = logs.startLine?.passed;
+    // In a burst, the question waits behind those of other starts.
+    const renews = (): boolean => {
+      const before = passed;
+      passed = logs.startLine?.passed;
+      return passed !== before;
+    };
+    return within(search, { ms: patienceMs, clock, renews }, () => {
       throw new Error(`no answer within ${patienceMs} ms`);
     }).catch((error: unknown) => {
       note('actor-unchecked', { actor: name, store, cause: String(error) });

@@ -61,7 +61,9 @@ export class Persistence {
     // The kind may have been durable in the run before.
     void this.#journal?.close().catch(() => undefined);
     this.#journal = undefined;
-    return this.snapshots.args(rules.snapshotMs > 0, () => this.#former.expectNoLog());
+    const args = (): Promise<Uint8Array> => this.snapshots.args(rules.snapshotMs > 0, () => this.#former.expectNoLog());
+    const line = rules.snapshotMs > 0 && this.#options.snapshotsInLogs === true && this.#options.logs.startLine;
+    return line ? this.#waitFor(line.pass(args, signal)) : args();
   }
 
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
@@ -98,7 +100,7 @@ export class Persistence {
   async operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
     if (operation === 'replay' && this.#rules.isOwn === true) return this.#waitFor(journal.page());
-    if (operation === 'replay') return this.#former.replayed(await this.#waitFor(journal.page()));
+    if (operation === 'replay') return this.#waitFor(journal.page().then((page) => this.#former.replayed(page)));
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     const refusal = operation === 'remind' ? this.#life?.schedule?.remind(payload) : undefined;
