@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
+import { holding, lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
 import type { LocalOptions, StartOptions } from 'muster';
 import { Cluster } from 'muster';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -43,6 +43,49 @@ async function keyAt(cluster: Cluster, kind: string, copy: string): Promise<stri
   await expect.poll(() => callAll(cluster, kind, 'where'), patience).toContain(copy);
   return keys[(await callAll(cluster, kind, 'where')).indexOf(copy)] as string;
 }
+
+describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
+  it('actors go to the new code with their subscribers, and an old copy that starts again takes none that it cannot read', async () => {
+    const { start, said } = await service();
+    const a = await start('a', { plainActors: 'shared' });
+    for (const kind of ['cart', 'card', 'pass']) await callAll(a, kind, 'add');
+    const lines = (await a.actor('room', 'lobby').subscribe())[Symbol.asyncIterator]();
+    await a.actor('room', 'lobby').call('say');
+    const b = await start('b', { plainActors: 'shared' });
+    await expect.poll(() => b.actor('room', 'lobby').call('added'), patience).toBe('b');
+    await a.actor('room', 'lobby').call('say');
+    expect([(await lines.next()).value, (await lines.next()).value]).toEqual(['a', 'b']);
+    await lines.return?.();
+    await a.close();
+    expect(await callAll(b, 'cart', 'add')).toEqual(keys.map(() => 2));
+
+    for (const kind of ['card', 'pass']) await callAll(b, kind, 'add');
+    const again = await start('a', { plainActors: 'shared' });
+    expect(await callAll(again, 'cart', 'add')).toEqual(keys.map(() => 3));
+
+    // One warning for each kind whose added field has become NaN.
+    await b.close();
+    expect(said.filter((line) => line.includes('NaN'))).toEqual([
+      expect.stringMatching(/migrate.*"card\/.*state\.points/),
+      expect.stringMatching(/migrate.*"pass\/.*state\.points/),
+    ]);
+  });
+});
+
+describe.skipIf(lacksPostgres())('Actors that wait for the database', () => {
+  it('start although that has taken longer than their startMs', async () => {
+    const { start, url } = await service();
+    const a = await start('a', { database: { url, timeout: 60_000 } });
+    await a.actor('hasty', 'first').call('where');
+    const release = await holding({ url }, 'lock muster.records');
+    const places = callAll(a, 'hasty', 'where');
+    const overdue =
+      "select from pg_stat_activity where datname = current_database() and wait_event = 'relation' and now() - query_start > '4 s'";
+    await expect.poll(async () => (await sql({ url }, overdue)).length, patience).toBeGreaterThan(0);
+    await release();
+    expect(await places).toEqual(keys.map(() => 'a'));
+  });
+});
 
 describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
   it('have one actor for each name, which the others use like their own', async () => {
@@ -206,7 +249,7 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     for (const copy of [a, b]) expect(await callAll(copy, 'tally', 'add')).toEqual(keys.map(() => 1));
     await b.close();
     expect(await callAll(c, 'tally', 'add')).toEqual(keys.map(() => 2));
-    expect(said).toEqual([expect.stringMatching(/another copy.*plainActors.*memo, tally/)]);
+    expect(said).toEqual([expect.stringMatching(/another copy.*plainActors.*memo, pass, tally/)]);
   });
 
   it('run a durable actor of Cluster.local in the copy that calls it, with MUSTER_COMPAT=0.4', async () => {

@@ -55,6 +55,13 @@ const logged: EventTexts = new Map([
     'copy-struck-off',
     ['warn', 'other copies have taken over the actors of this one; changes since their last snapshots are lost'],
   ],
+  [
+    'field-lacked',
+    [
+      'warn',
+      'a handler has stored NaN in a field that the stored state lacked: `init` is only for new actors, so give the field a default where it is read, as in `(state.points ?? 0) + 1`, or raise `version` and use `migrate`',
+    ],
+  ],
   ['actor-said', ['warn', 'an actor reported a problem']],
   ['queue-said', ['warn', 'a queue reported a problem']],
   ['queued-job-failed', ['error', 'a background job has failed for good']],
@@ -128,7 +135,12 @@ export class ActorExtension implements Extension, LazyActors {
         void ((job as Job).isOver || jobs.termination.end(job as Job, { code, detail, message })),
       note: (event, facts) => {
         port.note(event, facts);
-        counters.get(event)?.of(String(facts['actor']).split('/', 1).join()).add();
+        const kind = String(facts['actor']).split('/', 1).join();
+        counters.get(event)?.of(kind).add();
+        if (event === 'field-lacked') {
+          if (this.#seen.has(`${event} ${kind}`)) return;
+          this.#seen.add(`${event} ${kind}`);
+        }
         recordEvent(log, event, facts, logged);
         if (event === 'actor-up' && vanishing?.files === true) this.#warnOfLoss(String(facts['actor']), vanishing, log);
       },

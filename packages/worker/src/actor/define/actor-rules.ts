@@ -52,7 +52,7 @@ export interface ActorManner {
    * 600,000.
    */
   readonly idleMs?: number | 'never';
-  /** Timeout for `init` in ms. Default: 30,000. */
+  /** Timeout for `init` in ms. Waiting for PostgreSQL does not count. Default: 30,000. */
   readonly startMs?: number;
   /** Timeout for `terminate` in ms. Default: 5000. */
   readonly stopMs?: number;

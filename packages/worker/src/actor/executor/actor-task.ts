@@ -7,6 +7,7 @@ import type { LoadedJob } from '../../job/load.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { packCancellation, packOutgoing, packReminder } from './reminders.ts';
 import { storingCodec } from './storing-codec.ts';
+import { addedNaN } from './added-field.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
@@ -99,6 +100,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   /** Only if that has the state itself, and no events. */
   readonly #changes: Changes | undefined;
   #publications: Publications | undefined;
+  #hasAddedNaN = false;
   /** The reminders that `init` or `restore` has set. */
   readonly #firstReminders: Uint8Array[] = [];
 
@@ -526,7 +528,9 @@ export class ActorTask extends RunningTask implements HostedActor {
       this.#sentSnapshot = number;
       isAnnounced = this.state === 'aborting' || this.#isOffered;
       if (isAnnounced) reportPacking(this, true);
-      sendSnapshot(this, value);
+      const sent = sendSnapshot(this, value);
+      const { snapshot: restored } = this.args as ActorArgs;
+      if (restored !== undefined) this.stores(restored, sent);
       return true;
     } catch (error) {
       if (isAnnounced) reportPacking(this, false);
@@ -575,6 +579,13 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
+  stores(before: Uint8Array, after: Uint8Array): void {
+    const lacked = this.#hasAddedNaN ? undefined : addedNaN(this.host.snapshotCodec, before, after);
+    if (lacked === undefined) return;
+    this.#hasAddedNaN = true;
+    this.#log('the stored state lacked a field', { lacked });
+  }
+
   #log(message: string, fields: Readonly<Record<string, unknown>>): void {
     if (this.state === 'ended') return;
     const line = packLine(this.host.plainCodec, message, fields);

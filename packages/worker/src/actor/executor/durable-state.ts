@@ -196,8 +196,11 @@ export class DurableState {
 
   /** Records what handlers have changed in a state that is stored itself. @throws ClusterError `not_serializable`; errors of `snapshot` */
   capture(by: HostedTask): void {
-    const change = this.#isDeleted ? undefined : this.stored?.changeOf(this.#state);
+    if (this.#isDeleted || this.stored === undefined) return;
+    const before = this.stored.bytes;
+    const change = this.stored.changeOf(this.#state);
     if (change === undefined) return;
+    this.#actor.stores(before, this.stored.bytes);
     this.#recorded += 1;
     this.keyed.record(by, change);
   }

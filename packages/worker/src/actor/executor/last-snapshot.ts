@@ -16,9 +16,11 @@ export function reportPacking(actor: HostedTask, begins: boolean): void {
   actor.host.flush();
 }
 
-/** Sends a snapshot to be stored. Without a value, it is removed. @throws ClusterError `not_serializable` */
-export function sendSnapshot(actor: HostedTask, value: unknown): void {
-  tell(actor, 'snapshot', packed(actor, value));
+/** Sends a snapshot to be stored. Without a value, it is removed. Returns it as packed. @throws ClusterError `not_serializable` */
+export function sendSnapshot(actor: HostedTask, value: unknown): Uint8Array {
+  const bytes = packed(actor, value);
+  tell(actor, 'snapshot', bytes);
+  return bytes;
 }
 
 function packed(actor: HostedTask, value: unknown): Uint8Array {

@@ -6,6 +6,7 @@ import type { JobView } from '../../../contract/views.ts';
 import { Deadlocks } from './deadlocks.ts';
 import type { HostingOptions } from './hosting.ts';
 import { Hosting } from './hosting.ts';
+import { Membership } from './membership.ts';
 
 const keys = Array.from({ length: 24 }, (_, n) => `k${n}`);
 
@@ -25,8 +26,8 @@ function world() {
       await new Promise(setImmediate);
     }
   };
-  const start = async (address: string, handlers = ['read']) => {
-    const entryOf = (kind: string) => ({ actor: { kind, rules: { durable: kind === 'room' } } });
+  const start = async (address: string, handlers = ['read'], version?: number) => {
+    const entryOf = (kind: string) => ({ actor: { kind, rules: { durable: kind === 'room', version } } });
     const jobs = new Map(handlers.map((name) => [`room.${name}`, entryOf('room')])).set('memo.read', entryOf('memo'));
     const common = { address, clock, wallClock: () => clock.now() };
     const deadlocks = new Deadlocks({ ...common, fail: (_job, { text }) => events.push(`${address}: ${text}`) });
@@ -60,7 +61,16 @@ function world() {
       },
     };
   };
-  return { cut, events, pass, start };
+  /** A node of 0.5 joins. Its entries name no versions. */
+  const startOld = async (address: string, handlers: readonly string[]): Promise<void> => {
+    const claims = { kinds: ['room'], handlers: handlers.map((name) => `room.${name}`), keeps: [], waits: [] };
+    const self = { version: 1, address, copy: address, node: 'n', ms: 7_000, pid: 1 };
+    const callbacks = { hasEnded: () => false, claims: () => claims, waits: () => [], changed() {}, lapsed() {} };
+    const open = async (): Promise<Log> => logOf(address);
+    void new Membership({ ...callbacks, open, clock, wallClock: () => clock.now(), self, leaseMs: 5_000 });
+    await pass(500);
+  };
+  return { cut, events, pass, start, startOld };
 }
 
 describe('A copy of a service', () => {
@@ -94,6 +104,28 @@ describe('A copy of a service', () => {
     await b.hosting.membership.leave();
     await pass(500);
     expect(a.places()).toEqual(new Set('ac'));
+  });
+
+  it('leaves the actors to the highest version, although that has dropped a handler, and takes them back after it', async () => {
+    const { pass, start } = world();
+    const a = await start('a', ['read', 'dropped'], 2);
+    const b = await start('b', ['read'], 3);
+    const c = await start('c', ['read', 'dropped']);
+    const d = await start('d', ['read'], 3);
+    for (const copy of [a, b, c, d]) expect(copy.places()).toEqual(new Set('bd'));
+    for (const copy of [b, d]) await copy.hosting.membership.leave();
+    await pass(500);
+    for (const copy of [a, c]) expect(copy.places()).toEqual(new Set('a'));
+  });
+
+  it.each([
+    ['takes the actors of a kind with a version from a copy of 0.5', ['read'], 'a'],
+    ['leaves them to a copy of 0.5 that has more handlers', ['read', 'added'], 'b'],
+  ])('%s', async (_what, handlers, home) => {
+    const { start, startOld } = world();
+    const a = await start('a', ['read'], 2);
+    await startOld('b', handlers);
+    expect(a.places()).toEqual(new Set(home));
   });
 
   it('starts no actor that the leaving of a third copy brings it, until the earlier home has heard of that', async () => {

@@ -188,9 +188,16 @@ export class Hosting {
     const handlers = [...executors.jobs].flatMap(([name, { actor }]) =>
       actor && actor.rules.isOwn !== true && kinds.includes(actor.kind) ? name : [],
     );
+    const versions: Record<string, number> = {};
+    for (const [kind, { version = 1 }] of hosted) {
+      if (version === 1 || !kinds.includes(kind)) continue;
+      versions[kind] = version;
+      handlers.push(...this.membership.roll.precedenceOf(kind, version, handlers));
+    }
     const keeps =
       this.#strays.size > maxKeeps ? 'many' : [...Array.from(this.#strays.keys(), markOf), ...this.#firstUsed()];
-    return { kinds, handlers, keeps, waits: this.#options.waits().filter(({ from }) => this.#isShared(from)) };
+    const waits = this.#options.waits().filter(({ from }) => this.#isShared(from));
+    return { kinds, handlers, versions, keeps, waits };
   }
 
   /** A node that joins waits for the next entry, so one that is alone need not list any. One that closes has only strays. */
@@ -248,7 +255,7 @@ export class Hosting {
     this.#shed();
   }
 
-  /** An actor stays while a move would cost it its state, a link or a stream. */
+  /** An actor stays while a move would cost it its state, a link or a stream other than a subscription. */
   #shed(): void {
     const { residents, clock } = this.#options;
     this.#look?.cancel();

@@ -22,8 +22,10 @@ export interface Member {
   readonly node: string;
   /** The kinds of which it starts actors. */
   readonly kinds: readonly string[];
-  /** The handlers of those kinds, as `kind.handler`. */
+  /** The handlers of those kinds, as `kind.handler`, and what `precedenceOf` adds. */
   readonly handlers: readonly string[];
+  /** The `version` of each kind that has one. Absent in 0.5. */
+  readonly versions?: Readonly<Record<string, number>>;
   /** The marks of the actors that still run there, although they have another home, or none. `many`: too many to list. */
   readonly keeps: readonly string[] | 'many';
   readonly waits: readonly Wait[];
@@ -37,7 +39,7 @@ export interface Member {
 }
 
 /** The part of an entry that changes while its node runs. */
-export type Claims = Pick<Member, 'kinds' | 'handlers' | 'keeps' | 'waits'>;
+export type Claims = Pick<Member, 'kinds' | 'handlers' | 'versions' | 'keeps' | 'waits'>;
 
 /** An entry of the log `/copies`: a node joins or renews, or it has left or was struck off. */
 export type RollEntry = Member | { readonly gone: string };
@@ -114,6 +116,21 @@ export class Roll {
       if (keeps.has((mark ??= markOf(name)))) return address;
     }
     return undefined;
+  }
+
+  /**
+   * What a node lists among its handlers, so that the actors of a kind go to the highest version, which can read all stored states: a mark
+   * of its version, and the handlers of lower ones. So nodes of 0.5, which only compare handlers, find the same homes. Their versions are
+   * unknown, so one of them that has more handlers counts as newer.
+   */
+  precedenceOf(kind: string, version: number, own: readonly string[]): string[] {
+    const listed = new Set([`${kind}.version ${version}`]);
+    for (const { versions, handlers } of this.#having(kind)) {
+      const lacked = handlers.filter((name) => name.startsWith(`${kind}.`) && !own.includes(name));
+      if (versions === undefined && lacked.length > 0) return [];
+      if ((versions?.[kind] ?? 1) < version) for (const name of lacked) listed.add(name);
+    }
+    return [...listed].toSorted();
   }
 
   /** Whether all others that may run actors of the kind have listed what they keep, after the entry at `since` and the last reshuffle. */

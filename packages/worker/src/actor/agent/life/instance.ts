@@ -464,7 +464,8 @@ async function acquire(
 function eventOf(line: Uint8Array): [event: string, facts: object] {
   try {
     const said = lineCodec.unpack(line) as { readonly message?: unknown; readonly fields?: Record<string, unknown> };
-    const { queue, job, id, why, stack } = said.fields ?? {};
+    const { queue, job, id, why, stack, lacked } = said.fields ?? {};
+    if (typeof lacked === 'string') return ['field-lacked', { field: lacked.slice(0, maxLineLength) }];
     if (queue === undefined) return ['actor-said', { line: JSON.stringify(said).slice(0, maxLineLength) }];
     const short = (value: unknown): unknown => (typeof value === 'string' ? value.slice(0, maxLineLength) : undefined);
     const facts = { queue: short(queue), job: short(job), id: short(id), why: short(why), stack: short(stack) };

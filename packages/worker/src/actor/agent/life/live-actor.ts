@@ -154,9 +154,9 @@ export class LiveActor {
     );
   }
 
-  /** Whether nobody would notice if it continued elsewhere. */
+  /** Whether nobody would notice if it continued elsewhere. Subscriptions follow it. */
   get mayMove(): boolean {
-    return this.#yields();
+    return this.#yields(this.#running().filter(({ entry }) => !isSubscription(entry)));
   }
 
   /** Whether it was told to end here. */
@@ -316,9 +316,9 @@ export class LiveActor {
   }
 
   /** Links and streams may last for ever. */
-  #yields(): boolean {
+  #yields(running: readonly JobView[] = this.#running()): boolean {
     if (!this.keeps || this.#rules.isOwn === true || this.#watchers.areLinks || this.#core.isUnsaved) return false;
-    return !this.#running().some(({ entry }) => entry.stream);
+    return !running.some(({ entry }) => entry.stream);
   }
 
   #do(effect: ActorEffect<Message>): void {
