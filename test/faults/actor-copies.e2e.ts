@@ -49,12 +49,13 @@ describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
     const { start, said } = await service();
     const a = await start('a', { plainActors: 'shared' });
     for (const kind of ['cart', 'card', 'pass']) await callAll(a, kind, 'add');
-    const lines = (await a.actor('room', 'lobby').subscribe())[Symbol.asyncIterator]();
+    const rooms = a.actors as Record<string, { subscribe(key: string): Promise<AsyncIterable<unknown>> }>;
+    const lines = (await rooms['room']!.subscribe('lobby'))[Symbol.asyncIterator]();
     await a.actor('room', 'lobby').call('say');
     const b = await start('b', { plainActors: 'shared' });
     await expect.poll(() => b.actor('room', 'lobby').call('added'), patience).toBe('b');
     await a.actor('room', 'lobby').call('say');
-    expect([(await lines.next()).value, (await lines.next()).value]).toEqual(['a', 'b']);
+    expect([(await lines.next()).value, (await lines.next()).value]).toEqual([{ message: 'a' }, { message: 'b' }]);
     await lines.return?.();
     await a.close();
     expect(await callAll(b, 'cart', 'add')).toEqual(keys.map(() => 2));
@@ -74,8 +75,8 @@ describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
 
 describe.skipIf(lacksPostgres())('Actors that wait for the database', () => {
   it('start although that has taken longer than their startMs', async () => {
-    const { start, url } = await service();
-    const a = await start('a', { database: { url, timeout: 60_000 } });
+    const { local, url } = await service();
+    const a = await local('a', { nodes: 1, logs: { kind: 'postgres', url, timeout: 60_000 } });
     await a.actor('hasty', 'first').call('where');
     const release = await holding({ url }, 'lock muster.records');
     const places = callAll(a, 'hasty', 'where');

@@ -100,11 +100,12 @@ describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
 
   it('renews no lease from when its other connections have had no answer for the timeout, until they get one', async () => {
     let isDeaf = false;
-    // It passes on nothing but the requests for the lease.
+    const isWork = (bytes: Buffer): boolean => bytes.includes('select') && !bytes.includes(btoa('/copies'));
+    // While it is deaf, it passes on no statements but those of the lease.
     const proxy = createServer((near) => {
       const far = connect(server.port, '127.0.0.1').on('error', () => {});
       far.pipe(near.on('error', () => {}).on('close', () => far.destroy()));
-      near.on('data', (bytes) => (isDeaf && !bytes.includes(btoa('/copies'))) || far.write(bytes));
+      near.on('data', (bytes) => (isDeaf && isWork(bytes)) || far.write(bytes));
     });
     await once(proxy.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => void proxy.close());

@@ -22,7 +22,7 @@ function world(tripMs: number) {
       for await (const entry of log.read(options)) entries.push(entry);
       return entries;
     };
-    return {
+    const far: Partial<Log> = {
       append: (values, options) => ask(() => log.append(values, options)),
       trim: (upTo) => ask(() => log.trim(upTo)),
       async *read(options = {}) {
@@ -39,7 +39,8 @@ function world(tripMs: number) {
           yield* entries;
         }
       },
-    } as Log;
+    };
+    return far as Log;
   };
   const pass = async (time: number): Promise<void> => {
     for (let left = time; left > 0; left -= 25) {
