@@ -138,6 +138,27 @@ describe('tables of files', () => {
       expect(await countsWith(grow)).toEqual([100_000, 100_000, 100_000]);
     });
 
+    it('gives all rows of the only Parquet file, also if a new one takes its name', async () => {
+      const [path, next] = [join(folder, 'rested/all.parquet'), join(folder, 'next.parquet')];
+      rmSync(join(folder, 'rested'), { recursive: true, force: true });
+      write('rested/all.parquet', '');
+      const duck = await (await DuckDBInstance.create()).connect();
+      for (const [version, to] of [path, next].entries())
+        await duck.run(
+          `COPY (SELECT ${version} AS version, md5(range::TEXT) FROM range(400000)) TO '${to}' (ROW_GROUP_SIZE 20000)`,
+        );
+      duck.closeSync();
+      const rows = query<{ version: number }>(await lab.cluster(addresses.slice(0, 1)), sql`FROM rested`, {
+        explain: true,
+      });
+      const counts = [0, 0];
+      for await (const { version } of rows) {
+        if (counts[0] === 0) renameSync(next, path);
+        counts[version]! += 1;
+      }
+      expect([rows.plan?.way, counts]).toEqual(['one executor', [400_000, 0]]);
+    });
+
     it('has no row twice when files are rotated', async () => {
       const rotate = (): void => [2, 1, 0].forEach((file) => renameSync(pathOf(file), pathOf(file + 1)));
       expect(await countsWith(rotate)).toEqual([100_000, 100_000, 100_000]);

@@ -16,6 +16,9 @@ const restingTime = 2000;
 /** DuckDB's default limit for a line of CSV. */
 const longestLine = 2 ** 21;
 
+/** So many whole rows after an opening quote show that it opens nothing. */
+const provingRows = 20;
+
 export const isBeingWritten = ({ mtimeMs }: LocalFile): boolean => Math.abs(Date.now() - mtimeMs) < writingTime;
 
 /** The file to which a writer may return after a pause, if a copy of it is cheap. */
@@ -39,7 +42,7 @@ export function textAt(path: string, start: number, end: number): string {
 }
 
 /** How many of its bytes a statement reads. With 0, the file is left out. */
-export async function finishedLength(file: LocalFile): Promise<number> {
+export async function finishedLength(file: LocalFile, hasQuotes: boolean): Promise<number> {
   const { path, size } = file;
   if (!isBeingWritten(file)) return size;
   if (!hasLines(path)) return (await isCutShort(file)) ? 0 : size;
@@ -48,13 +51,13 @@ export async function finishedLength(file: LocalFile): Promise<number> {
   // In UTF-16, a line break is no single byte.
   if (head.includes('\0')) return size;
   if (kindOf(path) === 'json') return size - unfinishedJson(head, tail, size);
-  const last = unfinishedRecord(tail, head);
+  const last = unfinishedRecord(tail, head, hasQuotes);
   if (last === '' || !looksComplete(last, head)) return size - last.length;
   // Only time tells 12 from the beginning of 123.
   const deadline = Math.min(Date.now(), file.mtimeMs) + restingTime;
   for (;;) {
     const now = statSync(path).size;
-    if (now !== size) return now - unfinishedRecord(textAt(path, now - longestLine, now), head).length;
+    if (now !== size) return now - unfinishedRecord(textAt(path, now - longestLine, now), head, hasQuotes).length;
     if (Date.now() >= deadline) return size;
     await sleep(20);
   }
@@ -74,8 +77,8 @@ const lineStart = (text: string, at: number): number =>
   Math.max(text.lastIndexOf('\n', at), text.lastIndexOf('\r', at)) + 1;
 
 /** What follows the last line break of CSV that is not inside quotes. */
-function unfinishedRecord(tail: string, head: string): string {
-  const text = tail.replaceAll('""', '__');
+function unfinishedRecord(tail: string, head: string, hasQuotes: boolean): string {
+  const text = hasQuotes ? tail.replaceAll('""', '__') : tail.replaceAll('"', '_');
   let start = lineStart(text, text.length);
   for (;;) {
     const quote = text.lastIndexOf('"', start - 1);
@@ -84,12 +87,12 @@ function unfinishedRecord(tail: string, head: string): string {
       quote >= 0 &&
       /^[,;|\t\r\n]"[^,;|\t\r\n]/.test((text[quote - 1] ?? ',') + text.slice(quote, quote + 2));
     if (!opensField) return tail.slice(start);
-    // Where whole rows follow, the quote is an ordinary character, as it usually is between tabs.
+    // Where whole rows follow, the quote is an ordinary character, as it usually is between tabs. A few lines of prose can look like rows.
     const [opening = '', ...rows] = text
       .slice(lineStart(text, quote), start)
       .split(/[\r\n]+/)
       .filter(Boolean);
-    if (rows.length > 0 ? rows.every((row) => looksComplete(row, head)) : opening.includes('\t'))
+    if ((opening.includes('\t') || rows.length >= provingRows) && rows.every((row) => looksComplete(row, head)))
       return tail.slice(start);
     start = lineStart(text, quote);
   }

@@ -170,6 +170,11 @@ describe('files that are being written', () => {
     },
   );
 
+  it('leaves out an unfinished quoted field whose lines look like rows', async () => {
+    write({ 'a.csv': 'k,n\na,b\nc,"Dear Ann,\nthanks, really\nand, more\nby' }, 0);
+    expect(await read()).toEqual(['a b']);
+  });
+
   it.each(['a.csv', 'a.jsonl'])('has the given columns while %s is still empty', async (name) => {
     write({ [name]: '' }, 0);
     const [query = ''] = await queriesOf({ options: { columns: { day: 'DATE' } } });

@@ -55,6 +55,8 @@ export class FileTables implements Tables {
   /** By table and name. */
   readonly #local = new Map<string, ReadonlyMap<string, LocalFile>>();
   readonly #inPlace = new Set<LocalFile>();
+  /** DuckDB opens the only Parquet file of a table before the first row. */
+  readonly #opened: Set<LocalFile> = new Set();
   readonly #copies = new Map<LocalFile, string>();
 
   /** `known`: what the last stage has found out. Undefined: it, or one of its shards, is of version 0.5. */
@@ -112,6 +114,7 @@ export class FileTables implements Tables {
       const file = this.#local.get(table)?.get(piece.file.name) as LocalFile;
       const copy = await this.#copyOf(file, piece.file.length, file === current);
       if (copy === undefined) this.#inPlace.add(file);
+      if (list.kind === 'parquet' && list.files.length === 1) this.#opened.add(file);
       placed.push({ ...piece, path: file.path, copy });
     }
     // The files of other replicas may have widened a type.
@@ -134,7 +137,7 @@ export class FileTables implements Tables {
 
   /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before its turn. */
   isReplaced(): boolean {
-    return [...this.#inPlace].some(hasOtherContent);
+    return [...this.#inPlace].some((file) => hasOtherContent(file, this.#opened.has(file)));
   }
 
   #sourceOf(table: string): FileSource {
@@ -154,8 +157,9 @@ export class FileTables implements Tables {
 
   async #list(table: string): Promise<FileList> {
     const local = await this.#find(table);
+    const hasQuotes = this.#sourceOf(table).options['quote'] !== '';
     const found = await Promise.all(
-      [...local.values()].map(async (file) => ({ file, length: await finishedLength(file) })),
+      [...local.values()].map(async (file) => ({ file, length: await finishedLength(file, hasQuotes) })),
     );
     const version = JSON.stringify([this.#declaration.id, table, found]);
     let list = lists.get(version);
@@ -199,9 +203,11 @@ export class FileTables implements Tables {
 const isOutdated = ({ path, ctimeMs }: LocalFile): boolean =>
   statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs;
 
-function hasOtherContent({ path, ino, size, mtimeMs }: LocalFile): boolean {
+/** `isOpen`: a file that takes its name does not count. */
+function hasOtherContent({ path, ino, size, mtimeMs }: LocalFile, isOpen: boolean): boolean {
   const now = statSync(path, { throwIfNoEntry: false });
-  return now !== undefined && (now.ino !== ino || (now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size)));
+  if (now === undefined) return false;
+  return now.ino === ino ? now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size) : !isOpen;
 }
 
 /** Whether this node has the files of a list. They may have grown since, and others may have arrived. */
