@@ -1,5 +1,3 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { lacksPgBouncer, newDatabase, sql, startPgBouncer } from '@muster/rigs/postgres';
 import { freePort, lacks, startRedis } from '@muster/rigs/servers';
@@ -62,10 +60,9 @@ it.skipIf(lacksPgBouncer())('A node with a list of peers shares the queue of a c
   const { id } = await owner.mails.add('echo', 1);
   const lab = new Lab({ spares: 0, timeouts: 'real' });
   onTestFinished(() => lab.close());
-  const [logs, address] = [join(lab.dir, 'logs.json'), `ws://127.0.0.1:${await freePort()}`];
-  writeFileSync(logs, JSON.stringify({ kind: 'postgres', url }), { mode: 0o600 });
+  const address = `ws://127.0.0.1:${await freePort()}`;
   const jobs = fileURLToPath(new URL('../fixtures/jobs/copies.mjs', import.meta.url));
-  await lab.node('n1', { jobs, args: ['--logs', logs, '--listen', address, '--peers', address] });
+  await lab.node('n1', { jobs, args: ['--logs', url, '--listen', address, '--peers', address] });
   const mails = (await lab.cluster([address])).queue('mails', patience);
   await expect.poll(async () => (await mails.stats()).nodes, patience).toHaveLength(2);
   await owner.cluster.close();

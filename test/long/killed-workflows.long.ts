@@ -42,3 +42,19 @@ it.skipIf(lacksPostgres())(
     expect(next.errors.match(/interrupted.*/g)).toEqual([expect.not.stringMatching(/runs\W+queued|, queued/)]);
   },
 );
+
+it.skipIf(lacksPostgres())('The list has the end of a workflow, although its copy is lost at that moment', async () => {
+  const project = new Project(ingest);
+  const options = { database: await newDatabase(await lazyServer()), spares: 0 };
+  const list = `await (await import('@muster/engine')).listRuns(cluster)`;
+  const lost = project.start(`${list}; writeFileSync('up', 'yes'); await whenThere('never');`, { options });
+  await project.read('up');
+  const ended = project.run(
+    `await cluster.call('ingest', { id: 'doc' }); console.log((${list})[0].status); await cluster.close();`,
+    { options },
+  );
+  await project.read('doc-began');
+  lost.signal('SIGSTOP');
+  project.write('go');
+  expect(await ended).toMatchObject({ output: 'completed\n', errors: expect.not.stringContaining('without awaiting') });
+});
