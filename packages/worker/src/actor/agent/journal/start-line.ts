@@ -9,7 +9,8 @@ export class StartLine {
   /** Grows while the line moves. */
   passed = 0;
   readonly #slots: Slots;
-  #outage: AbortController = new AbortController();
+  /** The last error that has said that the store is away. */
+  #outage: Error | undefined;
 
   constructor(count: number) {
     this.#slots = new Slots(count);
@@ -17,18 +18,17 @@ export class StartLine {
 
   /** @throws what `work` throws, the reason of the signal, or the error of an earlier one that has found the store away */
   async pass<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    if (!this.#slots.tryTake()) await this.#slots.take(AbortSignal.any([signal, this.#outage.signal]));
+    const known = this.#outage;
+    if (!this.#slots.tryTake()) await this.#slots.take(signal);
     const before = this.passed;
     try {
+      // Otherwise they would wait for the store's timeout one after the other.
+      if (this.#outage !== known && this.#outage !== undefined) throw this.#outage;
       const result = await work();
       this.passed += 1;
       return result;
     } catch (error) {
-      // Otherwise they would wait for the store's timeout one after the other.
-      if (isOutage(error) && before === this.passed) {
-        this.#outage.abort(error);
-        this.#outage = new AbortController();
-      }
+      if (isOutage(error) && before === this.passed) this.#outage = error;
       throw error;
     } finally {
       this.#slots.give();
@@ -36,6 +36,6 @@ export class StartLine {
   }
 }
 
-function isOutage(error: unknown): boolean {
+function isOutage(error: unknown): error is Error {
   return error instanceof LogError ? error.code === 'unavailable' : error instanceof Error && isOutage(error.cause);
 }
