@@ -204,7 +204,7 @@ const isOutdated = ({ path, ctimeMs }: LocalFile): boolean =>
   statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs;
 
 /** `isOpen`: a file that takes its name does not count. */
-function hasOtherContent({ path, ino, size, mtimeMs }: LocalFile, isOpen: boolean): boolean {
+function hasOtherContent({ path, ino, size, mtimeMs }: LocalFile, isOpen: boolean = false): boolean {
   const now = statSync(path, { throwIfNoEntry: false });
   if (now === undefined) return false;
   return now.ino === ino ? now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size) : !isOpen;
