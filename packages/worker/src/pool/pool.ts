@@ -734,6 +734,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     for (const other of this.#slots) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
     for (const wish of this.#waiters.wishes) this.#makeRoomForFresh(wish);
     this.#fill();
+    // Its place may have been one beyond the maximum. Then an actor that has waited for it must look elsewhere.
+    if (this.#waiters.wishes.some(isActor)) this.#serveSoon();
   }
 
   #overloaded(message: string = `All ${this.#settings.limits.executors} executors are in use.`): ClusterError {
