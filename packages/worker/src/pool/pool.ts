@@ -370,7 +370,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return () => {
       if (!slot.offers.delete(give)) return;
       this.#own.changed(slot);
-      if (this.#waiters.size > 0) this.#starts.fill();
+      if (this.#waiters.size === 0) return;
+      this.#starts.fill();
+      this.#reviewActors();
     };
   }
 
@@ -734,7 +736,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     for (const other of this.#slots) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
     for (const wish of this.#waiters.wishes) this.#makeRoomForFresh(wish);
     this.#fill();
-    // Its place may have been one beyond the maximum. Then an actor that has waited for it must look elsewhere.
+    this.#reviewActors();
+  }
+
+  /** An actor may have waited for a place that is no longer offered, or was beyond the maximum. It must be refused, to look elsewhere. */
+  #reviewActors(): void {
     if (this.#waiters.wishes.some(isActor)) this.#serveSoon();
   }
 
