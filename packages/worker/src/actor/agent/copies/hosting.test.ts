@@ -119,7 +119,7 @@ describe('A copy of a service', () => {
   });
 
   it.each([
-    ['takes the actors of a kind with a version from a copy of 0.5', ['read'], 'a'],
+    ['shares the actors of a kind with a copy of 0.5, whose version it cannot know', ['read'], 'ab'],
     ['leaves them to a copy of 0.5 that has more handlers', ['read', 'added'], 'b'],
   ])('%s', async (_what, handlers, home) => {
     const { start, startOld } = world();

@@ -120,15 +120,15 @@ export class Roll {
 
   /**
    * What a node lists among its handlers, so that the actors of a kind go to the highest version, which can read all stored states: a mark
-   * of its version, and the handlers of lower ones. So nodes of 0.5, which only compare handlers, find the same homes. Their versions are
-   * unknown, so one of them that has more handlers counts as newer.
+   * of its version, and the handlers of lower ones. So nodes of 0.5, which only compare handlers, always find the same homes. Their versions are
+   * unknown, so while one of them has the kind, no version goes first.
    */
   precedenceOf(kind: string, version: number, own: readonly string[]): string[] {
     const listed = new Set([`${kind}.version ${version}`]);
     for (const { versions, handlers } of this.#having(kind)) {
+      if (versions === undefined) return [];
       const lacked = handlers.filter((name) => name.startsWith(`${kind}.`) && !own.includes(name));
-      if (versions === undefined && lacked.length > 0) return [];
-      if ((versions?.[kind] ?? 1) < version) for (const name of lacked) listed.add(name);
+      if ((versions[kind] ?? 1) < version) for (const name of lacked) listed.add(name);
     }
     return [...listed].toSorted();
   }
