@@ -16,6 +16,7 @@ import type { Cluster } from '@muster/coordinator';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { NodeOptions } from '@muster/worker';
 import { checkReuse } from '@muster/worker';
+import { tmpdir } from 'node:os';
 import { moduleOf, withSourceMaps } from '../managed/jobs-module.ts';
 import type { SharedOptions } from '../managed/options.ts';
 import { aModule, sharedRules } from '../managed/options.ts';
@@ -111,7 +112,8 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   const settings = localSettings(options);
   const sweep = process.env['MUSTER_CHAOS'];
   if (sweep) return (await import('../managed/under-chaos.ts')).connectUnderChaos(sweep, settings);
-  return (await connectionCode(import('../managed/children.ts'))).startChildren(settings);
+  const temporary = tmpdir();
+  return (await connectionCode(import('../managed/children.ts'))).startChildren(settings, temporary);
 }
 
 export function localSettings(options: LocalOptions): Settings {

@@ -17,10 +17,10 @@ import { superviseNode } from './supervise-node.ts';
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
 const startTime = 35_000;
 
-/** Does the work of `Cluster.local`. */
-export async function startChildren<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
+/** Does the work of `Cluster.local`. `temporary`: the folder for temporary files at the time of that call. */
+export async function startChildren<Jobs>(settings: Settings, temporary: string): Promise<Cluster<Jobs>> {
   const { dataDir, logs, snapshots, plainActors } = settings;
-  const directory = await ClusterDirectory.make();
+  const directory = await ClusterDirectory.make(temporary);
   const log = new ServiceLog(settings.logger);
   const nodes = new ChildNodes(settings, directory, log);
   const keepsQueues = logs === undefined ? dataDir !== undefined : logs.kind !== 'memory';

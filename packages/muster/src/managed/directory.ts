@@ -19,8 +19,8 @@ export class ClusterDirectory {
   }
 
   /** @throws ClusterError `unavailable` */
-  static async make(prefix: string = 'muster-local-'): Promise<ClusterDirectory> {
-    const parent = resolve(tmpdir());
+  static async make(within: string = tmpdir(), prefix: string = 'muster-local-'): Promise<ClusterDirectory> {
+    const parent = resolve(within);
     const path = await mkdtemp(join(parent, prefix)).catch((cause: NodeJS.ErrnoException) => {
       const text = `No directory can be made in ${parent} (${cause.code}). Set TMPDIR to one that exists and can be written.`;
       throw new ClusterError('unavailable', text, { cause });

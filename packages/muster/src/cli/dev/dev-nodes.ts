@@ -97,7 +97,7 @@ export class DevNodes {
 
   async #start(): Promise<void> {
     const { data, port } = this.#options;
-    const dir = data ?? (this.#temporary ??= await ClusterDirectory.make('muster-dev-')).path;
+    const dir = data ?? (this.#temporary ??= await ClusterDirectory.make(undefined, 'muster-dev-')).path;
     const places = placesOf(this.#options, dir, await sharedSnapshots(dir));
     await this.#nodes.start(devSettings(this.#options), ...places).catch((error: unknown) => {
       if (!(error instanceof ClusterError) || error.detail !== 'listen') throw error;
