@@ -42,7 +42,7 @@ describe('a process that starts', () => {
   // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
   it.each([
     [910, 'a service that has not connected yet', () => loaded.sizes.imported],
-    [1_800, 'a service', () => loaded.sizes.service],
+    [1_790, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
     [1_200, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
     [2_100, 'an agent that serves', () => loaded.sizes.agent],
