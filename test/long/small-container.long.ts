@@ -1,10 +1,10 @@
 import { DuckDBInstance } from '@duckdb/node-api';
 import { freePort } from '@muster/rigs/servers';
 import { mkdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
-import { blocksOf, copyPrograms, root } from '../harness/pages.ts';
+import { blocksOf, copyPrograms } from '../harness/pages.ts';
+import { lacksPhoto, realPhoto } from '../harness/photo.ts';
 import { errorsOf, Project } from '../harness/project.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { until } from '../harness/wait.ts';
@@ -53,19 +53,7 @@ async function writeSales(project: Project): Promise<void> {
   instance.closeSync();
 }
 
-/** The sample of the examples with 3 megapixels and the grain of a camera, which decide what it costs. Loading sharp here would change the environment. */
-async function writePhoto(project: Project): Promise<void> {
-  project.write(
-    'photo.js',
-    `import sharp from 'sharp';
-    const size = { width: 2_000, height: 1_500 };
-    const create = { ...size, channels: 3, background: 'grey', noise: { type: 'gaussian', mean: 128, sigma: 8 } };
-    await sharp(process.argv[2]).resize(size).composite([{ input: { create }, blend: 'overlay' }]).jpeg({ quality: 85 }).toFile('photo.jpg');`,
-  );
-  await project.node(['photo.js', join(root, 'examples/thumbnails/photos/hills.jpg')]).gone('sharp', 120_000);
-}
-
-it.skipIf(lacksCgroups)(
+it.skipIf(lacksCgroups || lacksPhoto())(
   "The README's examples serve a busy day in one container of 512 MiB, which survives a job that asks for 1 GiB",
   { timeout: 900_000 },
   async () => {
@@ -75,7 +63,6 @@ it.skipIf(lacksCgroups)(
     const project = new Project('');
     writeService(project);
     await writeSales(project);
-    await writePhoto(project);
     project.write(
       'wait.js',
       `import { existsSync } from 'node:fs'; while (!existsSync('enclosed')) await new Promise((go) => setTimeout(go, 20));`,
@@ -88,7 +75,7 @@ it.skipIf(lacksCgroups)(
     const post = (path: string, init?: RequestInit): Promise<Response> =>
       fetch(`http://127.0.0.1:${port}/${path}`, { method: 'POST', ...init });
     const answer = async (path: string): Promise<string> => (await post(path)).text();
-    const body = readFileSync(project.path('photo.jpg'));
+    const body = readFileSync(realPhoto);
     const thumbnail = async (): Promise<string> => {
       const response = await post('', { body, headers: { 'content-type': 'image/jpeg' } });
       const text = await response.text();
