@@ -490,8 +490,12 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       log,
       tree: () => this.which(),
       drain: (ms) => {
-        if (this.#options.rules?.allowsDrain !== false) return void this.drain(ms);
-        throw new ClusterError('bad_options', 'This node runs inside its service, and ends with it. Stop the service.');
+        if (this.#options.rules?.allowsDrain === false)
+          throw new ClusterError(
+            'bad_options',
+            'This node runs inside its service, and ends with it. Stop the service.',
+          );
+        void this.drain(ms);
       },
       reload: () => this.#reloadAll(),
       secrets: () => ({ failure: this.#keys.keyring.check(), fingerprints: this.#keys.keyring.fingerprints }),

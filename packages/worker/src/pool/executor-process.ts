@@ -419,8 +419,14 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'busy') return this.#handleBusy(message.progress);
     if (message.type === 'stray') return this.#handleStray(message.runs);
     if (message.type === 'warning') return this.#warn?.(message);
-    if (message.type === 'awaits-exit') return void (this.awaitsExit = true);
-    if (message.type === 'unfinished') return void (this.hasUnfinished = message.exists);
+    if (message.type === 'awaits-exit') {
+      this.awaitsExit = true;
+      return;
+    }
+    if (message.type === 'unfinished') {
+      this.hasUnfinished = message.exists;
+      return;
+    }
     if (message.type === 'warm') {
       this.warmMs = message.ms;
       return;
