@@ -8,6 +8,7 @@ import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { npm } from './tools.mjs';
+import { addTracedFiles } from './traced.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const names = [
@@ -132,6 +133,13 @@ function* entries() {
     }
 }
 
+/** The entries that a running service or its jobs may import, and the program of a node. */
+function inProduction() {
+  const others = /^\.\/(muster|dashboard|vite|nitro|next)$|testing|testkit/;
+  const used = [...entries()].filter(({ entry }) => entry !== undefined && !others.test(entry));
+  return [...used.map(({ code }) => code), './lib/worker/bin/muster-worker.js'];
+}
+
 /** What the workspace's package.json has to say of the package. */
 export function packageOf() {
   const shown = [...entries()].filter(({ entry }) => entry !== undefined);
@@ -228,7 +236,9 @@ export function assemble(compatible, to = root) {
       else code.set(here, placed);
     }
   }
-  for (const [file, text] of marked(code)) write(file, text);
+  const built = new Map(marked(code));
+  addTracedFiles(built, inProduction());
+  for (const [file, text] of built) write(file, text);
   for (const [file, text] of Object.entries(bundled(declarations))) write(file, text);
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
   includeMsgpackr(write);
