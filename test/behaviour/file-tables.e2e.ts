@@ -119,23 +119,19 @@ describe('tables of files', () => {
       return counts;
     }
 
-    function growLast(): void {
-      appendFileSync(pathOf(2), '2,more\n2');
-      // The line stays unfinished, however long the statement takes.
-      const writer = setInterval(() => utimesSync(pathOf(2), new Date(), new Date()), 100);
-      onTestFinished(() => clearInterval(writer));
-    }
-
-    it('goes on when a file that had rested begins to grow', async () => {
-      expect(await countsWith(growLast)).toEqual([100_000, 100_000, 100_001]);
+    it('has no torn row when files that had rested begin to grow', async () => {
+      const grow = (): void => [0, 2].forEach((file) => appendFileSync(pathOf(file), '2,more\n2,mo'));
+      expect(await countsWith(grow)).toEqual([100_000, 100_000, 100_000]);
     });
 
-    it('goes on when a file that it has read grows too', async () => {
-      const grow = (): void => {
-        appendFileSync(pathOf(0), '0,more\n');
-        growLast();
+    it('keeps its rows when files are replaced or removed', async () => {
+      const replace = (): void => {
+        write('next.csv', 'file,text\n3,new\n');
+        renameSync(join(folder, 'next.csv'), pathOf(0));
+        write('rested/1.csv', 'file,text\n3,new\n');
+        rmSync(pathOf(2));
       };
-      expect(await countsWith(grow)).toEqual([100_000, 100_000, 100_000]);
+      expect(await countsWith(replace)).toEqual([100_000, 100_000, 100_000]);
     });
 
     it('gives all rows of the only Parquet file, also if a new one takes its name', async () => {
@@ -163,6 +159,26 @@ describe('tables of files', () => {
       const rotate = (): void => [2, 1, 0].forEach((file) => renameSync(pathOf(file), pathOf(file + 1)));
       expect(await countsWith(rotate)).toEqual([100_000, 100_000, 100_000]);
     });
+  });
+
+  it('has no torn row when a file that had rested begins to grow while a share reads it', async () => {
+    rmSync(join(folder, 'rested'), { recursive: true, force: true });
+    const paths = Array.from({ length: 40 }, (_, file) => {
+      write(`rested/${file}.csv`, `n,text\n${`1,${'x'.repeat(100)}\n`.repeat(3000)}`);
+      utimesSync(join(folder, `rested/${file}.csv`), 0, 0);
+      return join(folder, `rested/${file}.csv`);
+    });
+    await rowsOf(cluster, 'SELECT count(*) FROM rested');
+    // One file after another gets the beginning of a row, which stays unfinished however long the statement takes.
+    let woken = 0;
+    const writer = setInterval(() => {
+      if (woken < paths.length) appendFileSync(paths[paths.length - ++woken]!, '2,"to');
+      for (const path of paths.slice(-woken)) utimesSync(path, new Date(), new Date());
+    }, 20);
+    onTestFinished(() => clearInterval(writer));
+    const text = 'SELECT sum(n)::INTEGER AS n, count(md5(repeat(text, 20)))::INTEGER AS texts FROM rested';
+    const rows = query(cluster, sql.raw(text), { explain: true });
+    expect([await rows.toArray(), rows.plan?.way]).toEqual([[{ n: 120_000, texts: 120_000 }], 'shards']);
   });
 
   it('reads one large Parquet file on every node', async () => {

@@ -21,10 +21,16 @@ const provingRows = 20;
 
 export const isBeingWritten = ({ mtimeMs }: LocalFile): boolean => Math.abs(Date.now() - mtimeMs) < writingTime;
 
-/** The file to which a writer may return after a pause, if a copy of it is cheap. */
-export function currentOf(files: readonly LocalFile[]): LocalFile | undefined {
-  const newest = files.toSorted((a, b) => a.mtimeMs - b.mtimeMs).at(-1);
-  return newest && Date.now() - newest.mtimeMs < 3_600_000 && newest.size < 2 ** 24 ? newest : undefined;
+/** The newest files that together have at most so many bytes. */
+export function newestOf(files: readonly LocalFile[], bytes: number): Set<LocalFile> {
+  const newest = new Set<LocalFile>();
+  let left = bytes;
+  for (const file of files.toSorted((a, b) => b.mtimeMs - a.mtimeMs)) {
+    if (file.size > left) continue;
+    newest.add(file);
+    left -= file.size;
+  }
+  return newest;
 }
 
 /** Whether its first lines can be read without the rest. */

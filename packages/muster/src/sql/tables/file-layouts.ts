@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import type { Session } from './engine.ts';
 import { hasLines, textAt } from './file-ends.ts';
 import { escaped, type FileKind, printed, readerOf, type ReaderOptions } from './file-options.ts';
-import type { Layout } from './messages.ts';
+import type { Layout, Typed } from './messages.ts';
 import { folded, literal, quoted } from './tree.ts';
 
 export interface Sniffed {
@@ -58,6 +58,12 @@ export async function sniff(
   return { layout: isExact ? layout : { dialect: { union_by_name: true }, columns: [], formats: {} }, signature };
 }
 
+export const keyOf = (name: string): string => folded(name).replace(/_\d+$/, '');
+
+/** Of the keys id and Id in JSON, the second becomes the column Id_1. */
+export const isRenamed = (name: string, columns: readonly Typed[]): boolean =>
+  /_\d+$/.test(name) && columns.some((other) => keyOf(name) === folded(other.name) && !name.startsWith(other.name));
+
 /** DuckDB finds more in JSON than its options can name, such as a format of dates for each field. */
 async function readsJsonExactly(
   session: Session,
@@ -65,11 +71,7 @@ async function readsJsonExactly(
   layout: Layout,
   options: ReaderOptions,
 ): Promise<boolean> {
-  const names = layout.columns.map(({ name }) => name);
-  // Of the keys id and Id, the second becomes the column Id_1.
-  const isRenamed = (name: string, at: number): boolean =>
-    names.slice(0, at).some((other) => folded(name).replace(/_\d+$/, '') === folded(other) && !name.startsWith(other));
-  if (layout.dialect['records'] === 'false' || names.some((name, at) => /_\d+$/.test(name) && isRenamed(name, at)))
+  if (layout.dialect['records'] === 'false' || layout.columns.some(({ name }) => isRenamed(name, layout.columns)))
     return false;
   if (!layout.columns.some(({ type }) => /DATE|TIMESTAMP/.test(type))) return true;
   const reader = readerOf('json', [path], optionsOf(layout, options));
@@ -92,6 +94,25 @@ async function shapeOf(session: Session, kind: FileKind, path: string, given: Re
 }
 
 async function sniffCsv(session: Session, path: string, options: ReaderOptions): Promise<Shape> {
+  const { size } = statSync(path);
+  const text = hasLines(path) && size < 2 ** 22 ? textAt(path, 0, size) : undefined;
+  const likely = text && Object.keys(options).length === 0 && likelyDialect(text);
+  const quick = likely && (await askSniffer(session, path, likely).catch(() => undefined));
+  if (quick && quick.dialect['skip'] === 0 && quick.columns.length > 1) return quick;
+  const { dialect, columns } = await askSniffer(session, path, options);
+  // Files that happen to need no quotes or escapes can share a reader with those that do.
+  const isUsual = dialect['quote'] === '"' || (dialect['quote'] === '' && text?.includes('"') === false);
+  return { columns, dialect: isUsual ? { ...dialect, quote: '"', escape: dialect['escape'] || '"' } : dialect };
+}
+
+/** In a small file, DuckDB spends most of its time on dialects of which the text shows no sign. Undefined: it shows several. */
+function likelyDialect(text: string): ReaderOptions | undefined {
+  const [delim, other] = new Set(text.split(/[\r\n]/, 1)[0]?.match(/[,;|\t]/g));
+  if (delim === undefined || other !== undefined || /#|[\\']"|(^|[,;|\t]) *'/m.test(text)) return undefined;
+  return { delim, quote: '"', escape: '"', comment: '' };
+}
+
+async function askSniffer(session: Session, path: string, options: ReaderOptions): Promise<Shape> {
   const json = await session.value(`SELECT to_json({
     dialect: {
       delim: Delimiter, quote: Quote, escape: Escape, new_line: NewLineDelimiter, comment: Comment, skip: SkipRows,
@@ -99,14 +120,9 @@ async function sniffCsv(session: Session, path: string, options: ReaderOptions):
     },
     columns: Columns
   }) FROM sniff_csv(${[literal(escaped(path)), ...printed(options)].join(', ')})`);
-  const { dialect, columns } = JSON.parse(json, (key, value: unknown) =>
+  return JSON.parse(json, (key, value: unknown) =>
     value === '(empty)' && key !== 'name' ? '' : (value ?? undefined),
   ) as Shape;
-  // Files that happen to need no quotes or escapes can share a reader with those that do.
-  const { size } = statSync(path);
-  const isUsual =
-    dialect['quote'] === '"' || (hasLines(path) && size < 2 ** 22 && !textAt(path, 0, size).includes('"'));
-  return { columns, dialect: isUsual ? { ...dialect, quote: '"', escape: dialect['escape'] || '"' } : dialect };
 }
 
 /** DuckDB knows these in JSON, but does not tell which it has found. */

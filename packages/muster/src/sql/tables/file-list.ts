@@ -94,7 +94,7 @@ export function queryOf(
       : from;
   });
   if (readers.length === 0) return noRows(columns);
-  if (kind === 'parquet' && isWhole) return readers.join();
+  if (kind === 'parquet' && isWhole && readers.length === 1) return readers.join();
   const select = projection(columns, ({ name }) => quoted(name));
   const missing = noRows(columns.map(({ name }) => ({ name, type: '"NULL"' })));
   const all = readers.map((reader) => `${select} FROM (${reader} UNION ALL BY NAME ${missing})`).join(' UNION ALL ');

@@ -150,11 +150,28 @@ describe('files that are being written', () => {
     }
   });
 
-  it('is not disturbed by a writer that returns to the newest file while the statement runs', async () => {
+  it('notices that a file which had rested has grown, and then provides its listed rows', async () => {
     write({ 'a.csv': 'k,n\na,1\n' });
-    const [query = ''] = await queriesOf();
+    const tables = tablesOf({});
+    await tables.describe('t', undefined);
+    await tables.provide('t', [], [0, 1]);
+    expect(tables.hasGrown()).toBe(false);
     appendFileSync(pathOf('a.csv'), 'b,2');
-    expect(await linesOf(query)).toEqual(['a 1']);
+    expect(tables.hasGrown()).toBe(true);
+    tables.takeSnapshot();
+    expect(await linesOf(await tables.provide('t', [], [0, 1]))).toEqual(['a 1']);
+    expect(tables.hasGrown()).toBe(false);
+  });
+
+  it('names the files themselves in a snapshot of Parquet', async () => {
+    write({ 'y=1/a.parquet': await parquet('SELECT 1 AS n'), 'y=2/b.parquet': await parquet('SELECT 2 AS n') });
+    const tables = tablesOf({ options: { filename: true } });
+    await tables.describe('t', undefined);
+    const inPlace = await linesOf(await tables.provide('t', [], [0, 1]));
+    tables.takeSnapshot();
+    const query = await tables.provide('t', [], [0, 1]);
+    rmSync(pathOf(''), { recursive: true });
+    expect(await linesOf(query)).toEqual(inPlace);
   });
 
   it('reads a file whose writer puts the line break before each line', async () => {
@@ -263,6 +280,30 @@ describe('kinds of files', () => {
     write({ 'a.jsonl': `${line}\n` });
     const one = await linesOf(`FROM read_json('${pathOf('a.jsonl')}', ignore_errors = ${line.includes('\n')})`);
     expect(await read({ options: { ignore_errors: line.includes('\n') } })).toEqual(one);
+  });
+
+  it.each([
+    ['2', ['1', '2']],
+    ['"x"', ['1', '"x"']],
+  ])('makes one column of keys that differ between files only in case: %s', async (value, rows) => {
+    write({ 'a.jsonl': '{"userId":1}\n', 'b.jsonl': `{"userID":${value}}\n` });
+    expect(await read()).toEqual(rows);
+  });
+
+  it.each([
+    'a;b\n1,5;"x;""y""z"\n',
+    "a,b\n'x',1\n'y,z',2\n",
+    'a,b\n"x\\"y",1\n',
+    'a,b\n# note\n1,2\n3,4\n',
+    'Sales, 2024\nitem;price\nlamp;1,5\ndesk;2\n',
+    'a\tb\n"x" y\t1\n5"\t2\n',
+    'a\tb\nc\td\ne\t"f\n',
+    'a,b\n "x",1\n"y" ,2\n',
+    'a|b\r\n1|2\r\n',
+    'a;b\n1;2;3\n4\n',
+  ])('finds the dialect of %j that DuckDB finds', async (text) => {
+    write({ 'a.csv': text });
+    expect(await read()).toEqual(await linesOf(`FROM read_csv('${pathOf('a.csv')}')`));
   });
 
   it('finds a field of other JSON files after the sample of one', async () => {

@@ -1,5 +1,5 @@
 // Tables that are Parquet, CSV or JSON files. One job lists, sniffs and types them for a statement, and the others get its list.
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, type Stats, statSync } from 'node:fs';
 import { mkdir, truncate } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { LruCache } from '@muster/base';
@@ -8,7 +8,7 @@ import { clone } from '../files.ts';
 import type { Declaration, FileSource } from './declaration.ts';
 import type { Session } from './engine.ts';
 import { readingOf, withReaderAdvice } from './file-advice.ts';
-import { currentOf, finishedLength, hasLines, isBeingWritten, textAt, writingTime } from './file-ends.ts';
+import { finishedLength, hasLines, isBeingWritten, newestOf, textAt, writingTime } from './file-ends.ts';
 import { provenBy } from './file-layouts.ts';
 import { type Piece, queryOf, rangeOf } from './file-list.ts';
 import { findFiles, type LocalFile } from './file-paths.ts';
@@ -20,6 +20,9 @@ import { folded } from './tree.ts';
 // By the names, sizes and times of the files.
 const lists = new LruCache<string, FileList>(2 ** 25);
 const samples = new LruCache<string, Found>(2 ** 24);
+
+/** How much of a table is copied to keep it from changing. That costs far less than to send its rows. */
+const snapshotBytes = 2 ** 28;
 
 interface Seen {
   readonly list: FileList;
@@ -58,6 +61,7 @@ export class FileTables implements Tables {
   /** DuckDB opens the only Parquet file of a table before the first row. */
   readonly #opened: Set<LocalFile> = new Set();
   readonly #copies = new Map<LocalFile, string>();
+  #takesSnapshot = false;
 
   /** `known`: what the last stage has found out. Undefined: it, or one of its shards, is of version 0.5. */
   constructor(declaration: Declaration, ctx: JobContext, session: Session, known?: readonly KnownFiles[]) {
@@ -72,6 +76,12 @@ export class FileTables implements Tables {
     for (const [table, { list }] of earlier.#seen)
       if (earlier.filesOf(table).every((file) => existsSync(file.path) && !hasOtherContent(file)))
         this.#earlier.set(table, list);
+  }
+
+  /** From now on it provides copies of the newest files, and of all that have grown. */
+  takeSnapshot(): void {
+    this.#takesSnapshot = true;
+    this.#inPlace.clear();
   }
 
   async describe(table: string, key: string | undefined): Promise<Found> {
@@ -108,11 +118,11 @@ export class FileTables implements Tables {
     let pieces: Piece[] = list.files.map((file) => ({ file }));
     if (isShared(this.#declaration, table) && this.#declaration.tables.get(table) !== undefined)
       pieces = this.#known ? rangeOf(list.files, index, count) : pieces.filter((_, at) => at % count === index);
-    const current = currentOf(this.filesOf(table));
+    const snapshot = this.#takesSnapshot ? newestOf(this.filesOf(table), snapshotBytes) : undefined;
     const placed = [];
     for (const piece of pieces.filter(({ file }) => file.length > 0)) {
       const file = this.#local.get(table)?.get(piece.file.name) as LocalFile;
-      const copy = await this.#copyOf(file, piece.file.length, file === current);
+      const copy = await this.#copyOf(file, piece.file.length, snapshot && (snapshot.has(file) || hasGrown(file)));
       if (copy === undefined) this.#inPlace.add(file);
       if (list.kind === 'parquet' && list.files.length === 1) this.#opened.add(file);
       placed.push({ ...piece, path: file.path, copy });
@@ -138,6 +148,16 @@ export class FileTables implements Tables {
   /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before its turn. */
   isReplaced(): boolean {
     return [...this.#inPlace].some((file) => hasOtherContent(file, this.#opened.has(file)));
+  }
+
+  /** Whether such a file has grown. DuckDB may then have met the beginning of a line. */
+  hasGrown(): boolean {
+    return [...this.#inPlace].some((file) => hasGrown(file));
+  }
+
+  /** Whether DuckDB will open a file that others can replace before its turn. */
+  isExposed(): boolean {
+    return [...this.#inPlace].some((file) => !this.#opened.has(file));
   }
 
   #sourceOf(table: string): FileSource {
@@ -184,15 +204,15 @@ export class FileTables implements Tables {
     return found;
   }
 
-  /** DuckDB reads a file to its end, so one that may grow is copied up to its listed length. Undefined: it is read in place. */
-  async #copyOf(file: LocalFile, length: number, isCurrent = false): Promise<string | undefined> {
-    const mayGrow = isCurrent || file.size !== length || isBeingWritten(file);
-    if (mayGrow && hasLines(file.path) && !this.#copies.has(file)) {
+  /** DuckDB reads a file to its end, so one that is growing is copied up to its listed length. Undefined: it is read in place. */
+  async #copyOf(file: LocalFile, length: number, isWanted = false): Promise<string | undefined> {
+    const mayGrow = hasLines(file.path) && (file.size !== length || isBeingWritten(file));
+    if ((isWanted || mayGrow) && !this.#copies.has(file)) {
       // Folders may be partitions.
       const copy = join(this.#ctx.tmpDir, `copy-${crypto.randomUUID()}`, file.path.replace(/^\w:/, ''));
       await mkdir(dirname(copy), { recursive: true });
       await clone(file.path, copy).catch((error: Error) => Promise.reject(existsSync(file.path) ? error : new Stale()));
-      if (statSync(copy).size < length) throw new Stale();
+      if (statSync(copy).size < length || statOf(file)?.ino !== file.ino) throw new Stale();
       if (statSync(copy).size > length) await truncate(copy, length);
       this.#copies.set(file, copy);
     }
@@ -200,14 +220,18 @@ export class FileTables implements Tables {
   }
 }
 
-const isOutdated = ({ path, ctimeMs }: LocalFile): boolean =>
-  statSync(path, { throwIfNoEntry: false })?.ctimeMs !== ctimeMs;
+const statOf = ({ path }: LocalFile): Stats | undefined => statSync(path, { throwIfNoEntry: false });
+
+const isOutdated = (file: LocalFile): boolean => statOf(file)?.ctimeMs !== file.ctimeMs;
+
+const hasGrown = (file: LocalFile, now = statOf(file)): boolean =>
+  now?.ino === file.ino && now.size > file.size && hasLines(file.path);
 
 /** `isOpen`: a file that takes its name does not count. */
-function hasOtherContent({ path, ino, size, mtimeMs }: LocalFile, isOpen: boolean = false): boolean {
-  const now = statSync(path, { throwIfNoEntry: false });
+function hasOtherContent(file: LocalFile, isOpen: boolean = false): boolean {
+  const now = statOf(file);
   if (now === undefined) return false;
-  return now.ino === ino ? now.mtimeMs !== mtimeMs && !(hasLines(path) && now.size > size) : !isOpen;
+  return now.ino === file.ino ? now.mtimeMs !== file.mtimeMs && !hasGrown(file, now) : !isOpen;
 }
 
 /** Whether this node has the files of a list. They may have grown since, and others may have arrived. */

@@ -2,11 +2,12 @@
 import { LruCache } from '@muster/base';
 import type { Session } from './engine.ts';
 import { hasLines, isBeingWritten } from './file-ends.ts';
-import { sniff, type Sniffed } from './file-layouts.ts';
+import { isRenamed, keyOf, sniff, type Sniffed } from './file-layouts.ts';
 import { partitioning, shareBytes, sum } from './file-list.ts';
 import { escaped, kindOf, printed, readerOf, type ReaderOptions } from './file-options.ts';
 import type { LocalFile } from './file-paths.ts';
 import type { FileList, Layout, ListedFile, Typed } from './messages.ts';
+import { folded } from './tree.ts';
 
 /** `source`: the file, or a copy of its first `length` bytes. */
 export type Measured = LocalFile & { readonly length: number; readonly source: string };
@@ -41,16 +42,30 @@ export async function listOf(session: Session, all: readonly Measured[], given: 
     : all.flatMap((file) => (isLeftOut(file) && !hasLines(file.path) ? [] : file.source));
   const partitions = await partitionsOf(session, all, given);
   const reader = readerOf(kind, sources, { union_by_name: true, ...given, ...partitioning(partitions) });
-  const columns = sources.length === 0 ? [] : await session.describe(`FROM ${reader}`);
+  const described = sources.length === 0 ? [] : await session.describe(`FROM ${reader}`);
+  const distinct = [...layouts.values()].map(({ layout }) => layout);
+  const columns = kind === 'json' ? withoutTwins(described, distinct) : described;
   // A column of that name hides the numbers by which a share finds its row groups.
   const hidesRowNumber = !given['file_row_number'] && columns.some(({ name }) => /^file_row_number$/i.test(name));
   return {
     kind,
     files: hidesRowNumber ? files.map((file) => ({ ...file, groups: undefined })) : files,
-    layouts: [...layouts.values()].map(({ layout }) => layout),
+    layouts: distinct,
     columns: hasRows || given['columns'] ? columns : columns.map(({ name }) => ({ name, type: '"NULL"' })),
     partitions,
   };
+}
+
+/** DuckDB makes userID_1 of one file's userID if another has userId. They are read as one column, as in other kinds of files. */
+function withoutTwins(columns: readonly Typed[], layouts: readonly Layout[]): readonly Typed[] {
+  // Such a file may have both.
+  if (layouts.some((layout) => layout.columns.length === 0)) return columns;
+  const keys = new Set(layouts.flatMap((layout) => layout.columns.map(({ name }) => name)));
+  const twins = columns.filter(({ name }) => !keys.has(name) && isRenamed(name, columns));
+  return columns.flatMap((column) => {
+    const differs = twins.some(({ name, type }) => keyOf(name) === folded(column.name) && type !== column.type);
+    return twins.includes(column) ? [] : { name: column.name, type: differs ? 'JSON' : column.type };
+  });
 }
 
 /** An empty Parquet file that nobody writes is damaged, and DuckDB says so. */

@@ -1,6 +1,6 @@
 // Runs the statement's own text in this executor, over views of all the data. Whatever fails before the first row is left to the shards.
 import { statSync } from 'node:fs';
-import { ClusterError, LruCache, messageOf } from '@muster/base';
+import { LruCache, messageOf } from '@muster/base';
 import { type Asked, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
@@ -41,6 +41,8 @@ interface Survey {
 interface Attempt extends Asked {
   /** The replicas of an earlier run, whose lists of files this one keeps. */
   readonly earlier: readonly ShardData[];
+  /** Whether it reads copies of the files. */
+  readonly takesSnapshot: boolean;
 }
 
 /** Only of tables in databases, since files are listed for each statement. */
@@ -49,20 +51,20 @@ const surveys = new LruCache<string, Survey>(2 ** 12);
 /** Returns why it has not run the statement. Undefined: it has. */
 export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | undefined> {
   let last: Rows | undefined;
-  let changed: readonly ShardData[] = [];
-  let earlier: readonly ShardData[] = [];
+  let attempt: Attempt = { ...asked, earlier: [], takesSnapshot: false };
   for (let tries = 1; ; tries += 1) {
     const opened: ShardData[] = [];
     try {
-      for await (last of run({ ...asked, earlier }, opened, last)) yield last;
+      for await (last of run(attempt, opened, last)) {
+        tries = 1;
+        yield last;
+      }
       return undefined;
     } catch (error) {
       asked.ctx.signal.throwIfAborted();
-      if (last === undefined) return messageOf(error).split('\n')[0];
-      if (tries === 3 || !(error instanceof ClusterError && error.code === 'unavailable')) throw error;
-      // A new list gives other rows if a file has grown after its turn. The old one does if it has grown before.
-      if (error instanceof Stale) changed = opened;
-      earlier = error instanceof Stale ? [] : changed;
+      if (error instanceof Stale && tries < 4) attempt = { ...asked, earlier: last ? opened : [], takesSnapshot: true };
+      else if (last === undefined) return messageOf(error).split('\n')[0];
+      else throw error;
     }
   }
 }
@@ -87,15 +89,22 @@ async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined)
   const { tree } = asked.parsed;
   const isReading =
     !tree.modifiers.some(({ type }) => type === 'ORDER_MODIFIER') && !(isSelect(tree) && tree.group_sets.length > 0);
+  const isExposed = isReading && opened.some(({ files }) => files.isExposed());
+  const batches = batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx, sent);
+  // Rows wait here until the files are known to be those that were listed. With many files, that takes longer than a batch.
+  const held: Rows[] = [];
   let checkAt = 0;
   try {
-    for await (const rows of batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx, sent)) {
-      if (rows.count === 1 && hasChanged()) throw new Stale();
-      if (rows.count > 1 && isReading && (rows.isLast || performance.now() > checkAt)) {
-        if (opened.some(({ files }) => files.isReplaced())) throw new Stale();
-        checkAt = performance.now() + 100;
-      }
-      yield rows;
+    for await (const rows of batches) {
+      // A caller may take any time over a long result, so that is read from copies.
+      if (isExposed && !rows.isLast && !asked.takesSnapshot) throw new Stale();
+      held.push(rows);
+      if (isExposed && !rows.isLast && performance.now() < checkAt) continue;
+      const began = performance.now();
+      const mayDiffer = isReading || checkAt === 0;
+      if (mayDiffer && opened.some(({ files }) => files.isReplaced() || files.hasGrown())) throw new Stale();
+      checkAt = began + 10 * (performance.now() - began);
+      yield* held.splice(0);
     }
   } catch (error) {
     throw hasChanged() ? new Stale() : error;
@@ -142,7 +151,7 @@ async function prepare(asked: Attempt, opened: ShardData[]) {
 }
 
 async function surveyOf(
-  { declaration, parsed, ctx, earlier }: Attempt,
+  { declaration, parsed, ctx, earlier, takesSnapshot }: Attempt,
   shards: readonly Shard[],
   isAlone: boolean,
   opened: ShardData[],
@@ -155,6 +164,7 @@ async function surveyOf(
     const data = await ShardData.open(withoutKeys(declaration), context, known);
     const previous = earlier[opened.length];
     if (previous) data.files.continueAfter(previous.files);
+    if (takesSnapshot) data.files.takeSnapshot();
     opened.push(data);
     const description = await data.describe(parsed.tables);
     described.push(description);

@@ -95,19 +95,30 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     if (fragment.shards?.includes(id) === false) continue;
     const began = performance.now();
     await checkFragment(declaration, fragment, ctx);
-    const provided = [];
-    for (const table of new Set(fragment.reads.map((read) => read.table))) {
-      const reads = fragment.reads.filter((read) => read.table === table);
-      const query = await data.of(table).provide(table, reads, [index, known.length]);
-      if (query !== undefined) provided.push(`${quoted(table)} AS NOT MATERIALIZED (${query})`);
+    const write = async () =>
+      copy(data, await withTables(data, fragment, [index, known.length]), fileOf(ctx, at), budget);
+    let size = await write();
+    while (data.files.hasGrown()) {
+      data.files.takeSnapshot();
+      size = await write();
     }
-    const query = provided.length > 0 ? `WITH ${provided.join(', ')} FROM (${fragment.text}\n)` : fragment.text;
-    const size = await copy(data, { ...fragment, text: query }, fileOf(ctx, at), budget);
     if (size === undefined) throw overBudget(fragment, maxBytes);
     budget -= size.bytes;
     files[at] = { shard: id, node: ctx.node, ...size, ms: performance.now() - began };
   }
   return { is: 'written', shard: id, files };
+}
+
+async function withTables(data: ShardData, fragment: Fragment, share: readonly [number, number]): Promise<Fragment> {
+  const provided = [];
+  for (const table of new Set(fragment.reads.map((read) => read.table))) {
+    const reads = fragment.reads.filter((read) => read.table === table);
+    const query = await data.of(table).provide(table, reads, share);
+    if (query !== undefined) provided.push(`${quoted(table)} AS NOT MATERIALIZED (${query})`);
+  }
+  return provided.length > 0
+    ? { ...fragment, text: `WITH ${provided.join(', ')} FROM (${fragment.text}\n)` }
+    : fragment;
 }
 
 /** Any caller can send a fragment, and the shard's database may have more than the declared tables. */
@@ -124,7 +135,7 @@ async function checkFragment(declaration: Declaration, { text }: Fragment, ctx: 
   allowed.set(key, true, key.length);
 }
 
-/** Undefined: the file has outgrown the budget, and was not finished. A file without rows counts as empty. */
+/** Undefined: it was not finished, since it has outgrown the budget or a table's file has grown. A file without rows counts as empty. */
 async function copy(
   { session, files }: ShardData,
   { text, values }: Fragment,
@@ -143,7 +154,7 @@ async function copy(
     const bytes = rows === 0 ? 0 : sizeOf();
     return bytes > budget ? undefined : { rows, bytes };
   } catch (error) {
-    if (isOver) return undefined;
+    if (isOver || files.hasGrown()) return undefined;
     if (files.hasChanged()) throw new Stale();
     throw isFaultOfStatement(error) ? badOptions(messageOf(error), { cause: error, detail: 'sql' }) : error;
   } finally {
