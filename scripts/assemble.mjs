@@ -78,6 +78,11 @@ if (process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED?.toLowerCase() !== 'true')
   setExtractor(load('node-gyp-build-optional-packages')(folder).extractStrings);
 `;
 
+/** Runs before any other code of the package, which would fail at its first module of Node. Lines stay where they are. */
+const needsNode = `try { process.getBuiltinModule("node:util"); } catch (cause) { throw new Error(${JSON.stringify(
+  "Muster needs Node 20.19 or newer, and cannot run in an edge runtime or a browser. Import it only in code that runs on Node (in Next.js: runtime = 'nodejs').",
+)}, { cause }); } `;
+
 function includeMsgpackr(write) {
   // npm puts it beside the package if others of the workspace want another version.
   const folders = ['packages/rexi', '.'].map((place) => join(root, place, 'node_modules/msgpackr'));
@@ -236,6 +241,7 @@ export function assemble(compatible, to = root) {
       else code.set(here, placed);
     }
   }
+  code.set('./lib/base/index.js', needsNode + code.get('./lib/base/index.js'));
   const built = new Map(marked(code));
   addTracedFiles(built, inProduction());
   for (const [file, text] of built) write(file, text);

@@ -134,6 +134,12 @@ describe('The package that people install', () => {
     expect(await outputOf(process.execPath, [compiler, ...options, 'helpers.mts'], folder)).toBe('');
   });
 
+  it('says that it needs Node where an edge runtime refuses the modules of Node', async () => {
+    const program = `process.getBuiltinModule = undefined; await import('muster').catch(({ message }) => console.log(message));`;
+    const said = await outputOf(process.execPath, ['--input-type=module', '-e', program]);
+    expect(said).toMatch(/^Muster needs Node .* cannot run in an edge runtime/);
+  });
+
   it('finds the native decoder of strings all the same', async () => {
     const program = `const at = './node_modules/muster/lib/msgpackr/'; await import(at + 'index.js'); console.log((await import(at + 'unpack.js')).isNativeAccelerationEnabled);`;
     expect(await outputOf(process.execPath, ['--input-type=module', '--eval', program])).toBe('true\n');

@@ -48,3 +48,17 @@ export function expectNode(): void {
     `Muster needs Node, and this is Bun ${bun}. Start this program with "node", or with "npx tsx" if it is TypeScript.`,
   );
 }
+
+/**
+ * Jobs run in processes of Node. Other runtimes may still connect to nodes.
+ * @throws ClusterError `bad_options` under Bun, Deno or Cloudflare Workers
+ */
+export function expectNodeForJobs(): void {
+  expectNode();
+  const { userAgent = '' } = (Reflect.get(globalThis, 'navigator') ?? {}) as { readonly userAgent?: string };
+  if (!/^(Deno|Cloudflare)/.test(userAgent)) return;
+  throw new ClusterError(
+    'bad_options',
+    `Muster needs Node to run jobs, and this is ${userAgent}. Run this service with "node", or start the nodes elsewhere with "muster-worker".`,
+  );
+}

@@ -6,7 +6,7 @@
 //   privacy.ts             decides whether others can read a file, and reads secrets
 //   bundled.ts             finds Muster's own files, or says why they cannot run
 //   kept-build.ts          keeps those files for later processes, in case another build is installed
-export { expectNode, ownFile, withRequire } from './bundled.ts';
+export { expectNode, expectNodeForJobs, ownFile, withRequire } from './bundled.ts';
 export { flush, flushPath, replaceFile, replaceUnflushed, whenFree } from './flush.ts';
 export { KeptBuild } from './kept-build.ts';
 export { makeDirectory } from './make-directory.ts';

@@ -10,7 +10,7 @@ import {
   shown,
   warnOfUnknown,
 } from '@muster/base';
-import { expectNode } from '@muster/base/files';
+import { expectNodeForJobs } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
@@ -106,7 +106,7 @@ const defaults = { nodes: 2, output: true };
  * has printed; whatever `connect` throws
  */
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
-  expectNode();
+  expectNodeForJobs();
   check(options);
   expectNoSelfStart('Cluster.local', options.jobs);
   const settings = localSettings(options);

@@ -20,7 +20,9 @@ export interface Announcement {
 /** The text of the file. The cluster belongs to the projects of its jobs module and of the service's main module. */
 export function announcement(nodes: readonly string[], jobs: string, database?: string): string {
   const projects = [jobs, process.argv[1] ?? jobs].flatMap((file) =>
-    [projectOf, sourceProjectOf].map((find) => orUndefined(() => find(dirname(realpathSync(file))))),
+    [projectOf, sourceProjectOf, projectAroundOutput].map((find) =>
+      orUndefined(() => find(dirname(realpathSync(file)))),
+    ),
   );
   return JSON.stringify({ pid: process.pid, nodes, projects, database } satisfies Announcement);
 }
@@ -48,4 +50,14 @@ export function sourceProjectOf(folder: string): string {
   const isCopy = own['name'] !== undefined && own['name'] === around['name'];
   const from = own['name'] === undefined && buildFolder.test(basename(outer)) ? dirname(outer) : outer;
   return isCopy || buildFolder.test(relative(from, project)) ? sourceProjectOf(outer) : project;
+}
+
+/** The project whose output of Next.js or Nitro has this folder. The outermost counts, since a standalone output looks like a project too. */
+export function projectAroundOutput(folder: string): string | undefined {
+  const parent = dirname(folder);
+  if (parent === folder) return undefined;
+  const isOutput =
+    basename(folder) === '.next' || ['BUILD_ID', 'nitro.json'].some((name) => existsSync(join(folder, name)));
+  const isInProject = isOutput && existsSync(join(parent, 'package.json'));
+  return projectAroundOutput(parent) ?? (isInProject ? sourceProjectOf(parent) : undefined);
 }

@@ -4,7 +4,9 @@ import { fileURLToPath } from 'node:url';
 
 /** The file of a jobs module. A service names it alike, whether it was compiled or runs from its sources. */
 export function moduleOf(jobs: string | URL): string {
-  const module = jobs instanceof URL || /^file:\/\/[^?#]*$/.test(jobs) ? fileURLToPath(jobs) : jobs;
+  // A bundler may have turned the URL into that of an asset for browsers.
+  const isFileUrl = jobs instanceof URL ? jobs.protocol === 'file:' : /^file:\/\/[^?#]*$/.test(jobs);
+  const module = isFileUrl ? fileURLToPath(jobs) : String(jobs);
   const source = module.replace(/js$/, 'ts');
   return !existsSync(module) && existsSync(source) ? source : module;
 }

@@ -1,9 +1,9 @@
 import { badOptions, checkOptions, ClusterError } from '@muster/base';
 import type { JobEntry, NodeOptions } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
-import { existsSync, realpathSync } from 'node:fs';
+import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { sourceProjectOf } from './announcement.ts';
+import { projectAroundOutput, sourceProjectOf } from './announcement.ts';
 import { keptDirectory, movedFile, sharedSnapshots } from './kept-directory.ts';
 import type { Settings } from './settings.ts';
 
@@ -21,7 +21,21 @@ export interface State {
 /** It does not depend on the working directory, and outlasts an installation and a build. */
 export function defaultFolder(module: string): string {
   const [outsidePackages = ''] = `${dirname(realpathSync(module))}${sep}`.split(`${sep}node_modules${sep}`);
-  return join(sourceProjectOf(outsidePackages), '.muster', 'state');
+  const nearest = join(sourceProjectOf(outsidePackages), '.muster');
+  const project = projectAroundOutput(outsidePackages);
+  // State that is in a framework's output stays there.
+  const isInProject = project !== undefined && !existsSync(nearest) && hasRoomForState(project);
+  return join(isInProject ? join(project, '.muster') : nearest, 'state');
+}
+
+/** In an image, the service may own only the output. */
+function hasRoomForState(project: string): boolean {
+  try {
+    accessSync(project, constants.W_OK);
+    return true;
+  } catch {
+    return existsSync(join(project, '.muster'));
+  }
 }
 
 /** The kinds of actors whose state lasts. Queues, runs and catalogs are such actors. */

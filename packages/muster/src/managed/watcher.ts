@@ -1,8 +1,10 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out how its process was started */
 // `node --watch` and `tsx watch` follow what the service loads. It imports only the types of its jobs, so they miss that module.
-import { messageOf, orUndefined, pause, systemClock } from '@muster/base';
+// So do the development servers of frameworks.
+import { messageOf, orUndefined, pause, serviceEnvironment, systemClock } from '@muster/base';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import type { Warn } from './log.ts';
 
 const lookMs = 250;
@@ -13,11 +15,15 @@ interface Reloader {
   readonly warn: Warn;
 }
 
-/** Under a watcher, reloads the jobs whenever they are saved, until `end`. */
+/** Under a watcher, reloads the jobs whenever they are saved, until `end`. Under a development server, it only warns. */
 export function reloadOnSave(module: string, { end, reload, warn }: Reloader): void {
   const answer = watched();
-  if (answer === 'no') return;
-  const what = answer === 'yes' ? 'the nodes load it again' : 'the old code runs until "muster reload --all"';
+  if (answer === 'no' && !isDevelopmentServer()) return;
+  const what = {
+    yes: 'the nodes load it again',
+    perhaps: 'the old code runs until "muster reload --all"',
+    no: 'the old code runs until "muster reload --all". With the plugin muster/vite, muster/nitro or muster/next, Cluster.start loads it again',
+  }[answer];
   const saved = (): void => {
     warn(`the jobs module has changed; ${what}`, { module });
     if (answer === 'yes') reload();
@@ -37,6 +43,16 @@ function watched(): 'yes' | 'perhaps' | 'no' {
     orUndefined(() => execFileSync('ps', ['-ww', '-o', 'args=', '-p', `${ppid}`], { encoding: 'utf8', stdio: 'pipe' }));
   if (command === undefined) return 'perhaps';
   return command.includes(' watch ') ? 'yes' : 'no';
+}
+
+/** That of Next.js, Nitro or Vite. Vite sets no variable of its own, but loads its bundler. */
+function isDevelopmentServer(): boolean {
+  const { NODE_ENV, NEXT_RUNTIME, NITRO_DEV_WORKER_ID } = serviceEnvironment();
+  if (NODE_ENV !== 'development') return false;
+  const isBundler = (file: string): boolean => /node_modules[/\\]@?(rolldown|rollup)[/\\]/.test(file);
+  return (
+    Boolean(NEXT_RUNTIME ?? NITRO_DEV_WORKER_ID) || Object.keys(createRequire(process.execPath).cache).some(isBundler)
+  );
 }
 
 /** Calls `saved` after each change of the module or of what it imports, until `end`. It does not keep the process alive. */

@@ -25,7 +25,7 @@ export interface StartOptions extends SharedOptions {
   /**
    * The folder for state, for the key of page tokens, and for what jobs write to `ctx.dataDir`. It is made when it is needed, and Git ignores it. Queues and durable
    * actors need the package `lmdb` there. Default: `.muster/state` beside the nearest `package.json` above the jobs module. One in a build
-   * folder does not count: it has no `node_modules` beside it, and no name or that of the package around it.
+   * folder of a project, such as `dist`, `.next` or `.output`, does not count.
    */
   readonly dataDir?: string | URL | undefined;
   /** For tests: state begins empty and ends with the cluster, whatever `database` and `dataDir` say. Default: false. */

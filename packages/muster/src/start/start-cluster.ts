@@ -1,5 +1,5 @@
 import { badOptions, checkOptions, shown } from '@muster/base';
-import { expectNode } from '@muster/base/files';
+import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
 import { checkReuse } from '@muster/worker';
 import { aModule } from '../managed/options.ts';
@@ -28,7 +28,7 @@ export async function startCluster<Jobs = Record<string, never>>(
   jobs: string | URL,
   options: StartOptions = {},
 ): Promise<Started<Jobs>> {
-  expectNode();
+  expectNodeForJobs();
   if (!aModule.holds(jobs))
     throw badOptions(`The first argument of Cluster.start must be ${aModule.is}; got ${shown(jobs)}.`);
   checkOptions(options, startRules, { of: 'Cluster.start' });

@@ -24,7 +24,10 @@ export async function importModule(url: string): Promise<object> {
     const advised = withAdvice(error, url);
     const required = advised === error ? undefined : requireWithTsNode(url);
     if (required !== undefined) return required;
-    throw isCompiled ? error : advised;
+    // Loaded only when needed. The files of Muster may be away as well.
+    const aliases = await import('./alias-advice.ts').catch(() => undefined);
+    const [config] = above(fileURLToPath(url), 'tsconfig.json');
+    throw aliases?.aliasAdvice(error, config) ?? (isCompiled ? error : advised);
   }
 }
 

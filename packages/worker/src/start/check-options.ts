@@ -213,7 +213,9 @@ async function findDirectory(path: string): Promise<void> {
 
 async function findJobs(jobs: string): Promise<void> {
   const found = await stat(jobs.startsWith('file:') ? fileURLToPath(jobs) : jobs).catch((error: unknown) => {
-    throw bad('jobs', `The jobs module "${jobs}" cannot be read: ${reason(error)}.`, error);
+    const advice =
+      'Check the path. If the service is bundled, build this module beside it, as the plugins muster/vite, muster/nitro and muster/next do.';
+    throw bad('jobs', `The jobs module "${jobs}" cannot be read: ${reason(error)}. ${advice}`, error);
   });
   if (found.isDirectory()) throw bad('jobs', `"${jobs}" is a directory; use the file that exports the jobs.`);
 }

@@ -1,4 +1,4 @@
-import { expectNode, ownFile } from '@muster/base/files';
+import { expectNode, expectNodeForJobs, ownFile } from '@muster/base/files';
 import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
 import { checkTls, shownJobs } from '@muster/rexi';
@@ -71,7 +71,10 @@ export function startNode(options: NodeOptions): Promise<WorkerNode> {
 export async function startNodeBeside(work: () => void, given: NodeOptions): Promise<WorkerNode> {
   expectNode();
   checkOptions(given);
-  if (given.seams?.executors === undefined) ownFile(executorModule);
+  if (given.seams?.executors === undefined) {
+    expectNodeForJobs();
+    ownFile(executorModule);
+  }
   const options = { ...withAbsoluteFiles(given), rules: rulesOf(given) };
   const tree = new NodeTree(options, {
     extend: async (node) => (await import('./extensions.ts')).extend(options, node),
