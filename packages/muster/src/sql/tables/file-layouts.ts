@@ -33,9 +33,8 @@ export async function sniff(
 ): Promise<Sniffed | undefined> {
   const options = without(given, ofTable);
   const { dialect, columns } = await shapeOf(session, kind, path, given);
-  const asText = columns.map(({ name }) => ({ name, type: 'VARCHAR' }));
   const lenient = { ...options, hive_partitioning: false, ...(kind === 'csv' && { ignore_errors: true }) };
-  const texts = readerOf(kind, [path], optionsOf({ dialect, columns: asText, formats: {} }, lenient));
+  const texts = textsOf(kind, path, { dialect, columns }, lenient);
   // A column without values is text for DuckDB, but yields to its type in other files.
   const filled = columns.filter(({ type }) => type === 'VARCHAR').map(({ name }) => `count(${quoted(name)}) > 0`);
   const flags = await session.value(
@@ -45,7 +44,7 @@ export async function sniff(
   const formats: Record<string, string[]> = {};
   for (const type of ['DATE', 'TIMESTAMP']) {
     const option = `${type.toLowerCase()}format`;
-    const names = columns.filter((column) => column.type === type).map(({ name }) => quoted(name));
+    const names = namesFor(option, columns);
     const guesses =
       kind === 'csv' ? [dialect[option]] : jsonFormats.map((day) => (type === 'DATE' ? day : `${day} %H:%M:%S`));
     const candidates = option in options || names.length === 0 ? [] : guesses.flatMap(ordersOf);
@@ -57,6 +56,31 @@ export async function sniff(
   const isExact = kind === 'csv' || (await readsJsonExactly(session, path, layout, lenient));
   return { layout: isExact ? layout : { dialect: { union_by_name: true }, columns: [], formats: {} }, signature };
 }
+
+/** What is known of CSV once the rows in the file `added` have been appended, far beyond its sample. */
+export async function withRows(
+  session: Session,
+  before: Sniffed,
+  added: string,
+  given: ReaderOptions,
+): Promise<Sniffed> {
+  const { layout } = before;
+  const options = { ...without(given, ofTable), header: false, skip: 0, ignore_errors: true };
+  const texts = textsOf('csv', added, layout, options);
+  const formats = { ...layout.formats };
+  for (const [option, candidates] of Object.entries(formats))
+    formats[option] = await formatsThatFit(session, texts, namesFor(option, layout.columns), candidates, true);
+  return { ...before, layout: { ...layout, formats } };
+}
+
+/** A reader of the cells as text. */
+function textsOf(kind: FileKind, path: string, { dialect, columns }: Shape, options: ReaderOptions): string {
+  const asText = columns.map(({ name }) => ({ name, type: 'VARCHAR' }));
+  return readerOf(kind, [path], optionsOf({ dialect, columns: asText, formats: {} }, options));
+}
+
+const namesFor = (option: string, columns: readonly Typed[]): string[] =>
+  columns.filter(({ type }) => `${type.toLowerCase()}format` === option).map(({ name }) => quoted(name));
 
 export const keyOf = (name: string): string => folded(name).replace(/_\d+$/, '');
 

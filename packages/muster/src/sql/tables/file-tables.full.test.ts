@@ -252,6 +252,29 @@ describe('dates', () => {
   });
 });
 
+describe('a large file that grows', () => {
+  const rows = (day: string): string => `d,text\n${`${day},${'x'.repeat(200)}\n`.repeat(85_000)}`;
+  const days = async (): Promise<string[]> =>
+    linesOf(`SELECT DISTINCT d FROM (${(await queriesOf()).join()}) ORDER BY d`);
+
+  it('is not sniffed again, and its new rows may prove the format of its dates', async () => {
+    write({ 'a.csv': rows('03/11/2025') }, 0);
+    expect(await days()).toEqual(['2025-11-03']);
+    const run = vi.spyOn(session, 'run');
+    appendFileSync(pathOf('a.csv'), '03/13/2025,x\n');
+    age('a.csv', 0);
+    expect(await days()).toEqual(['2025-03-11', '2025-03-13']);
+    expect(run.mock.calls.filter(([text]) => text.includes('sniff_csv'))).toEqual([]);
+  });
+
+  it('is sniffed again if it was written anew', async () => {
+    write({ 'a.csv': rows('03/11/2025') }, 0);
+    await days();
+    write({ 'a.csv': `${rows('2025-03-11')}2025-03-13,x\n` }, 0);
+    expect(await days()).toEqual(['2025-03-11', '2025-03-13']);
+  });
+});
+
 describe('kinds of files', () => {
   it('matches columns by name, whatever the dialect, and keeps the order of files and lines', async () => {
     write({ '1.csv': 'a,b\n1,\n2,\n', '2.csv': 'B;a\n7;3\n', '3.csv': 'a,b\n', '4.csv': '', '5.csv': 'c,a\nx,4\n' });

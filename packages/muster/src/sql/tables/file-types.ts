@@ -1,8 +1,9 @@
 // Asks DuckDB for the columns, layouts and row groups of a table's files.
+import { writeFileSync } from 'node:fs';
 import { LruCache } from '@muster/base';
 import type { Session } from './engine.ts';
-import { hasLines, isBeingWritten } from './file-ends.ts';
-import { isRenamed, keyOf, sniff, type Sniffed } from './file-layouts.ts';
+import { hasLines, isBeingWritten, textAt } from './file-ends.ts';
+import { isRenamed, keyOf, sniff, type Sniffed, withRows } from './file-layouts.ts';
 import { partitioning, shareBytes, sum } from './file-list.ts';
 import { escaped, kindOf, printed, readerOf, type ReaderOptions } from './file-options.ts';
 import type { LocalFile } from './file-paths.ts';
@@ -12,8 +13,14 @@ import { folded } from './tree.ts';
 /** `source`: the file, or a copy of its first `length` bytes. */
 export type Measured = LocalFile & { readonly length: number; readonly source: string };
 
-/** So a file that grows or arrives costs no look at the others. Null: it has no rows. */
-const sniffed = new LruCache<string, Sniffed | null>(2 ** 25);
+/** `found` is null for a file without rows. `mark`: see `markOf`. */
+type Look = Measured & { readonly found: Sniffed | null; readonly mark?: string | undefined };
+
+/** By path and options. So a file that grows or arrives costs no look at the others. */
+const sniffed = new LruCache<string, Look>(2 ** 25);
+
+/** Beyond so many bytes, further rows hardly ever reach DuckDB's sample. */
+const sampleBytes = 2 ** 24;
 
 export async function listOf(session: Session, all: readonly Measured[], given: ReaderOptions): Promise<FileList> {
   const kind = kindOf(all[0]?.path ?? '');
@@ -72,14 +79,31 @@ function withoutTwins(columns: readonly Typed[], layouts: readonly Layout[]): re
 const isLeftOut = (file: Measured): boolean => file.length === 0 && (file.size > 0 || isBeingWritten(file));
 
 async function sniffOnce(session: Session, file: Measured, given: ReaderOptions): Promise<Sniffed | null> {
-  const key = JSON.stringify([file.path, file.length, file.ctimeMs, printed(given)]);
-  let found = sniffed.get(key);
-  if (found === undefined) {
-    found = (await sniff(session, kindOf(file.path), file.source, given)) ?? null;
-    sniffed.set(key, found, key.length + JSON.stringify(found).length);
-  }
+  const { path, source, length } = file;
+  const key = JSON.stringify([path, printed(given)]);
+  const last = sniffed.get(key);
+  if (last?.length === length && last.ctimeMs === file.ctimeMs) return last.found;
+  const isLarge = length > sampleBytes && kindOf(path) === 'csv' && hasLines(path) && !('sample_size' in given);
+  const growth = length - (last?.length ?? 0);
+  let found;
+  // To tell days from months may take all rows, so a large file is not searched again whenever it grows.
+  if (
+    last?.found &&
+    source !== path &&
+    growth > 0 &&
+    growth < sampleBytes &&
+    last.mark === markOf(source, last.length)
+  ) {
+    writeFileSync(`${source}.added`, textAt(source, last.length, length), 'latin1');
+    found = await withRows(session, last.found, `${source}.added`, given);
+  } else found = (await sniff(session, kindOf(path), source, given)) ?? null;
+  const look = { ...file, found, mark: isLarge ? markOf(source, length) : undefined };
+  sniffed.set(key, look, JSON.stringify(look).length);
   return found;
 }
+
+/** Tells a file that has grown from one that was written anew. */
+const markOf = (path: string, length: number): string => textAt(path, 0, 4096) + textAt(path, length - 4096, length);
 
 async function groupsOf(session: Session, path: string): Promise<number[]> {
   const groups = await session.rows<{ rows: number }>(
