@@ -5,16 +5,16 @@ import { badOptions } from '@muster/base';
 
 /** No file with public types may export this, since they would then need the optional package. */
 export async function load(): Promise<typeof Api> {
-  const api = await importPeer('duckdb adapter', '@duckdb/node-api', read);
+  const api = required() ?? (await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api')));
   if (!/^v[01]\./.test(api.version())) return api;
   throw badOptions(`The duckdb adapter needs @duckdb/node-api 2; got DuckDB ${api.version()}.`);
 }
 
 /** An import takes twice as long, since Node first searches the package's files for their exports. But only that works in every bundle. */
-async function read(): Promise<typeof Api> {
+function required(): typeof Api | undefined {
   try {
     return { ...(createRequire(import.meta.url)('@duckdb/node-api') as typeof Api) };
   } catch {
-    return import('@duckdb/node-api');
+    return undefined;
   }
 }
