@@ -38,7 +38,7 @@ function* built(value) {
 const byPlace = /new URL\('(\.[^']+)\.js', import\.meta\.url\)/g;
 
 /** Where a module uses its own place; messages may name it as well. */
-const used = /(new URL\("[^"]+", |\b(?:fileURLToPath|createRequire|take)\()import\.meta\.url([,)])/g;
+const used = /(new URL\("[^"]+", |\b(?:fileURLToPath|createRequire|take|folderOf)\()import\.meta\.url([,)])/g;
 
 /** Modules that others start by their place. */
 function* started() {
