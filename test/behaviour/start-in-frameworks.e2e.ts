@@ -68,21 +68,30 @@ describe('A start that fails', () => {
   });
 });
 
-it("Vite's development server without the plugin warns that a saved job is stale", async () => {
-  const project = projectWith({
-    'jobs.js': "export { greet } from './greet.js';",
-    'greet.js': "export const greet = () => 'Hello';",
-    'dev.js': `
+const vite = `
+  import { createServer } from 'vite';
+  await createServer({ server: { middlewareMode: true, ws: false }, optimizeDeps: { noDiscovery: true }, cacheDir: 'cache' });`;
+
+it.each([
+  ['Vite', vite, {}],
+  ['Next.js', '', { NODE_ENV: 'development', NEXT_RUNTIME: 'nodejs' }],
+  ['Nitro', '', { NITRO_DEV_WORKER_ID: '1' }],
+])(
+  'Without the plugin, a saved job causes a warning in the surroundings that %s has in development',
+  async (_, setup, env) => {
+    const project = projectWith({
+      'jobs.js': "export { greet } from './greet.js';",
+      'greet.js': "export const greet = () => 'Hello';",
+      'dev.js': `${setup}
       import { Cluster } from 'muster';
-      import { createServer } from 'vite';
-      await createServer({ server: { middlewareMode: true, ws: false }, optimizeDeps: { noDiscovery: true }, cacheDir: 'cache' });
       const cluster = await Cluster.start('jobs.js', { spares: 0 });
       for (;;) console.log(await cluster.jobs.greet(), await new Promise((go) => setTimeout(go, 100, '')));`,
-  });
-  const server = project.node(['dev.js'], { NODE_ENV: undefined });
-  // The first look at the files may come after a save.
-  await until('the job has answered for a while', () => server.output.split('Hello').length > 5, 60_000);
-  project.write('greet.js', "export const greet = () => 'Goodbye';");
-  await until('it warns', () => server.errors.includes('has changed'), 60_000);
-  expect(server.errors).toMatch(/the old code runs .* muster\/vite/);
-});
+    });
+    const server = project.node(['dev.js'], { NODE_ENV: undefined, ...env });
+    // The first look at the files may come after a save.
+    await until('the job has answered for a while', () => server.output.split('Hello').length > 5, 60_000);
+    project.write('greet.js', "export const greet = () => 'Goodbye';");
+    await until('it warns', () => server.errors.includes('has changed'), 60_000);
+    expect(server.errors).toMatch(/the old code runs .* muster\/vite/);
+  },
+);

@@ -48,11 +48,10 @@ function watched(): 'yes' | 'perhaps' | 'no' {
 /** That of Next.js, Nitro or Vite. Vite sets no variable of its own, but loads its bundler. */
 function isDevelopmentServer(): boolean {
   const { NODE_ENV, NEXT_RUNTIME, NITRO_DEV_WORKER_ID } = serviceEnvironment();
+  if (NITRO_DEV_WORKER_ID) return true;
   if (NODE_ENV !== 'development') return false;
   const isBundler = (file: string): boolean => /node_modules[/\\]@?(rolldown|rollup)[/\\]/.test(file);
-  return (
-    Boolean(NEXT_RUNTIME ?? NITRO_DEV_WORKER_ID) || Object.keys(createRequire(process.execPath).cache).some(isBundler)
-  );
+  return NEXT_RUNTIME !== undefined || Object.keys(createRequire(process.execPath).cache).some(isBundler);
 }
 
 /** Calls `saved` after each change of the module or of what it imports, until `end`. It does not keep the process alive. */
