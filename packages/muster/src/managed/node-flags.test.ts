@@ -42,3 +42,9 @@ it('Jobs get the flags that only allow more, and no heap or stack below the defa
   ).toEqual([]);
   expect(permissiveFlags(['--expose_gc'], () => expect.unreachable())).toEqual(['--expose-gc']);
 });
+
+it('Jobs inherit no more heap than fits their container, and no more stack than their process has', () => {
+  const flags = ['--max-old-space-size=4096', '--stack-size=65500'];
+  expect(permissiveFlags(flags, () => 259, 256)).toEqual(['--stack-size=7000']);
+  expect(permissiveFlags(flags, () => 2_048, 3_000)).toContain('--max-old-space-size=3000');
+});

@@ -24,21 +24,28 @@ const additions =
 
 /** V8's largest default, in KiB. */
 const defaultStack = 984;
+/** With more, a deep recursion would overrun the usual stack of 8 MiB, and crash where it could throw. */
+const maxStack = 7_000;
 
 /**
  * The flags that allow jobs more than they could do without them. `defaultHeap`: the MiB that they would get. It is called only if there is
- * a flag for the heap.
+ * a flag for the heap. `maxHeap`: with more MiB, V8 would collect its garbage only after the container has run out of memory.
  */
-export function permissiveFlags(flags: readonly string[], defaultHeap: () => number): string[] {
+export function permissiveFlags(
+  flags: readonly string[],
+  defaultHeap: () => number,
+  maxHeap: number = Infinity,
+): string[] {
   const names = flags.map((flag) => flag.replaceAll('_', '-'));
-  const above = (option: string, usual: () => number): string[] => {
+  const above = (option: string, usual: () => number, most: number): string[] => {
     const last = names.findLast((name) => name.startsWith(option));
-    return last !== undefined && Number(last.slice(option.length)) > usual() ? [last] : [];
+    const size = Math.min(most, Number(last?.slice(option.length)));
+    return size > 0 && size > usual() ? [`${option}${size}`] : [];
   };
   return [
     ...names.filter((name) => additions.test(name)),
-    ...above('--max-old-space-size=', defaultHeap),
-    ...above('--stack-size=', () => defaultStack),
+    ...above('--max-old-space-size=', defaultHeap, maxHeap),
+    ...above('--stack-size=', () => defaultStack, maxStack),
   ];
 }
 

@@ -38,7 +38,8 @@ export function startSettings(module: string | URL, options: StartOptions): Sett
 
 function inheritedFlags(variables: NodeJS.ProcessEnv): string[] {
   const { loading, others } = sortFlags(process.execArgv);
-  return [...loading, ...permissiveFlags(others, () => defaultHeap(variables))];
+  const halfOfContainer = Math.floor((process.constrainedMemory() || Infinity) / 2 / 2 ** 20);
+  return [...loading, ...permissiveFlags(others, () => defaultHeap(variables), halfOfContainer)];
 }
 
 /** In MiB. It depends on the version of Node and on the container, so only another process can tell. */

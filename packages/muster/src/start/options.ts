@@ -39,7 +39,8 @@ export interface StartOptions extends SharedOptions {
    * this process. A list replaces those, also the ones in `NODE_OPTIONS`. A preload that listens gets a free port of loopback there.
    *
    * The default also has the options on the command line that only allow more: `--max-old-space-size` and `--stack-size` above their
-   * defaults, `--expose-gc`, `--openssl-legacy-provider`, and `--experimental-` with `addon-modules`, `eventsource`, `import-meta-resolve`,
+   * defaults (at most half of the container's memory, and 7,000 KiB),
+   * `--expose-gc`, `--openssl-legacy-provider`, and `--experimental-` with `addon-modules`, `eventsource`, `import-meta-resolve`,
    * `shadow-realm`, `sqlite`, `vm-modules`, `wasi-unstable-preview1`, `wasm-modules` or `websocket`. A job's `limits.heap` wins.
    * @example
    * execArgv: ['--import', './tracer.mjs']
