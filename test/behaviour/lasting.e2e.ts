@@ -1,9 +1,11 @@
 // What a service with `Cluster.start` keeps over a restart, and what it says of the rest.
 import { lacksPostgres, newDatabase, sql } from '@muster/rigs/postgres';
 import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 import { errorsOf, Project } from '../harness/project.ts';
+import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
 const slow = { timeout: 120_000 };
@@ -107,6 +109,21 @@ describe('A page token', slow, () => {
     const { said, token, errors } = await page(new Project(posts), options);
     expect([said, typeof token]).toEqual(['1,2,3', 'string']);
     expect(linesOf(errors)).toEqual([expect.stringMatching(`page tokens work only in this process.*${cause}`)]);
+  });
+
+  it('is not called changed while the database with its key is away', async () => {
+    const project = new Project(posts);
+    const { token } = await page(project, {});
+    expect((await page(project, { database: 'postgres://127.0.0.1:1' }, token)).said).toMatch(/database\. Try again/);
+  });
+
+  it.skipIf(lacksPostgres())('outlasts the move of its folder to a database', async () => {
+    const project = new Project(posts + withQueue);
+    const database = await newDatabase(await lazyServer());
+    const { token } = await page(project, { dataDir: 'volume' });
+    const command = join(root, 'packages/muster/dist/bin/muster.js');
+    await project.node([command, 'actors', 'move', 'volume', database]).gone('the move', 60_000);
+    expect((await page(project, { database }, token)).said).toBe('4,5,6');
   });
 
   it.skipIf(lacksPostgres())('works in all copies with a database, also if their user may create nothing', async () => {

@@ -176,6 +176,10 @@ export class Coordinator {
     return secrets.map((secret) => Buffer.from(hkdfSync('sha256', secret, '', 'muster page token', 64)));
   }
 
+  get awaitsPageKey(): boolean {
+    return this.nodeOwner.hasCopies === true && this.pageAdvice !== undefined;
+  }
+
   get pageAdvice(): string | undefined {
     return this.nodeOwner.pageSecret?.() === undefined ? this.nodeOwner.pageAdvice : undefined;
   }

@@ -14,6 +14,8 @@ export interface BookmarkKeeper {
   pageKeys(): readonly Buffer[];
   /** How tokens would last, if they do not. */
   readonly pageAdvice?: string | undefined;
+  /** Whether the key of other copies is in a database that has not answered yet. */
+  readonly awaitsPageKey?: boolean;
 }
 
 interface Opened extends Pick<Bookmark, 'parts'> {
@@ -129,6 +131,10 @@ function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
     const opened = crypted(key, tag, bytes.subarray(1 + tagBytes));
     return timingSafeEqual(tag, tagOf(key, version, job, opened)) ? [opened] : [];
   });
+  if (plain === undefined && keeper.awaitsPageKey === true) {
+    const text = 'startAfter cannot be read until the key of page tokens has come from the database. Try again.';
+    throw new ClusterError('unavailable', text, { job, detail: 'token' });
+  }
   if (plain === undefined) throw badToken(token, job, keeper.pageAdvice);
   const list = keeper.readingCodec.unpack(inflateRawSync(plain)) as [
     Position['shard'],

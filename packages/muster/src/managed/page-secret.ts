@@ -1,6 +1,6 @@
 // The secret of the page tokens of `Cluster.start`. That of its node ends with the process, and opens the node to whoever has it.
 import { messageOf, retry, systemClock as clock, systemEntropy, within } from '@muster/base';
-import type { LogStoreConfig } from '@muster/log';
+import type { LogStore, LogStoreConfig } from '@muster/log';
 import { existsSync, linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -74,10 +74,10 @@ export async function secretInDatabase(logs: LogStoreConfig, signal: AbortSignal
       return true;
     };
     const fetch = async (): Promise<void> => {
-      secret = await firstEntry(logs);
+      secret = await fetchSecret(logs);
       ended();
     };
-    retry(fetch, { clock, signal, backoff: { first: 250, max: 30_000 }, isTemporary }).catch(() => undefined);
+    retry(fetch, { clock, signal, backoff: { first: 250, max: 5_000 }, isTemporary }).catch(() => undefined);
   });
   await within(firstAttempt, { ms: patienceMs, clock });
   return () => {
@@ -86,19 +86,29 @@ export async function secretInDatabase(logs: LogStoreConfig, signal: AbortSignal
   };
 }
 
-async function firstEntry(logs: LogStoreConfig): Promise<string> {
+async function fetchSecret(logs: LogStoreConfig): Promise<string> {
   const { openLogs } = await import('@muster/log');
   // The node reports outages and unsafe settings.
   const store = await openLogs({ ...logs, report: () => undefined });
   try {
-    const log = store.open(`/${name}`);
-    for (;;) {
-      for await (const { value } of log.read()) return checked(Buffer.from(value).toString(), `the log ${log.name}`);
-      await log.append([Buffer.from(newSecret())], { after: 0 }).catch((error: { readonly code?: string }) => {
-        if (error.code !== 'conflict') throw error;
-      });
-    }
+    return await firstEntry(store, newSecret());
   } finally {
     await store.close();
+  }
+}
+
+/** Brings the secret of a folder into a database, unless that has one. */
+export async function movePageSecret(folder: string, store: LogStore): Promise<void> {
+  const file = join(folder, name, 'key');
+  if (existsSync(file)) await firstEntry(store, checked(readFileSync(file, 'utf8'), file));
+}
+
+async function firstEntry(store: LogStore, offered: string): Promise<string> {
+  const log = store.open(`/${name}`);
+  for (;;) {
+    for await (const { value } of log.read()) return checked(Buffer.from(value).toString(), `the log ${log.name}`);
+    await log.append([Buffer.from(offered)], { after: 0 }).catch((error: { readonly code?: string }) => {
+      if (error.code !== 'conflict') throw error;
+    });
   }
 }

@@ -7,6 +7,7 @@ import { isStoreFile, readStoreFile } from '@muster/store';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { movedFile, nodesIn, sharedSnapshots } from '../../managed/kept-directory.ts';
+import { movePageSecret } from '../../managed/page-secret.ts';
 import type { Action } from './action.ts';
 
 export const move: Action = {
@@ -27,6 +28,7 @@ export const move: Action = {
       const count = await moveLogs(places.slice(0, -1), target);
       for (const folder of services) {
         terminal.out(`Moved ${many(await moveSnapshots(await sharedSnapshots(folder), target.store), 'snapshot')}.\n`);
+        await movePageSecret(folder, target.store);
         writeFileSync(join(folder, movedFile), '');
       }
       const next =
