@@ -1,4 +1,4 @@
-import type { ChildInfo, ChildSpec, Exit } from './spec.ts';
+import type { ChildInfo, ChildSpec, Exit, Running } from './spec.ts';
 
 /**
  * The states of a child. Times are of the supervisor's clock.
@@ -83,6 +83,13 @@ export const startsAfter: unique symbol = Symbol('startsAfter');
 export interface OwnChildSpec extends ChildSpec {
   /** Until when the start has waited for something with a time limit of its own. `startMs` counts from then. */
   readonly [startsAfter]?: () => number;
+}
+
+export const forceEnd: unique symbol = Symbol('forceEnd');
+
+export interface OwnRunning extends Running {
+  /** Takes the place of the start's signal, which would keep 1 KB for as long as the child runs. */
+  [forceEnd]?(): void;
 }
 
 /** When a start that has had its `startMs` is too late. */

@@ -25,7 +25,7 @@ export class SupervisorCore {
   readonly #runs: Map<number, Child> = new Map();
   readonly #agenda: Agenda<Child> = new Agenda();
   /** Children of a dynamic supervisor that may need an action, because it has too many to check all of them. */
-  readonly #touched: Set<Child> = new Set();
+  readonly #touched: Set<Child> | undefined;
   #effects: SupervisorEffect[] = [];
   /** Number of children that are waiting, starting or stopping. */
   #moving = 0;
@@ -39,6 +39,7 @@ export class SupervisorCore {
   constructor(rules: SupervisorRules, entropy: Entropy) {
     this.#rules = rules;
     this.#entropy = entropy;
+    this.#touched = this.#dynamic ? new Set() : undefined;
     this.#intensity = new Intensity(rules.intensity ?? { maxRestarts: 1, withinMs: 5_000 });
   }
 
@@ -257,7 +258,7 @@ export class SupervisorCore {
   #markForEnd(child: Child, then: AfterEnd): void {
     if (runOf(child) !== undefined) {
       child.afterEnd = then;
-      this.#touched.add(child);
+      this.#touched?.add(child);
       return;
     }
     child.requestedBy = undefined;
@@ -283,7 +284,7 @@ export class SupervisorCore {
   /** The child's current state has timed out. */
   #expire(child: Child, now: number): void {
     const { phase, spec } = child;
-    if (phase.is === 'waiting') this.#touched.add(child);
+    if (phase.is === 'waiting') this.#touched?.add(child);
     else if (phase.is === 'starting') {
       const until = startDeadlineOf(spec, now);
       if (until > now) return this.#enter(child, { ...phase, until });
@@ -304,9 +305,9 @@ export class SupervisorCore {
 
   #settle(now: number): void {
     if (this.#over) return;
-    if (this.#dynamic) for (const child of this.#touched) this.#settleOne(child, now);
+    if (this.#touched !== undefined) for (const child of this.#touched) this.#settleOne(child, now);
     else this.#settleAll(now);
-    this.#touched.clear();
+    this.#touched?.clear();
     if (this.#end !== undefined && this.#runs.size === 0) {
       this.#over = true;
       this.#effects.push({ do: 'end', end: this.#end });
@@ -384,7 +385,7 @@ export class SupervisorCore {
   #add(child: Child): void {
     this.#children.set(child.spec.id, child);
     this.#moving += 1;
-    this.#touched.add(child);
+    this.#touched?.add(child);
   }
 
   #wait(child: Child, due: number): void {
@@ -398,7 +399,7 @@ export class SupervisorCore {
     const until = endOf(child);
     if (until === Infinity) this.#agenda.delete(child);
     else this.#agenda.set(child, until);
-    this.#touched.add(child);
+    this.#touched?.add(child);
   }
 
   #isTemporary({ spec }: Child): boolean {

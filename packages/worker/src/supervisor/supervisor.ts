@@ -2,16 +2,10 @@ import { CallerContext } from '@muster/base';
 import type { Clock, Entropy, Timer } from '@muster/rexi';
 import { ClusterError, holdProcess, systemClock, systemEntropy } from '@muster/rexi';
 import { checkRules, checkSpec } from './check-rules.ts';
+import type { OwnRunning } from './child.ts';
+import { forceEnd } from './child.ts';
 import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';
-import type {
-  ChildCount,
-  ChildInfo,
-  ChildSpec,
-  Running,
-  SupervisorEnd,
-  SupervisorEvent,
-  SupervisorRules,
-} from './spec.ts';
+import type { ChildCount, ChildInfo, ChildSpec, SupervisorEnd, SupervisorEvent, SupervisorRules } from './spec.ts';
 import { SupervisorCore } from './supervisor-core.ts';
 
 /** Keeps the process alive while it is taken: the clock's timers do not, and between two starts nothing else may. */
@@ -36,8 +30,8 @@ export interface SupervisorOptions extends SupervisorRules {
 
 /** One start of a child, until it has ended completely. */
 interface ChildRun {
-  readonly controller: AbortController;
-  running: Running | undefined;
+  controller: AbortController | undefined;
+  running: OwnRunning | undefined;
   asked: boolean;
 }
 
@@ -80,9 +74,9 @@ export class Supervisor {
   /** Functions of children and listeners run in the async context of the supervisor's creator, not of another child. */
   readonly #context: CallerContext = new CallerContext();
   readonly #runs: Map<number, ChildRun> = new Map();
-  readonly #waiters: Map<string, Waiter[]> = new Map();
+  #waiters: Map<string, Waiter[]> | undefined;
   /** The error with which each child has ended last. */
-  readonly #exits: Map<string, unknown> = new Map();
+  #exits: Map<string, unknown> | undefined;
   /** Undefined with a simulated clock, whose owner keeps the process alive. */
   readonly #hold: Hold | undefined;
   readonly #effects: SupervisorEffect[] = [];
@@ -149,7 +143,7 @@ export class Supervisor {
     const { state } = this.#known(id);
     if (state !== 'down') throw bad(id, `it is ${state}; stop it first.`);
     this.#handleInput({ type: 'remove', id });
-    this.#exits.delete(id);
+    this.#exits?.delete(id);
   }
 
   /** The children in start order, with their own children. */
@@ -157,7 +151,7 @@ export class Supervisor {
     return this.#core.which().map((info) => {
       const run = this.#core.runOf(info.id);
       const children = run === undefined ? undefined : this.#runs.get(run)?.running?.which?.();
-      const lastError = this.#exits.get(info.id);
+      const lastError = this.#exits?.get(info.id);
       return { ...info, ...(lastError !== undefined && { lastError }), ...(children && { children }) };
     });
   }
@@ -195,6 +189,7 @@ export class Supervisor {
 
   async #request(input: SupervisorInput, id: string, run: number | undefined): Promise<void> {
     await new Promise<void>((resolve, reject) => {
+      this.#waiters ??= new Map();
       const waiters = this.#waiters.get(id) ?? [];
       this.#waiters.set(id, [...waiters, { run, resolve, reject }]);
       this.#handleInput(input);
@@ -231,7 +226,7 @@ export class Supervisor {
         return this.#cameUp();
       case 'end':
         this.#ended(effect.end);
-        for (const id of this.#waiters.keys()) this.#notifyWaiters(id);
+        for (const id of this.#waiters?.keys() ?? []) this.#notifyWaiters(id);
     }
   }
 
@@ -249,7 +244,11 @@ export class Supervisor {
       this.#runs.delete(run);
       return this.#handleInput({ type: 'start-failed', run, error });
     }
-    const { ended } = entry.running;
+    if (entry.running[forceEnd] !== undefined) entry.controller = undefined;
+    this.#started(run, entry.running);
+  }
+
+  #started(run: number, { ended }: OwnRunning): void {
     this.#handleInput({ type: 'started', run });
     ended?.then(
       () => this.#over({ type: 'ended', run, exit: { how: 'normal' } }),
@@ -280,7 +279,7 @@ export class Supervisor {
   #kill(run: number, why: string): void {
     const entry = this.#runs.get(run);
     const reason = new ClusterError('killed', `The supervisor killed the child: ${why}.`);
-    this.#context.run(() => entry?.controller.abort(reason));
+    this.#context.run(() => (entry?.controller ? entry.controller.abort(reason) : entry?.running?.[forceEnd]?.()));
     void this.#stop(run);
   }
 
@@ -289,6 +288,7 @@ export class Supervisor {
       const { exit, run } = event;
       // A start that has not answered is kept. If the child still comes up later, it is stopped.
       if (this.#runs.get(run)?.running !== undefined) this.#runs.delete(run);
+      this.#exits ??= new Map();
       this.#exits.set(event.id, 'error' in exit ? exit.error : undefined);
     }
     try {
@@ -298,12 +298,12 @@ export class Supervisor {
       void Promise.reject(error);
     }
     this.#notifyWaiters(event.id);
-    if (this.#core.child(event.id) === undefined) this.#exits.delete(event.id);
+    if (this.#core.child(event.id) === undefined) this.#exits?.delete(event.id);
   }
 
   /** Resolves or rejects the callers that wait for this child. */
   #notifyWaiters(id: string): void {
-    const waiters = this.#waiters.get(id);
+    const waiters = this.#waiters?.get(id);
     if (waiters === undefined) return;
     const state = this.#core.child(id)?.state ?? 'down';
     const run = this.#core.runOf(id);
@@ -316,8 +316,8 @@ export class Supervisor {
       else return true;
       return false;
     });
-    if (left.length === 0) this.#waiters.delete(id);
-    else this.#waiters.set(id, left);
+    if (left.length === 0) this.#waiters?.delete(id);
+    else this.#waiters?.set(id, left);
   }
 
   #notUp(id: string): ClusterError {
@@ -325,7 +325,7 @@ export class Supervisor {
       return new ClusterError('closed', `Child "${id}" was not started, because the supervisor is ending.`);
     return new ClusterError('unavailable', `Child "${id}" could not be started.`, {
       detail: id,
-      cause: this.#exits.get(id),
+      cause: this.#exits?.get(id),
     });
   }
 

@@ -397,7 +397,8 @@ export class Actors implements HandOver {
     };
     const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
     const pin = cause instanceof LiveActor ? this.#pins.get(cause) : ended && pinOf(cause);
-    const made: LiveActor = new LiveActor({ ...this.#options, kind, key, pin, rules, lives, room, newRules, forget });
+    // With the spread first, V8 would give the options of each actor a hidden class of their own.
+    const made: LiveActor = new LiveActor({ kind, key, pin, rules, lives, room, newRules, forget, ...this.#options });
     if (pin !== undefined) this.#pins.set(made, pin);
     this.#live.set(name, made);
     return made;

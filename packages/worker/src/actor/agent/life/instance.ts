@@ -4,7 +4,8 @@ import { InvalidMessage } from '../../../wire/inbox.ts';
 import type { Executor, ExecutorEvents, Executors, JobEntry, Task } from '../../../contract/executor.ts';
 import { jobOver, packRefusal } from '../../../wire/refusal.ts';
 import { lineCodec } from '../../../log/line-codec.ts';
-import type { Running } from '../../../supervisor/spec.ts';
+import type { OwnRunning } from '../../../supervisor/child.ts';
+import { forceEnd } from '../../../supervisor/child.ts';
 import type { ActorEnd } from '../../define/actor.ts';
 import { Crash } from '../../../contract/crash.ts';
 import type { ActorExit } from '../../define/orders.ts';
@@ -69,7 +70,7 @@ const noObjects = packRefusal(
  * One run of an actor, from its start in an executor until it has ended there completely. For the executor, it is a
  * task that ends on request. Its messages are separate tasks.
  */
-export class Instance implements Running {
+export class Instance implements OwnRunning {
   readonly executor: Executor;
   readonly task: number;
   /** Rejects when it has crashed, and resolves when it was stopped. */
@@ -112,7 +113,7 @@ export class Instance implements Running {
       instance.#over();
       throw signal.reason;
     }
-    signal.addEventListener('abort', () => instance.#forceEnd('it did not end in time'));
+    signal.addEventListener('abort', () => instance[forceEnd]());
     await instance.#begin(args);
     return instance;
   }
@@ -176,6 +177,10 @@ export class Instance implements Running {
   async stop(): Promise<void> {
     this.#ask(this.#why);
     await this.ended.catch(() => undefined);
+  }
+
+  [forceEnd](): void {
+    this.#forceEnd('it did not end in time');
   }
 
   /** Its state may be damaged, so it ends with an error. */
@@ -272,7 +277,6 @@ export class Instance implements Running {
   tell(id: number, ended: ActorExit, failed: (cause: string) => void): void {
     const { name, kind } = this.#options;
     const task: Task = { id, job: trapOf(kind), ref: name, args: codec.pack(ended), shard: empty, actor: this.task };
-    const ignored = (): void => undefined;
     this.executor.run(task, {
       ...this.#events(),
       taken: ignored,
@@ -349,9 +353,6 @@ export class Instance implements Running {
   }
 
   #events(): ExecutorEvents {
-    const never = (): never => {
-      throw new InvalidMessage('rows or a value of an actor');
-    };
     return {
       taken: () => {
         if (this.#up === undefined) throw new InvalidMessage('an actor that is up for the second time');
@@ -380,7 +381,7 @@ export class Instance implements Running {
         for (const line of lines) this.#options.said(...eventOf(line));
         this.executor.noted(task, true);
       },
-      printed: () => undefined,
+      printed: ignored,
       rows: never,
       parked: never,
       reply: never,
@@ -388,6 +389,12 @@ export class Instance implements Running {
       rowKeys: never,
     };
   }
+}
+
+function ignored(): void {}
+
+function never(): never {
+  throw new InvalidMessage('rows or a value of an actor');
 }
 
 /** Where an actor runs. */

@@ -3,9 +3,7 @@ import { Alarm } from './alarm.ts';
 import { ClusterError } from '@muster/rexi';
 import type { Failure } from '../../../contract/executor.ts';
 import type { JobView } from '../../../contract/views.ts';
-import type { OwnChildSpec } from '../../../supervisor/child.ts';
-import { startsAfter } from '../../../supervisor/child.ts';
-import type { ChildSpec, SupervisorEnd, SupervisorRules } from '../../../supervisor/spec.ts';
+import type { SupervisorEnd } from '../../../supervisor/spec.ts';
 import { errorOf, Supervisor } from '../../../supervisor/supervisor.ts';
 import type { ActorEnd } from '../../define/actor.ts';
 import type { ActorEffect, Refusal } from './actor-core.ts';
@@ -15,17 +13,17 @@ import type { KeepingOptions } from '../snapshots/keeping.ts';
 import type { InstanceOptions } from './instance.ts';
 import type { Crash } from '../../../contract/crash.ts';
 import { crashBehind } from './crash.ts';
-import { Instance, maxOwedMs } from './instance.ts';
+import { Instance } from './instance.ts';
 import type { Lives } from '../journal/lives.ts';
 import type { Message, MessageListener } from './message.ts';
 import type { ActorDown, ActorExit } from '../../define/orders.ts';
 import { nameOf, unreachable } from '../../define/orders.ts';
 import { mayBeEndless, Overstay } from './overstay.ts';
 import { Persistence } from './persistence.ts';
-import { maxPackingMs } from './process-time.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 import { hasSnapshots, keepsState } from '../../define/actor-rules.ts';
 import type { Room } from '../room.ts';
+import { Supervision } from './supervision.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
 import { isSubscription, remindOf } from '../../define/orders.ts';
@@ -64,7 +62,7 @@ export class LiveActor {
   /** Requests that wait for the end of the current run. */
   readonly #watchers: Watchers = new Watchers();
   readonly #persistence: Persistence;
-  readonly #overstay: Overstay;
+  #madeOverstay: Overstay | undefined;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
   /** The rules of the jobs module with which the current run started. */
@@ -96,16 +94,26 @@ export class LiveActor {
     this.#rules = options.rules;
     this.#core = new ActorCore(options.rules);
     this.#persistence = new Persistence({
-      ...options,
       name: this.name,
       messages: this.#messages,
       end: (why) => this.#perform(this.#core.end(why, this.#now)),
       crash: (cause) => this.#instance && this.#crash(this.#instance, cause),
+      ...options,
     });
-    const dismiss = (job: JobView): void => this.#dismiss(job);
-    const admit = (): void => this.#admit();
-    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss, admit });
     this.#perform(this.#core.begin());
+  }
+
+  /** Made on first use, since an idle actor should be small. */
+  get #overstay(): Overstay {
+    const { clock, fail } = this.#options;
+    return (this.#madeOverstay ??= new Overstay({
+      clock,
+      fail,
+      name: this.name,
+      running: () => this.#running(),
+      dismiss: (job) => this.#dismiss(job),
+      admit: () => this.#admit(),
+    }));
   }
 
   get info(): ActorInfo {
@@ -361,20 +369,18 @@ export class LiveActor {
   #start(): void {
     const { clock, room, kind } = this.#options;
     const { turns } = room;
-    const start = (signal: AbortSignal): Promise<Instance> => Instance.start(this.#instanceOptions(), signal);
-    const rules = (): ActorRules => this.#rules;
-    const waitedUntil = (): number => this.#persistence.waitedUntil;
-    const supervisor = new Supervisor({
-      children: [specOf({ id: this.name, start, waitedUntil, rules, nextRules: () => this.#nextRules })],
-      autoShutdown: 'any-significant',
-      intensity: intensityOf(rules),
-      // The time that a shared executor may need to pack the state, to abandon the actor and to end.
-      get killMs() {
-        const isShared = rules().isolation === 'shared' || room.extraProcesses.has(kind);
-        return 5_000 + 3 * rules().stopMs + maxPackingMs + (isShared ? maxOwedMs : 0);
-      },
-      seams: { clock },
-    });
+    const supervisor = new Supervisor(
+      new Supervision({
+        id: this.name,
+        kind,
+        clock,
+        room,
+        start: (signal) => Instance.start(this.#instanceOptions(), signal),
+        waitedUntil: () => this.#persistence.waitedUntil,
+        rules: () => this.#rules,
+        nextRules: () => this.#nextRules,
+      }),
+    );
     this.#supervisor = supervisor;
     this.#isLeaving = false;
     // The next run may start at another node, so the last snapshot must be stored first.
@@ -501,7 +507,7 @@ export class LiveActor {
   #ended(end: SupervisorEnd, othersHaveStarted: boolean): void {
     this.#supervisor = undefined;
     this.#instance = undefined;
-    this.#overstay.over();
+    this.#madeOverstay?.over();
     const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
     this.#fatal = error && crashBehind(error, end.why === 'start-failed');
     const shortage =
@@ -538,41 +544,3 @@ export class LiveActor {
 
 /** The pause between attempts to store the last snapshot of an actor that has ended, in ms. */
 const snapshotRetryMs = 2_000;
-
-interface Spec extends Pick<ChildSpec, 'id' | 'start'> {
-  readonly waitedUntil: () => number;
-  readonly rules: () => ActorRules;
-  readonly nextRules: () => ActorRules;
-}
-
-/** The actor as a child of its supervisor. Its rules are read when needed, because they can change with each run. */
-function specOf({ id, start, waitedUntil, rules, nextRules }: Spec): OwnChildSpec {
-  return {
-    id,
-    start,
-    [startsAfter]: waitedUntil,
-    get restart() {
-      return rules().policy;
-    },
-    get significant() {
-      return rules().policy !== 'permanent';
-    },
-    get startMs() {
-      return nextRules().startMs;
-    },
-    get shutdown() {
-      return rules().stopMs;
-    },
-  };
-}
-
-function intensityOf(rules: () => ActorRules): NonNullable<SupervisorRules['intensity']> {
-  return {
-    get maxRestarts() {
-      return rules().maxRestarts;
-    },
-    get withinMs() {
-      return rules().withinMs;
-    },
-  };
-}

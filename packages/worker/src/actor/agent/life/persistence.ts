@@ -51,7 +51,8 @@ export class Persistence {
     this.#rules = options.rules;
     this.#remindJob = remindOf(options.kind);
     this.snapshots = new SnapshotWriter(options);
-    this.#former = new FormerState({ ...options, snapshots: this.snapshots });
+    const { clock, note, logs, name } = options;
+    this.#former = new FormerState({ clock, note, logs, name, snapshots: this.snapshots });
   }
 
   /** Resolves with the start arguments of a run with these rules. @throws ClusterError `unavailable` */

@@ -20,7 +20,7 @@ export interface KeepingOptions extends Pick<ActorsOptions, 'snapshots' | 'note'
 /** Stores the snapshots of one actor. They are written one after the other, and read after the last write. */
 export class SnapshotWriter {
   readonly #options: KeepingOptions;
-  readonly #snapshot: Snapshot;
+  #opened: Snapshot | undefined;
   #writing: Promise<unknown> = Promise.resolve();
   /** Writes that run or wait. */
   #writes = 0;
@@ -31,7 +31,12 @@ export class SnapshotWriter {
 
   constructor(options: KeepingOptions) {
     this.#options = options;
-    this.#snapshot = options.snapshots.of(options.name, options.pin);
+  }
+
+  /** Most actors never need it, and it takes 1.5 KB. */
+  get #snapshot(): Snapshot {
+    const { snapshots, name, pin } = this.#options;
+    return (this.#opened ??= snapshots.of(name, pin));
   }
 
   /** A run has ended, and the next one may start at another node. So a failed write is repeated for some seconds. */
