@@ -11,6 +11,7 @@ const actors = `
   export const cart = kind();
   export const alone = kind({ isolation: 'exclusive' });
   export const limited = kind({ limits: { cpu: 100 } });
+  export const small = kind({ limits: { memory: 2 ** 30 } });
   export const stubborn = kind({ stopMs: 200, idleMs: 1_000, terminate: () => new Promise(() => {}) });
   export const price = async () => process.pid;`;
 
@@ -20,7 +21,8 @@ const parents = `
     const counts = await Promise.all(texts.map((text) => cluster.jobs.countWords(text)));
     return counts.reduce((sum, count) => sum + count, 0);
   }
-  export const descend = async (depth, { cluster }) => (depth === 0 ? 0 : 1 + (await cluster.jobs.descend(depth - 1)));`;
+  // With that option, a call takes the way of all other requests.
+  export const descend = async (depth, { cluster }) => (depth === 0 ? 0 : 1 + (await cluster.jobs.descend(depth - 1, { messageTimeout: 600_000 })));`;
 
 describe('On a node that is full of actors', { timeout: 120_000 }, () => {
   it('further ones share a process unless their kind forbids it, calls still run, and no actor loses its state', async () => {
@@ -29,12 +31,12 @@ describe('On a node that is full of actors', { timeout: 120_000 }, () => {
       const first = await addAll();
       const pids = new Set(first.map(({ pid }) => pid));
       const refusal = (kind) => cluster.actors[kind]('key').add('tea').catch(({ code }) => code);
-      console.log(pids.size, pids.has(await cluster.jobs.price()), await refusal('alone'), await refusal('limited'));
+      console.log(pids.size, pids.has(await cluster.jobs.price()), await refusal('alone'), await refusal('limited'), await refusal('small'));
       await cluster.actors.cart('another').fail().catch(() => {});
       console.log((await addAll()).every(({ count, pid }, n) => count === 2 && pid === first[n].pid));`,
       { options: { executors: 2 } },
     );
-    expect(output.trim().split('\n')).toEqual(['3 false overloaded overloaded', 'true']);
+    expect(output.trim().split('\n')).toEqual(['3 false overloaded overloaded overloaded', 'true']);
     expect(errors.match(/isolation: 'shared'.*/g)).toEqual([expect.stringContaining('kind="cart"')]);
   });
 
@@ -56,9 +58,51 @@ describe('On a node that is full of actors', { timeout: 120_000 }, () => {
 });
 
 it('A burst of parents finishes, also if their children are calls of the same job', { timeout: 180_000 }, async () => {
-  const { output } = await new Project(parents).run(
+  const { output, errors } = await new Project(parents).run(
     `const burst = async (call) => [...new Set(await Promise.all(Array.from({ length: 100 }, call)))];
     console.log(await burst(() => cluster.jobs.countAll(['one two', 'three'])), await burst(() => cluster.jobs.descend(2)));`,
   );
-  expect(output.trim()).toBe('[ 3 ] [ 2 ]');
+  expect(output.trim(), errors).toBe('[ 3 ] [ 2 ]');
+});
+
+it('A burst of parents that actors call finishes', { timeout: 180_000 }, async () => {
+  const { output, errors } = await new Project(`${parents}
+    import { actor } from 'muster/jobs';
+    const handlers = { count: (_, texts, { cluster }) => cluster.jobs.countAll(texts) };
+    export const book = actor({ isolation: 'shared', init: () => ({}), handlers });`).run(
+    `const count = (_, n) => cluster.actors.book('key ' + n).count(['one two', 'three']).catch(({ code }) => code);
+    console.log([...new Set(await Promise.all(Array.from({ length: 100 }, count)))]);`,
+  );
+  expect(output.trim(), errors).toBe('[ 3 ]');
+});
+
+it('A burst of workflows finishes, also if their steps have children', { timeout: 180_000 }, async () => {
+  const { output, errors } = await new Project(`${parents}
+    import { checkpoint } from '@muster/engine/jobs';
+    export { runs } from '@muster/engine/jobs';
+    export const step = checkpoint(async (_, { cluster }) => void (await cluster.jobs.countWords('one two')));`).run(
+    `const { Engine } = await import('@muster/engine');
+    const run = async (_, n) => {
+      const engine = new Engine(cluster, { run: 'run-' + n });
+      engine.register('step');
+      return (await engine.execute().done).status;
+    };
+    console.log([...new Set(await Promise.all(Array.from({ length: 100 }, run)))]);
+    await cluster.close();`,
+    { options: { temporary: true } },
+  );
+  expect(output.trim(), errors).toBe("[ 'completed' ]");
+});
+
+it('Exit hooks run before a message that has timed out costs its actor the process', { timeout: 120_000 }, async () => {
+  const project = new Project(`
+    import { actor, onExecutorExit } from 'muster/jobs';
+    const lines = [];
+    onExecutorExit(() => appendFileSync('lines', lines.join()));
+    export const cart = actor({ init: () => ({}), handlers: { add: (_, line) => lines.push(line), hang: () => sleep(600_000) } });`);
+  project.start(`
+    await cluster.actors.cart('ada').add('tea');
+    await cluster.actors.cart('ada').hang(undefined, { timeout: 1_000 }).catch(() => {});
+    await whenThere('never');`);
+  expect(await project.read('lines')).toBe('tea');
 });

@@ -16,6 +16,23 @@ const jobs = `
   export const killedProgram = () => void execFileSync('sh', ['-c', 'kill -9 $$']);
   export const double = (n) => 2 * n;`;
 
+/** Returns the output of the service. */
+async function runIn512MiB(module: string, code: string): Promise<string> {
+  const group = new Cgroup('memory');
+  onTestFinished(() => group.close());
+  group.limit(512 * 2 ** 20);
+  const project = new Project(module);
+  project.write(
+    'wait.js',
+    `import { existsSync } from 'node:fs'; while (!existsSync('enclosed')) await new Promise((go) => setTimeout(go, 20));`,
+  );
+  const child = project.node(['--import', './wait.js', project.service(code)]);
+  group.add([child.pid]);
+  project.write('enclosed');
+  await child.gone('the service', 90_000);
+  return child.output.trim();
+}
+
 it(
   'The kernel prefers the process of a call to that of an actor, and both to the service',
   { timeout: 120_000 },
@@ -37,31 +54,51 @@ it(
 
 describe.skipIf(lacksCgroups)('When the memory of a container runs out', { timeout: 120_000 }, () => {
   it('the kernel takes a job or its program although the service is larger, and only those errors name memory', async () => {
-    const group = new Cgroup('memory');
-    onTestFinished(() => group.close());
-    group.limit(512 * 2 ** 20);
-    const project = new Project(jobs);
-    const service = project.service(`
+    const output = await runIn512MiB(
+      jobs,
+      `
       const cache = Buffer.alloc(280 * 2 ** 20, 1);
       for (const name of ['killedProgram', 'killed', 'hungryProgram', 'hungry']) {
         const error = await cluster.call(name).catch((error) => error);
         console.log(name, error.code, /likely cause .* out of memory/.test(error.message));
       }
-      console.log(await cluster.jobs.double(cache[0]));`);
-    project.write(
-      'wait.js',
-      `import { existsSync } from 'node:fs'; while (!existsSync('enclosed')) await new Promise((go) => setTimeout(go, 20));`,
+      console.log(await cluster.jobs.double(cache[0]));`,
     );
-    const child = project.node(['--import', './wait.js', service]);
-    group.add([child.pid]);
-    project.write('enclosed');
-    await child.gone('the service', 90_000);
-    expect(child.output.trim().split('\n')).toEqual([
+    expect(output.split('\n')).toEqual([
       'killedProgram job_failed false',
       'killed executor_lost false',
       'hungryProgram job_failed true',
       'hungry executor_lost true',
       '2',
     ]);
+  });
+});
+
+describe.skipIf(lacksCgroups)('In a container of 512 MiB', { timeout: 120_000 }, () => {
+  it('600 MB of arguments wait for their jobs, which get what the caller had at the time of the call', async () => {
+    const output = await runIn512MiB(
+      "export function ends(bytes) { blockUntil('called'); return [bytes[0], bytes.at(-1)]; }",
+      `const bytes = Buffer.alloc(4_000_000);
+      const calls = [];
+      for (let n = 0; n < 150; n += 1) {
+        calls.push(cluster.jobs.ends(bytes.fill(n)));
+        await sleep(0);
+      }
+      writeFileSync('called', '');
+      console.log((await Promise.all(calls)).every(([first, last], n) => first === n && last === n));`,
+    );
+    expect(output).toBe('true');
+  });
+
+  it('actors call a burst of parents whose children are parents, and all keep their state', async () => {
+    const output = await runIn512MiB(
+      `import { actor } from 'muster/jobs';
+      export const descend = async (depth, { cluster }) => (depth === 0 ? sleep(50) : cluster.jobs.descend(depth - 1));
+      const handlers = { add: async ({ items }, depth, { cluster }) => items.push(await cluster.jobs.descend(depth)) };
+      export const cart = actor({ isolation: 'shared', init: () => ({ items: [] }), handlers });`,
+      `const add = (depth) => Promise.all(Array.from({ length: 60 }, (_, n) => cluster.actors.cart('key ' + n).add(depth).catch(({ code }) => code)));
+      for (const depth of [1, 2]) console.log(...new Set(await add(depth)));`,
+    );
+    expect(output).toBe('1\n2');
   });
 });

@@ -168,6 +168,7 @@ export class Children {
   #run(parent: Parent, { verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown {
     const cast = parent.node.session.casts.get(parent.counter);
     args.context = cast?.context;
+    args.isNested = cast?.leadsToNested !== false;
     if (options.release === 'same') args.pin = cast?.pin ?? (parent.pin ??= new ReleasePin('same'));
     else if (options.release === undefined && actor === undefined) args.pin = cast?.pin;
     const { caller } = this.#options;

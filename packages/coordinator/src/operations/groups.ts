@@ -264,7 +264,14 @@ class GroupsRequest implements RowSource<Group> {
     const nodes = [...new Set([...holders.slice(at), ...holders.slice(0, at)])];
     const part = { shard: undefined, value: this.#coordinator.codec.pack({ shuffle }), nodes, anywhere: true };
     // Like requests of jobs, reducers take no place among the running requests: they would wait for each other.
-    const manner = { single: true, isChild: true, race: false, retry: undefined, messageTimeout: Infinity };
+    const manner = {
+      single: true,
+      isChild: true,
+      isNested: true,
+      race: false,
+      retry: undefined,
+      messageTimeout: Infinity,
+    };
     return this.#start({ parts: [part], ...manner });
   }
 

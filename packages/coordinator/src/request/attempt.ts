@@ -73,6 +73,7 @@ export interface AttemptOptions<P extends TriedPart> {
   readonly trace: (counter: number, part: P) => Trace | undefined;
   readonly httpErrors?: boolean | undefined;
   readonly context?: CallerContext | undefined;
+  readonly leadsToNested?: boolean | undefined;
   readonly pin?: ReleasePin | undefined;
   readonly areAllUp: () => boolean;
   readonly events: AttemptEvents<P>;
@@ -142,6 +143,10 @@ export class Attempt<P extends TriedPart> implements CastHandler {
 
   get pin(): ReleasePin | undefined {
     return this.#options.pin;
+  }
+
+  get leadsToNested(): boolean | undefined {
+    return this.#options.leadsToNested;
   }
 
   get free(): FreeCast {

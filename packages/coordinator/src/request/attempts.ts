@@ -10,6 +10,7 @@ import {
   shardMoved,
   shardMoving,
   spanIn,
+  spill,
   traceOf,
   verdictOf,
   warningIn,
@@ -21,12 +22,13 @@ import type { CopyReason } from '../explain/request-plan.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { Reservation } from '../limits/reservation.ts';
 import type { Window } from '../limits/window-budget.ts';
-import { partBytes, roomForParts } from '../session/casts.ts';
+import { leadsToNested, partBytes, roomForParts } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { PlanEffect } from './attempt-plan.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
 import { positionOf, rowAt, valueAfter } from './bookmark.ts';
+import { maySpill } from './request-spec.ts';
 import { asClusterError, givesRows, lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
@@ -372,14 +374,14 @@ export class Attempts {
       shard: writes ? this.#valueOfWrite(part) : this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
-    const { args, inlineUpTo, isKeyed, isChild, ofQueue, ofMap, priority } = this.#spec;
+    const { args, inlineUpTo, isKeyed, isNested, ofQueue, ofMap, priority } = this.#spec;
     const { deadline } = this.options;
     const spec = {
       job: this.castAs,
       args,
       inlineUpTo,
       isKeyed,
-      isChild,
+      isNested,
       ofQueue,
       ofMap,
       trace: this.#trace,
@@ -396,6 +398,8 @@ export class Attempts {
       some.forEach(({ handler }, i) => this.#sent(handler, name, counters[i] ?? 0));
       this.#spec.onCast?.(node, counters);
     }
+    // Only another attempt needs them again.
+    if (!this.#over && maySpill(this.#spec)) spill.offer(this.#spec);
   }
 
   /** Only the parts of a quorum have a map and do not follow it. */
@@ -474,6 +478,7 @@ export class Attempts {
       httpErrors,
       context,
       pin,
+      leadsToNested: leadsToNested(request.spec),
       areAllUp: () => incarnation.nodes.every(({ state }) => state === 'up' || state === 'resting'),
       clock,
       ref: (counter) => incarnation.ref(counter),

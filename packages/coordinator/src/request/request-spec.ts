@@ -9,6 +9,7 @@ import type { Coordinator } from '../hub/coordinator.ts';
 import { noNodes } from '../hub/when-up.ts';
 import type { JobTimes } from '../limits/hedging.ts';
 import type { PartSpec } from '../placement/placement.ts';
+import { staysInOrder } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ReleasePin } from '../session/release-pin.ts';
 import type { RowOrder } from './row-order.ts';
@@ -81,6 +82,8 @@ export interface RequestSpec<T> {
   readonly retriesCrashes?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
+  /** A job that may keep its process waits for it, perhaps through actors. So no node may hold it back. */
+  readonly isNested?: boolean | undefined;
   /** That job is a queued one, or descends from one. */
   readonly ofQueue?: boolean | undefined;
   /** See `Cast`. */
@@ -148,6 +151,7 @@ export class ChildArgs {
   /** That of the request for which its parent runs. */
   context: CallerContext | undefined;
   pin: ReleasePin | undefined;
+  isNested = false;
 
   constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast'], carrier?: Carrier) {
     this.carrier = carrier;
@@ -162,7 +166,16 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
   readonly [
     Name in Exclude<
       keyof RequestSpec<T>,
-      'job' | 'args' | 'escorts' | 'isChild' | 'ofQueue' | 'onCast' | 'parent' | 'pin' | keyof RequestOptions
+      | 'job'
+      | 'args'
+      | 'escorts'
+      | 'isChild'
+      | 'isNested'
+      | 'ofQueue'
+      | 'onCast'
+      | 'parent'
+      | 'pin'
+      | keyof RequestOptions
     >
   ]?: RequestSpec<T>[Name] | undefined;
 };
@@ -215,6 +228,7 @@ export function specOf<T>(
       args: packed,
       escorts,
       isChild,
+      isNested: isChild && args.isNested,
       retriesCrashes,
       ofQueue: isChild && args.ofQueue,
       onCast: isChild ? args.onCast : undefined,
@@ -263,6 +277,12 @@ export function specOf<T>(
     if (packed !== undefined) takeBack(packed);
     throw error;
   }
+}
+
+/** Whether only this request has its packed arguments, and its node may spill them too. Escorts are found by the bytes' identity. */
+export function maySpill<T>(spec: RequestSpec<T>): boolean {
+  const { single, isChild, isFirstTry, escorts } = spec;
+  return single && isChild !== true && isFirstTry !== true && escorts === undefined && !staysInOrder(spec);
 }
 
 function withSpan(trace: Trace | undefined, { traceparent, tracestate }: Carrier): Trace {

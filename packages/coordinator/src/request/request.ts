@@ -1,6 +1,6 @@
 import type { ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { ClusterError, onAbort } from '@muster/base';
-import { largeMemory, maxCounter } from '@muster/rexi';
+import { maxCounter, spill } from '@muster/rexi';
 import type { RequestOptions } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import { PlanRecord, runningPart } from '../explain/plan-record.ts';
@@ -321,7 +321,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     });
     this.#parts.end(failure);
     this.spans?.end(isReplaced ? undefined : error);
-    if (this.#ownsArgs && !isReplaced) largeMemory.release(this.spec.args);
+    if (this.#ownsArgs && !isReplaced) spill.release(this.spec);
     const record = this.#record;
     record?.over(error?.code ?? 'done');
     if (record !== undefined && !isReplaced) callBack(this, () => explain?.(record.plan));

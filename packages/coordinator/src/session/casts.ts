@@ -11,7 +11,7 @@ export interface CastSpec {
   readonly isKeyed?: boolean | undefined;
   /** See `Cast`. */
   readonly ofQueue?: boolean | undefined;
-  readonly isChild?: boolean | undefined;
+  readonly isNested?: boolean | undefined;
   readonly ofMap?: number | undefined;
   readonly trace?: CastTrace | undefined;
   readonly traced?: Cast['traced'] | undefined;
@@ -32,6 +32,11 @@ export const maxArgs = 16_384;
 /** Messages to an actor run in the order in which they were sent, so none of them may overtake another. */
 export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
   return job.includes('.');
+}
+
+/** Whether the requests of this job are nested. An actor has its process anyway, so it calls as the sender of its message would. */
+export function leadsToNested(spec: Pick<CastSpec, 'job' | 'isNested'>): boolean {
+  return spec.isNested === true || !staysInOrder(spec);
 }
 
 /** Bytes of a cast beside its arguments and parts, at most, unless it is `traced`. */
@@ -73,7 +78,7 @@ export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, f
   if (ofMap !== undefined) Object.assign(plain, { ofMap }); // V8 is slow to add a field to a copy.
   if (traced !== undefined) Object.assign(plain, { traced });
   if (release !== undefined) Object.assign(plain, { release });
-  if (spec.isChild === true) Object.assign(plain, { isChild: true });
+  if (spec.isNested === true) Object.assign(plain, { isChild: true });
   const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }
@@ -88,6 +93,7 @@ export interface CastHandler {
   /** The async context of its request, if the service has a logger. */
   readonly context?: CallerContext | undefined;
   readonly pin?: ReleasePin | undefined;
+  readonly leadsToNested?: boolean | undefined;
   runsOn?(release: string | undefined): void;
   init?(): void;
   rows?(message: Rows): void;

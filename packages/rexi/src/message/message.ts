@@ -83,7 +83,7 @@ export interface Cast {
   readonly traced?: { readonly spans: Uint8Array; readonly baggage: string };
   /** The release that the coordinator expects. If it `isPinned`, a job that would begin on another ends with `unavailable` and the detail `release`. */
   readonly release?: { readonly name: string; readonly isPinned: boolean };
-  /** A job has asked for it. A node that is short of room for parents holds back only other casts. Absent: no. */
+  /** A job has asked for it, or an actor for a job. A node that is short of room for parents holds back only other casts. Absent: no. */
   readonly isChild?: boolean;
 }
 

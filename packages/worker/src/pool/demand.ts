@@ -121,6 +121,13 @@ export class Demand {
     return this.#budget?.mustShrink(() => this.#functions(make).length > 1) === true;
   }
 
+  /** A spare that should end, since jobs wait for memory and cannot use it. The kernel would take a larger one that works. */
+  spareTooMuch(): PoolSlot | undefined {
+    if (this.#budget?.isTight !== true || this.#settings.memory?.keepsSpares === true) return undefined;
+    if (!this.#waiters.wishes.some(waitsForMemory)) return undefined;
+    return [...this.#slots].find(({ state }) => state.is === 'spare');
+  }
+
   /** Only functions and finite streams wait for memory, and only while another one runs. `used`: spares that are of no use to these requests. */
   #withinBudget(make: string, wishes: readonly ExecutorRequest[], used: number): number {
     const wanted = Math.max(used, this.#sparesNow(make)) + executorsFor(wishes);

@@ -684,6 +684,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (spoiled) return this.#starts.end(slot, 'a job has left something behind');
     this.#cleaned(slot);
     if (this.#demand.isTooMuch(slot)) return this.#starts.end(slot, 'memory is short');
+    const burden = this.#demand.spareTooMuch();
+    if (burden !== undefined) this.#starts.end(burden, 'memory is short');
     const next = this.#hot.successor(slot);
     if (next === undefined) this.#makeSpare(slot);
     else this.#grant(slot, next);

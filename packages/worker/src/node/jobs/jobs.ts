@@ -1,5 +1,5 @@
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
-import { ClusterError, formatRef, largeMemory, mapCallsPerNode } from '@muster/rexi';
+import { ClusterError, formatRef, largeMemory, mapCallsPerNode, spill } from '@muster/rexi';
 import { Crash } from '../../contract/crash.ts';
 import type { Applicant, Executor, ExecutorEvents, Executors, Task } from '../../contract/executor.ts';
 import { isSampled } from '../../contract/limits.ts';
@@ -22,7 +22,7 @@ import { Exits } from './exits.ts';
 import { JobEvents } from './job-events.ts';
 import { JobTable } from './job-table.ts';
 import type { Job, Reason } from './job.ts';
-import { queueKeyOf, releaseSlot, slotSignal, storyOf, taskAt, traced } from './job.ts';
+import { isHandedOver, queueKeyOf, releaseSlot, slotSignal, storyOf, taskAt, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
@@ -174,15 +174,15 @@ export class Jobs implements JobsContext {
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
-    const { args } = job.task;
-    if (arrival.cast.following !== undefined && largeMemory.hold(args))
-      job.exitListeners.push(() => void largeMemory.release(args));
+    const holdsArgs = arrival.cast.following !== undefined && largeMemory.hold(job.task.args);
+    if (holdsArgs) job.exitListeners.push(() => spill.release(job.task));
     if (!job.kind.isBackground) this.#time(job);
     job.kind.gate?.enter(job);
     if (arrival.cast.isChild === true) this.parents.places.addChild(job);
     const { ofMap } = arrival.cast;
     if (ofMap === undefined) this.#placeOrFail(job);
     else this.#maps.enter(job, ofMap);
+    if (holdsArgs && !job.isOver && !isHandedOver(job)) spill.offer(job.task);
   }
 
   #placeOrFail(job: Job, executor?: Executor): void {

@@ -179,6 +179,15 @@ describe('Calls of a job that has had children', () => {
     }
   });
 
+  it('pass one after the other behind many long ones, if they end without children', async () => {
+    const node = await Node.open(roomy);
+    node.burst(13, parentOf({ name: 'leaf', isDone: () => false }));
+    await node.run(15_000);
+    node.burst(20, { name: 'parent' });
+    await node.run(5_000);
+    expect(node.left).toBe(2 * 13);
+  });
+
   it('are fewer while memory is short if their children are parents too', async () => {
     const node = await Node.open({ memory: { limit: 100, nodes: 1, used: () => 80, of: () => 1 } });
     const work = parentOf(parentOf(leaf(200)), parentOf(leaf(200)), parentOf(leaf(200)));

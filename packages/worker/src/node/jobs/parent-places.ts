@@ -10,7 +10,8 @@ import { releaseSlot } from './job.ts';
 //
 //   the node is full      all places are taken, or memory is short. It begins anyway once no parent has got an answer for `stallMs`,
 //                         since they may be waiting for it. If there is no place then, its requests fail with `overloaded`.
-//   the node is crowded   children wait, or may need the remaining places. One call of each job still begins every `passMs`.
+//   the node is crowded   children wait, or may need the remaining places. One call of each job still begins every `passMs`,
+//                         or when the one before it has ended.
 
 const stallMs = 30_000;
 const passMs = 1_000;
@@ -36,8 +37,8 @@ interface Calls {
   /** How many parents one call has lately led to, and when that was seen. */
   size: number;
   sizeAt: number;
-  /** When the latest call has begun. */
-  begunAt: number;
+  /** The call that has begun last, while it runs. */
+  latest: { readonly job: Job; readonly at: number } | undefined;
 }
 
 export interface ParentPlacesOptions {
@@ -94,7 +95,7 @@ export class ParentPlaces {
         released: new Set(),
         size: 1,
         sizeAt: 0,
-        begunAt: 0,
+        latest: undefined,
       });
       for (const other of table.all) if (other.entry.name === name && other.executor !== undefined) this.begins(other);
     }
@@ -136,7 +137,7 @@ export class ParentPlaces {
     if (this.#children.has(job)) return;
     calls.running.add(job);
     calls.released.delete(job);
-    calls.begunAt = this.#options.clock.now();
+    calls.latest = { job, at: this.#options.clock.now() };
     this.#wakeSoon();
   }
 
@@ -150,6 +151,7 @@ export class ParentPlaces {
     if (calls === undefined) return;
     this.#parents.delete(job);
     calls.running.delete(job);
+    if (calls.latest?.job === job) calls.latest = undefined;
     calls.released.delete(job);
     if (this.#held.delete(job)) calls.held.remove(job.task.ref);
     this.#wakeSoon();
@@ -175,7 +177,7 @@ export class ParentPlaces {
     const areMany = [...calls.running].filter(isWaiting).length >= leastWaiting;
     const usual = (1 - reserve) * room.most;
     const isCrowded = needed >= usual || (areMany && (taken >= usual || this.#waitingChildren.size > 0));
-    return !isCrowded || (hasWaited && now - calls.begunAt >= passMs);
+    return !isCrowded || (hasWaited && now - (calls.latest?.at ?? -Infinity) >= passMs);
   }
 
   #wakeSoon(): void {
