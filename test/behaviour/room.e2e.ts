@@ -6,6 +6,7 @@ const actors = `
   const handlers = {
     add: async ({ items }, item) => ({ count: items.push(item), pid: process.pid }),
     fail: async () => { throw new Error('on purpose'); },
+    hang: () => (writeFileSync('hangs', ''), whenThere('never')),
   };
   const kind = (options) => actor({ init: () => ({ items: [] }), handlers, ...options });
   export const cart = kind();
@@ -38,6 +39,21 @@ describe('On a node that is full of actors', { timeout: 120_000 }, () => {
     );
     expect(output.trim().split('\n')).toEqual(['3 false overloaded overloaded overloaded', 'true']);
     expect(errors.match(/isolation: 'shared'.*/g)).toEqual([expect.stringContaining('kind="cart"')]);
+  });
+
+  it('a handler that ignores its cancel in the extra process crashes its actor, and the others keep their state', async () => {
+    const { output } = await new Project(actors).run(
+      `const add = (key) => cluster.actors.cart(key).add('tea');
+      for (const key of ['first', 'stays', 'hangs']) await add(key);
+      const caller = new AbortController();
+      cluster.actors.cart('hangs').hang(undefined, { signal: caller.signal }).catch(() => {});
+      await whenThere('hangs');
+      caller.abort();
+      console.log((await add('hangs')).count, (await add('stays')).count);
+      await cluster.close();`,
+      { options: { executors: 1 } },
+    );
+    expect(output.trim()).toBe('1 2');
   });
 
   it('one that does not end in the extra process is given up without its neighbours', async () => {

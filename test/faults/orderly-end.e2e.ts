@@ -131,7 +131,7 @@ describe('A process that is killed for a job that does not stop', slow, () => {
   const jobs = `
     import { trace } from '@opentelemetry/api';
     import { BatchSpanProcessor, NodeTracerProvider } from '@opentelemetry/sdk-trace-node';
-    import { job, onExecutorExit } from 'muster/jobs';
+    import { actor, job, onExecutorExit } from 'muster/jobs';
     const write = (spans) => spans.forEach(({ name }) => name === 'rendered' && appendFileSync('spans', 'span '));
     const exporter = { export: (spans, done) => done(write(spans) ?? { code: 0 }), shutdown: async () => undefined };
     new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(exporter, { scheduledDelayMillis: 600_000 })] }).register();
@@ -152,7 +152,10 @@ describe('A process that is killed for a job that does not stop', slow, () => {
       await sleep(600_000, undefined, { signal }).catch(() => sleep(ms));
       appendFileSync('notes', 'released ');
     }
-    export const waitShared = job({ isolation: 'shared', run: wait });`;
+    export const waitShared = job({ isolation: 'shared', run: wait });
+    const handlers = { wait: (_, args) => wait(args) };
+    export const room = actor({ init: () => ({}), handlers });
+    export const limited = actor({ init: () => ({}), handlers, limits: { wall: 3_000 } });`;
   const options = { executors: 1, constants: { killGrace: 2_500, kill: 60_000 } };
   const cancel = (name: string, args: unknown = {}): string => `
     const controller = new AbortController();
@@ -177,6 +180,21 @@ describe('A process that is killed for a job that does not stop', slow, () => {
     project.start(`await cluster.jobs.render({ hook: 'writes' }); ${code}`, { options });
     await untilKilled(project);
     expect(textsOf(project, 'spans', 'notes')).toEqual(['span span ', 'hook ']);
+  });
+
+  it.each([
+    ['is cancelled', 'room', "await whenThere('pid'); caller.abort();"],
+    ['exceeds its limit of time', 'limited', ''],
+  ])('runs its hooks first if the message of an actor %s', async (_, kind, code) => {
+    const project = new Project(jobs);
+    project.start(
+      `const caller = new AbortController();
+      cluster.actors.${kind}('a').wait({ hook: 'writes' }, { signal: caller.signal }).catch(() => undefined);
+      ${code} ${stay}`,
+      { options },
+    );
+    await untilKilled(project);
+    expect(textsOf(project, 'spans', 'notes')).toEqual(['span ', 'hook ']);
   });
 
   it('runs no hook beside another job, but when that has ended', async () => {

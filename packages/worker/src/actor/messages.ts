@@ -3,7 +3,7 @@ import { abandonIfWaiting, type Executor, type Failure, type JobEntry } from '..
 import { JobEvents } from '../node/jobs/job-events.ts';
 import type { Job, JobHost, Reason } from '../node/jobs/job.ts';
 import type { Jobs } from '../node/jobs/jobs.ts';
-import { blockedLoop, blockWatch, killExecutor, lingerTime } from '../node/jobs/stopping.ts';
+import { blockedLoop, blockWatch, killExecutor, lingered, lingerTime } from '../node/jobs/stopping.ts';
 import type { Session } from '../node/sessions.ts';
 import type { Actors } from './agent/actors.ts';
 import type { Turn } from './agent/life/message.ts';
@@ -30,6 +30,8 @@ export class Messages implements JobHost {
   readonly #actors: LazyActors;
   /** Messages that have left the job table, and keep their turn in the actor. Those that still ask keep their output. */
   readonly #detached: Map<Job, (() => void) | undefined> = new Map();
+  /** For messages whose actor can be given up without its process. */
+  readonly #giveUps: WeakMap<Job, () => void> = new WeakMap();
 
   constructor(jobs: Jobs, actors: LazyActors) {
     this.#jobs = jobs;
@@ -58,6 +60,7 @@ export class Messages implements JobHost {
 
   #run(job: Job, turn: Turn): void {
     const events = turn.hold?.(new JobEvents(this.#jobs, job)) ?? new MessageEvents(this.#jobs, job, turn);
+    if (turn.giveUp !== undefined) this.#giveUps.set(job, turn.giveUp);
     // The part's value was only needed to find the actor.
     const changes = { actor: turn.actor, shard: turn.address ?? nothing, args: turn.args ?? job.task.args };
     this.#jobs.run(job, turn.executor, events, changes);
@@ -94,8 +97,13 @@ export class Messages implements JobHost {
   /** A cancel may have come just before the node heard that it is to be lenient. */
   kill(job: Job, why: string): void {
     const ms = this.#lenientMs(job);
-    if (ms === undefined) this.#giveUp(job, why);
-    else job.wait = this.#jobs.clock.after(ms, () => this.#giveUp(job, why));
+    if (ms !== undefined) job.wait = this.#jobs.clock.after(ms, () => this.#giveUp(job, why));
+    else if (why === lingered && !mayWait(job) && this.#giveUps.has(job)) this.#giveUps.get(job)?.();
+    else this.#giveUp(job, why);
+  }
+
+  killsProcess(job: Job, why: string): boolean {
+    return this.#lenientMs(job) === undefined && !mayWait(job) && !(why === lingered && this.#giveUps.has(job));
   }
 
   finished(job: Job, isAgain: boolean): void {
@@ -163,9 +171,9 @@ export class Messages implements JobHost {
    * cannot tell at once whether the message is to blame.
    */
   #giveUp(job: Job, why: string): void {
-    const [{ clock, constants }, { executor, entry, task }] = [this.#jobs, job];
-    const mayWait = entry.actor?.concurrent === true && why !== blockedLoop && job.outcome !== 'limit';
-    if (executor === undefined || !mayWait) return this.#killAfterSnapshots(job, why);
+    const { clock, constants } = this.#jobs;
+    const { executor, task } = job;
+    if (executor === undefined || why === blockedLoop || !mayWait(job)) return this.#killAfterSnapshots(job, why);
     const [isBlocked, until] = [blockWatch(executor, constants.killGrace), clock.now() + lingerTime];
     const ask = (): void => {
       job.wait = clock.after(constants.killGrace, () =>
@@ -198,6 +206,10 @@ export class Messages implements JobHost {
   #finishMs(job: Job): number | undefined {
     return job.entry.actor?.rules.finishMs ?? this.#lenientMs(job);
   }
+}
+
+function mayWait({ entry, outcome }: Job): boolean {
+  return entry.actor?.concurrent === true && outcome !== 'limit';
 }
 
 /** The actor learns of a failure first, so that no further message starts there. */

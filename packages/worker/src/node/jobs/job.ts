@@ -85,6 +85,8 @@ export interface JobHost {
   killsAtOnce?(job: Job): boolean;
   /** It has not ended in time. Kills its executor, now or after more patience. */
   kill(job: Job, why: string): void;
+  /** Whether `kill` would take the executor at once. */
+  killsProcess(job: Job, why: string): boolean;
   /** Called by each `Termination.finish`. `isAgain`: it had left the table before. */
   finished(job: Job, isAgain: boolean): void;
 }

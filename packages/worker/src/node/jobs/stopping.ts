@@ -23,6 +23,8 @@ const maxGraces = 4;
 const minOwnTime = 2_000;
 
 export const blockedLoop = 'blocked event loop';
+/** The cause of a kill after `lingerTime`. */
+export const lingered = 'patience';
 
 /** How a job must end. */
 export interface StopOptions {
@@ -77,7 +79,9 @@ export class Stopping {
     };
     const ms = grace === 0 ? killGrace : grace;
     job.wait = clock.after(ms, check);
-    if (executor.awaitsExit === true) this.#flushWithin(ms, job, executor);
+    const isLast = (): boolean =>
+      !table.hasNeighbours(job) || (this.#sure.has(job) && job.kind.host?.killsProcess(job, 'grace') === true);
+    if (executor.awaitsExit === true) this.#flushBy(asked + ms, flushTime(ms), job, isLast);
     executor.abort(job.task.id, reason);
   }
 
@@ -115,12 +119,11 @@ export class Stopping {
     }
   }
 
-  /** Hooks may close what other jobs need, so beside those only the spans are exported. */
-  #flushWithin(grace: number, job: Job, executor: Executor): void {
-    const { clock, table } = this.#jobs;
-    const ms = flushTime(grace);
-    clock.after(grace - ms, () => {
-      if (!job.isOver) executor.flush?.(table.hasNeighbours(job) ? undefined : ms);
+  /** Flushes in the `ms` before `until`. Hooks may close what other jobs need, so unless the process ends then, only the spans are exported. */
+  #flushBy(until: number, ms: number, job: Job, isLast: () => boolean): void {
+    const { clock } = this.#jobs;
+    clock.after(Math.max(0, until - ms - clock.now()), () => {
+      if (!job.isOver) job.executor?.flush?.(isLast() ? ms : undefined);
     });
   }
 
@@ -130,19 +133,22 @@ export class Stopping {
   }
 
   #linger(job: Job, executor: Executor, until: number): void {
-    const { clock, executors } = this.#jobs;
+    const { clock, constants, executors } = this.#jobs;
+    const { host } = job.kind;
+    if (host !== undefined && executor.awaitsExit === true)
+      this.#flushBy(until, flushTime(constants.killGrace), job, () => host.killsProcess(job, lingered));
     const { progress } = executor;
     const lingering = this.#lingering.get(executor) ?? new Set();
     this.#lingering.set(executor, lingering.add(job));
     const isHeldUp = queueWatch(executor, clock);
     const check = (): void => {
       // A hosted job holds up those behind it, and an inline job has no process to end with.
-      if (job.kind.host !== undefined || executor.isolation === 'inline') return this.#kill(job, 'patience');
+      if (host !== undefined || executor.isolation === 'inline') return this.#kill(job, lingered);
       if (executor.progress !== progress) {
         executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
         this.#linger(job, executor, clock.now() + lingerTime);
       } else if (isHeldUp()) job.wait = clock.after(lingerTime, check);
-      else this.#kill(job, 'patience');
+      else this.#kill(job, lingered);
     };
     job.wait = clock.after(until - clock.now(), check);
     if (job.kind.host !== undefined && executor.awaitsExit === true) this.#flushHosted(job, executor, until);

@@ -37,6 +37,7 @@ export class Visit implements JobView, MessageListener {
   /** Its executor has confirmed the abort, so its event loop runs. */
   #isAborting = false;
   #patience: Timer | undefined;
+  #giveUp: Turn['giveUp'];
 
   constructor(options: VisitOptions) {
     this.#options = options;
@@ -45,8 +46,9 @@ export class Visit implements JobView, MessageListener {
     this.task = options.task;
   }
 
-  readonly turn = ({ executor, actor, address = empty, args = this.task.args, hold, failed }: Turn): void => {
+  readonly turn = ({ executor, actor, address = empty, args = this.task.args, hold, failed, giveUp }: Turn): void => {
     if (this.#isOver) return;
+    this.#giveUp = giveUp;
     const events = this.#eventsOf((this.#executor = executor), hold ? undefined : failed);
     executor.run({ ...this.task, actor, args, shard: address }, hold?.(events) ?? events);
   };
@@ -78,6 +80,7 @@ export class Visit implements JobView, MessageListener {
     if (executor === undefined || this.hasReturned || rules?.claimMs !== undefined) return this.#end('stopped');
     this.#patience = this.#options.clock.after(Math.max(patienceMs, rules?.finishMs ?? 0), () => {
       if (concurrent && this.#isAborting) this.#end('stopped');
+      else if (this.#giveUp !== undefined && this.#isAborting) this.#giveUp();
       else void executor.kill(`patience of ${this.task.ref}`, this.task.id);
     });
   }

@@ -158,6 +158,11 @@ export class Instance implements OwnRunning {
     return this.#time.residents.size === 1;
   }
 
+  /** Whether it shares its process only because the node is full. */
+  get isInExtraProcess(): boolean {
+    return this.#isShared && this.#options.rules.isolation === 'exclusive';
+  }
+
   /** Whether its last snapshot is still to come, if it takes any. */
   get owesSnapshot(): boolean {
     return this.#askedAt === undefined || this.#time.savers.has(this);
@@ -288,9 +293,9 @@ export class Instance implements OwnRunning {
   }
 
   async #begin(args: Uint8Array): Promise<void> {
-    const { name, kind, rules, task: id } = this.#options;
+    const { name, kind, task: id } = this.#options;
     // The part tells the executor if the actor shares it, contrary to the rules of its kind.
-    const shard = this.#isShared && rules.isolation === 'exclusive' ? codec.pack('shared') : empty;
+    const shard = this.isInExtraProcess ? codec.pack('shared') : empty;
     const task: Task = { id, job: kind, ref: name, args, shard };
     const up = new Promise<void>((resolve) => (this.#up = resolve));
     this.executor.run(task, this.#events());

@@ -462,7 +462,10 @@ export class LiveActor {
       return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
     const failed = (failure: Failure): void => this.#failed(instance, message, failure);
     const handlerEnded = (): void => this.#perform(this.#core.left(message, this.#now));
-    this.#persistence.deliver(message, { executor: instance.executor, actor: instance.task, failed }, handlerEnded);
+    const crash = (): void => this.#crash(instance, `"${message.job.entry.name}" went on after its caller had left`);
+    const giveUp = instance.isInExtraProcess ? crash : undefined;
+    const { executor, task: actor } = instance;
+    this.#persistence.deliver(message, { executor, actor, failed, giveUp }, handlerEnded);
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */

@@ -15,6 +15,11 @@ export interface Turn {
   readonly address?: Uint8Array;
   /** Called when the handler has failed. */
   readonly failed: (failure: Failure) => void;
+  /**
+   * Crashes the actor alone, for a handler that waits and does not end. Only for one that a full node has put beside others, whose state a
+   * kill of the process would lose.
+   */
+  readonly giveUp?: (() => void) | undefined;
   /** Delays the output of the message until the actor's log is durable. Absent: no delay. */
   readonly hold?: (events: ExecutorEvents) => ExecutorEvents;
 }
