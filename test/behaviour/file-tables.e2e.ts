@@ -169,16 +169,19 @@ describe('tables of files', () => {
       return join(folder, `rested/${file}.csv`);
     });
     await rowsOf(cluster, 'SELECT count(*) FROM rested');
-    // One file after another gets the beginning of a row, which stays unfinished however long the statement takes.
-    let woken = 0;
+    // One file after another gets a writer that always stops in the middle of a row.
+    const woken: string[] = [];
     const writer = setInterval(() => {
-      if (woken < paths.length) appendFileSync(paths[paths.length - ++woken]!, '2,"to');
-      for (const path of paths.slice(-woken)) utimesSync(path, new Date(), new Date());
-    }, 20);
+      for (const path of woken) appendFileSync(path, 'rn\n0,to');
+      for (const path of paths.splice(-1)) {
+        appendFileSync(path, '0,to');
+        woken.push(path);
+      }
+    }, 50);
     onTestFinished(() => clearInterval(writer));
-    const text = 'SELECT sum(n)::INTEGER AS n, count(md5(repeat(text, 20)))::INTEGER AS texts FROM rested';
+    const text = `SELECT sum(n)::INTEGER AS n, count_if(md5(repeat(text, 20)) = md5(repeat('to', 20)))::INTEGER AS torn FROM rested`;
     const rows = query(cluster, sql.raw(text), { explain: true });
-    expect([await rows.toArray(), rows.plan?.way]).toEqual([[{ n: 120_000, texts: 120_000 }], 'shards']);
+    expect([await rows.toArray(), rows.plan?.way]).toEqual([[{ n: 120_000, torn: 0 }], 'shards']);
   });
 
   it('reads one large Parquet file on every node', async () => {

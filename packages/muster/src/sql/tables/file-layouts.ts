@@ -67,8 +67,8 @@ export async function withRows(
   const { layout } = before;
   const options = { ...without(given, ofTable), header: false, skip: 0, ignore_errors: true };
   const texts = textsOf('csv', added, layout, options);
-  const formats = { ...layout.formats };
-  for (const [option, candidates] of Object.entries(formats))
+  const formats: Record<string, string[]> = {};
+  for (const [option, candidates] of Object.entries(layout.formats))
     formats[option] = await formatsThatFit(session, texts, namesFor(option, layout.columns), candidates, true);
   return { ...before, layout: { ...layout, formats } };
 }
