@@ -14,7 +14,7 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     const { code, output, cwd } = await sweep({ bug: 'drops-requests', flags });
     expect(output).toMatch(/sigterm +passed .*warning: 1 failed request.*--strict.*GET \/sell: cut off/s);
     const page = readFileSync(join(cwd, '.muster/chaos.html'), 'utf8');
-    expect(page).toMatch(/<\/h1>\s*<table>.*no-fault.*sigterm.*1 failed request.*cut-off.*skipped.*<\/table>/s);
+    expect(page).toMatch(/<table>.*no-fault.*sigterm.*1 failed request.*<\/table>/s);
     expect(page).not.toContain('coordinator');
     expect(code).toBe(0);
   });

@@ -27,6 +27,13 @@ const bugs: readonly Bug[] = [
   { bug: 'unhandled-rejection', only: 'client-leaves', says: /client-leaves.*has ended with exit code 1/s },
   // A busy machine shifts a job by more than the 10 ms in which this one is unsafe.
   { bug: 'claims-before-charging', only: '@charge', flags: ['--for', '10m'], says: /@charge: .*Never charged/s },
+  { bug: 'done-too-early', only: '@charge', says: /@charge: .*Done, but never charged/s },
+  {
+    bug: 'half-a-file',
+    only: 'mid-job@transfer',
+    flags: ['--strict-check'],
+    says: /until the load had run again.*Half a statement/s,
+  },
   { bug: 'job-keeps-lock', only: '@charge', says: /@charge: .*EEXIST/s },
   { bug: 'closes-cluster-first', only: 'sigterm', says: /sigterm: .*GET \/sell.*503/s },
   { bug: 'drops-short-requests', only: 'sigterm', says: /sigterm: .*GET \/sell: cut off/s },

@@ -1,6 +1,5 @@
 import { ClusterError, messageOf } from '@muster/base';
 import { badUsage, commaList, defined, group, nonEmptyText, option, repeated, toggle, whole } from '@muster/base/cli';
-import { many } from '@muster/base/text';
 import { command, milliseconds, timeSpan } from './command.ts';
 
 export const chaos = command({
@@ -14,17 +13,18 @@ export const chaos = command({
   terms: { Arguments: { SERVICE: 'the command of your service, such as node server.js' } },
   flags: {
     load: option('COMMAND', 'makes a few requests to the service, and ends'),
-    check: option('COMMAND', 'fails if your data is wrong; runs after each trial, when the service is up again'),
+    check: option('COMMAND', 'fails if your data is wrong; runs after each fault, and again after the next load'),
     reset: option('COMMAND', 'restores your data while the service is down: at first, and after each failed trial'),
     fault: repeated('NAME=COMMAND', 'a fault of your own, such as a restart of your database', nonEmptyText),
-    strict: toggle('fails if an orderly fault breaks a request, a job no longer finishes, or no fault hits a job'),
+    strict: toggle('fails if an orderly fault breaks a request, a job no longer finishes, or the faults miss'),
+    'strict-check': toggle('fails if the check fails after a fault, even if the next load repairs the data'),
     seed: option('N', 'chooses the moments at which running jobs are hit (default 1)', whole(0)),
     for: option('TIME', 'tries further moments until so much time has passed, such as 10m', timeSpan),
     only: option('A,B', 'runs only these trials: STEP/FAULT@JOB, or some of these parts', commaList),
     skip: option('A,B', 'leaves these trials out', commaList),
     timeout: option(
       'MS',
-      'milliseconds for the load, the check, and the start or end of the service (default 30000)',
+      'milliseconds for the load, the check, an inbox, and the start or end of the service (default 30000)',
       milliseconds(1),
     ),
     report: option('FILE', 'draws each trial in this HTML page', nonEmptyText, '.muster/chaos.html'),
@@ -56,15 +56,15 @@ export const chaos = command({
       throw badUsage('The service is missing. End the line with its command: -- node server.js');
     const { chaosSweep } = await import('@muster/testkit/chaos');
     try {
-      const { passed, skipped } = await chaosSweep({
+      await chaosSweep({
         service,
         faults: faultsOf(args.fault),
         ...defined({ jobs, load, check, reset, strict, seed, for: args.for }),
         ...defined({ only, skip, timeout, report, junit, nodes, args: args['node-arg'] }),
+        strictCheck: args['strict-check'],
         onProgress: (line) => out(`${line}\n`),
         signal: end,
       });
-      out(`${many(passed.length, 'trial')} passed, ${skipped.length} skipped. The report is ${report}.\n`);
       return 0;
     } catch (error) {
       if (error instanceof ClusterError) throw error;

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { SerialMap } from '@muster/base';
 import type { Clock, Reader } from '@muster/rexi';
 import { largeMemory, writeAtOnce } from '@muster/rexi';
+import { isKillStaged } from '../contract/chaos.ts';
 import type { Breach } from '../contract/limits.ts';
 import { describeBreach } from '../contract/limits.ts';
 import { outOfMemory } from '../contract/out-of-memory.ts';
@@ -338,6 +339,7 @@ export class ExecutorProcess implements PooledExecutor {
       child.once('exit', (code, signal) => {
         if (this.#fault === 'died') this.#fault = this.#breach(code, signal) ?? 'died';
         const isUnexplained = signal === 'SIGKILL' && this.#fault === 'died' && !this.ending;
+        if (isUnexplained && isKillStaged()) this.#fault = 'killed';
         resolve(causeOf(code, signal) + (isUnexplained && hasRunOutOfMemory?.() === true ? `: ${outOfMemory}` : ''));
       });
     });

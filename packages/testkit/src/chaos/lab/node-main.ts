@@ -27,10 +27,13 @@ process.on('message', (word) => typeof word === 'object' && ({ trap } = word as 
 const resumes = new Map<unknown, () => void>();
 subscribe('muster:history', (line) => {
   const { event, job, ref, pid } = line as Line;
-  if (event === 'gone') resumes.get(ref)?.();
+  // A job that is told to stop must be able to clean up.
+  if (event === 'exit' || event === 'gone') resumes.get(ref)?.();
   if (event !== 'start' || trap === undefined || job !== trap.job) return;
   if ('ms' in trap) {
     if (!pid || pid === process.pid) return;
+    // A timer takes at least 1 ms, which is too late for the shortest jobs.
+    if (trap.ms < 1) signalAll([Number(pid)], 'SIGSTOP');
     const halt = setTimeout(signalAll, trap.ms, [Number(pid)], 'SIGSTOP');
     resumes.set(ref, () => (resumes.delete(ref), clearTimeout(halt), signalAll([Number(pid)], 'SIGCONT')));
     // The fault may hit another run of the job.

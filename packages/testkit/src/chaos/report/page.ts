@@ -19,16 +19,24 @@ svg text, svg line { pointer-events: auto } details { font-size: .85rem } .kill-
 type Reported = Pick<RunReport, 'scenario' | 'says' | 'violations' | 'took'> &
   Partial<Omit<RunReport, 'verdict'>> & { readonly verdict: string };
 
-/** A trial of a sweep. `note`: why it was skipped, or how many requests have failed. */
-export type TrialReport = Reported & { readonly verdict: 'passed' | 'failed' | 'skipped'; readonly note: string };
+/** A trial of a sweep. */
+export interface TrialReport extends Reported {
+  readonly verdict: 'passed' | 'failed' | 'skipped';
+  /** Why it was skipped, or how many requests have failed. */
+  readonly note: string;
+  readonly fault?: string | undefined;
+  /** It was skipped because this service has no such step or fault. */
+  readonly cannotApply?: boolean;
+}
 
-/** A self-contained page with a table of all trials, and the events of each. */
-export function sweepPage(trials: readonly TrialReport[]): string {
+/** A self-contained page with a summary, a table of the trials, and the events of each. */
+export function sweepPage(trials: readonly TrialReport[], totals: string, summary: readonly string[]): string {
   const rows = trials.map(
     ({ scenario, verdict, took, note }, at) =>
       `<tr><td><a href="#${at}">${text(scenario)}</a><td class="${verdict}">${verdict}<td>${duration(took)}<td>${text(note)}`,
   );
-  return `${headOf('muster chaos')}<h1>The trials of the sweep</h1>
+  return `${headOf('muster chaos')}<h1>${totals}</h1>
+<ul>${summary.map((line) => `<li>${text(line)}`).join('\n')}</ul>
 <table><tr><th>Trial<th>Result<th>Time<th>Note${rows.join('\n')}</table>
 <p>Times are relative to the fault. Grey bands are the service and its nodes, bars are jobs, and lines are faults. Point at one to read it.</p>
 ${trials.map(sectionOf).join('\n')}</html>`;

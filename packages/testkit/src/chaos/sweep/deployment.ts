@@ -53,6 +53,8 @@ export class Deployment {
   /** The service has a temporary folder of its own, since nothing can clean up there after SIGKILL. */
   readonly #temporary = join(this.#dir, 'temporary');
   readonly #compileCache = { NODE_COMPILE_CACHE: join(this.#dir, 'compiled') };
+  /** While this file exists, the nodes blame no job for a killed executor. */
+  readonly killMark: string = join(this.#dir, 'kill');
   readonly #tasks: Task[] = [];
   #local: LocalNodes | undefined;
   #isOpen = false;
@@ -80,6 +82,11 @@ export class Deployment {
     return this.#local?.warnings ?? [];
   }
 
+  /** What the sweep does not cover of this deployment, each with its remedy. */
+  get untried(): string[] {
+    return [];
+  }
+
   /** These lead past the proxies, where no fault meets a connection. */
   get addresses(): string[] {
     return this.#isOpen ? this.listed.map((id) => this.lab.node(id).address) : [];
@@ -95,7 +102,7 @@ export class Deployment {
       jobs: jobs ?? '',
       nodes: jobs && !hasOwnNodes ? nodes : 0,
       args,
-      env,
+      env: { ...env, MUSTER_CHAOS_KILL: this.killMark },
       coordinator: false,
     });
     this.#isOpen = true;

@@ -39,6 +39,14 @@ export function runsSince(deployment: Deployment, since: number): JobRun[] {
   return runs.sort((a, b) => a.from - b.from);
 }
 
+/** The jobs and kinds of actors that the nodes have, and that have never run. */
+export function unusedJobs(deployment: Deployment): string[] {
+  const exportOf = (job: string): string => job.split('.')[0] ?? job;
+  const all = deployment.lab.agents.flatMap((node) => node.lines('ready').flatMap(({ jobs }) => jobs as string[]));
+  const used = [...deployment.traffic.queues, ...runsSince(deployment, 0).map(({ job }) => exportOf(job))];
+  return [...new Set(all.map(exportOf))].filter((name) => !used.includes(name));
+}
+
 /** `cast`: the jobs that the service itself has asked for. */
 export function workloadOf(runs: readonly JobRun[], cast: readonly CastJob[]): Workload {
   const ended = runs.filter(({ to }) => to < Infinity);

@@ -10,14 +10,16 @@ export interface SweepOptions {
   readonly jobs?: string | URL;
   /** Makes a few requests to the service, and ends. It runs at least once for each trial, and may fail during a fault. */
   readonly load: Action;
-  /** Fails if your data is wrong. It runs after each trial, when the service is up again. Default: none. */
+  /** Fails if your data is wrong. It runs after each fault, when the service is up again, and after the next load. Default: none. */
   readonly check?: Action;
   /** Restores your data while the service is down: at first, after each failed trial, and before each trial of a script. Default: none. */
   readonly reset?: Action;
   /** Faults of your own by name, such as a restart of your database. Each is tried wherever the service is killed, and ends when it is over. */
   readonly faults?: Readonly<Record<string, Action>>;
-  /** Fails if an orderly fault breaks a request, a job no longer finishes, or no fault hits a job. Default: these are warnings. */
+  /** Fails if an orderly fault breaks a request, a job no longer finishes, or no fault hits a job, or no kill the service. Default: these are warnings. */
   readonly strict?: boolean;
+  /** Fails if the check fails after a fault, even if it passes after the next load. Default: this is a warning, also with `strict`. */
+  readonly strictCheck?: boolean;
   /** Chooses the moments of the step `mid-job`. Default 1. */
   readonly seed?: number;
   /** Tries further such moments until the sweep has taken so many milliseconds. Default 0. */
@@ -32,13 +34,13 @@ export interface SweepOptions {
   readonly only?: readonly string[];
   /** Leaves these trials out. */
   readonly skip?: readonly string[];
-  /** Milliseconds for the load, for the check, and for the service to start or to end. Default 30,000. */
+  /** Milliseconds for the load, for the check, for a job to leave an inbox, and for the service to start or to end. Default 30,000. */
   readonly timeout?: number;
   /** The path of an HTML page that draws each trial. Default: none. */
   readonly report?: string;
   /** The path of a report in JUnit XML. Default: none. */
   readonly junit?: string;
-  /** Gets a line after each trial, and the lines that explain a failure. */
+  /** Gets a line after each trial, the lines that explain a failure, and the summary. */
   readonly onProgress?: (line: string) => void;
   /** Ends the sweep and all its processes. */
   readonly signal?: AbortSignal;
@@ -70,6 +72,7 @@ const rules: Rules<SweepOptions> = {
     is: "commands or functions under names that no step or fault has, like { 'restart-db': 'pg_ctl restart' }",
   },
   strict: aSwitch,
+  strictCheck: aSwitch,
   seed: anInteger(0, Number.MAX_SAFE_INTEGER),
   for: anInteger(0, Number.MAX_SAFE_INTEGER),
   nodes: anInteger(1, 64),
@@ -99,6 +102,7 @@ export function repetitionOf(trials: readonly string[], options: ScriptOptions):
     ...flags.flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
     ...Object.entries(faults).flatMap(([name, command]) => ['--fault', `${name}=${String(command)}`]),
     ...(strict ? ['--strict'] : []),
+    ...(options.strictCheck ? ['--strict-check'] : []),
     ...args.map((arg) => `--node-arg=${arg}`),
     '--',
     ...service,

@@ -43,6 +43,9 @@ export const orderly: readonly string[] = ['sigterm', 'reload', 'rolling-restart
 /** These faults end a job at once, so it can be halted at their exact moment. */
 export const crashes: readonly string[] = ['kill-node', 'kill-job'];
 
+/** These faults end the service at once. */
+export const kills: readonly string[] = ['kill', 'kill-both'];
+
 /** One fault at one step. Without `job`, it meets the first job that gets there, or the longest if it has to be running. */
 export interface Trial {
   readonly step: Step;
@@ -58,7 +61,7 @@ export interface Workload {
   /** The jobs that the service casts, the longest first, and those that queues start. */
   readonly jobs: readonly string[];
   readonly queued: readonly string[];
-  /** The longest run of each. */
+  /** The longest run of each, in the load where that was shortest. */
   readonly lengths: ReadonlyMap<string, number>;
   /** From the start of the first of `jobs` to the end of the last. */
   readonly span: number;
@@ -98,6 +101,12 @@ export function patternOf(name: string, own: readonly string[]): Partial<Trial> 
   return Object.assign({ job }, ...parts) as Partial<Trial>;
 }
 
+/** Whether each run of a load has the step of this trial. The other steps need a stream, several nodes, a signal or a direct call. */
+export function isReachable({ step, job }: Trial, { jobs }: Workload): boolean {
+  if (step === 'before-cast' || step === 'before-last-ack') return job !== undefined || jobs.length > 0;
+  return step === 'after-start' || step === 'mid-job';
+}
+
 export function matches(trial: Trial, pattern: Partial<Trial>): boolean {
   return (['step', 'fault', 'job', 'ms'] as const).every((part) => (pattern[part] ?? trial[part]) === trial[part]);
 }
@@ -111,17 +120,22 @@ function momentsOf(length: number, grain: number, random: Random): number[] {
     : Array.from({ length: count }, (_, at) => Math.floor(((at + offset) * length) / count));
 }
 
+/** A moment within 10 ms of each end of a job, where it often marks its work as taken or done. */
+function edgesOf(length: number, random: Random): number[] {
+  const edge = 4 + Math.floor(random.next() * 7);
+  return length > edge ? [edge, Math.floor(length - edge)] : [];
+}
+
 /** The trials at `mid-job`. `chosen` replaces the default faults. */
 function timedPlan({ jobs, queued, lengths, span, own, crash, seed }: Scope, chosen?: readonly string[]): Trial[] {
   const spread = (job: string | undefined, length: number, usual: readonly string[]): Trial[] =>
-    (chosen ?? [...usual, ...own]).flatMap((fault) =>
-      momentsOf(length, crashes.includes(fault) ? 5 : 100, new Random(`${seed}/${fault}@${job}`)).map((ms) => ({
-        step: 'mid-job',
-        fault,
-        job,
-        ms,
-      })),
-    );
+    (chosen ?? [...usual, ...own]).flatMap((fault) => {
+      const random = new Random(`${seed}/${fault}@${job}`);
+      const moments = crashes.includes(fault)
+        ? [...momentsOf(length, 5, random), ...edgesOf(length, random)]
+        : momentsOf(length, 100, random);
+      return moments.sort((a, b) => a - b).map((ms) => ({ step: 'mid-job', fault, job, ms }));
+    });
   const lengthOf = (job: string): number => lengths.get(job) ?? 0;
   // A load that repeats its jobs, or works between them, has moments that belong to no first run of a job.
   const rest = jobs.reduce((ms, job) => ms - lengthOf(job), span);

@@ -1,6 +1,7 @@
 // A sweep from top to bottom:
 //
 //   plan.ts          which fault comes at which step
+//   coverage.ts      the summary: what has landed, and what was not tried
 //   trial-run.ts     one such trial: load, fault, verdict, check
 //   ordinary-day.ts  the faults that operators cause on purpose
 //   background.ts    the jobs of queues: their fault, and the wait for their end
@@ -10,17 +11,21 @@
 //   traffic.ts       reads the messages at the proxies, and halts them at a step
 import { messageOf } from '@muster/base';
 import { duration, many } from '@muster/base/text';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';
 import { now } from '../process/child.ts';
 import { junitReport } from '../report/junit.ts';
 import { sweepPage, type TrialReport } from '../report/page.ts';
 import { storySince } from '../runs/story.ts';
+import { coverageOf, totalsOf } from './coverage.ts';
 import { Deployment } from './deployment.ts';
+import { unusedJobs } from './job-runs.ts';
 import { checkSweep, repetitionOf, type ScriptOptions } from './options.ts';
 import {
   crashes,
+  isReachable,
+  kills,
   matches,
   nameOf,
   patternOf,
@@ -40,8 +45,10 @@ export interface SweepResult {
   readonly skipped: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** A suspicion must come up so many times in a row. */
+/** A suspicion must come up, or a fault miss its moment, so many times in a row. */
 const attempts = 3;
+
+const repaired = 'warning: the check failed until the next load';
 
 /** For a job of more ms, a whole load after each of its kills would take most of the sweep. */
 const longJob = 2_000;
@@ -56,7 +63,6 @@ const longJob = 2_000;
  */
 export async function chaosSweep(options: ScriptOptions): Promise<SweepResult> {
   checkSweep(options);
-  const { report, junit } = options;
   if (!existsSync('/proc/self/stat')) throw new ChaosError('A sweep reads /proc. Run it on Linux, or in a container.');
   await using deployment = new Deployment(options);
   const sweep = new Sweep(deployment, options);
@@ -71,8 +77,7 @@ export async function chaosSweep(options: ScriptOptions): Promise<SweepResult> {
       note: '',
     });
   });
-  if (report !== undefined) write(report, sweepPage(sweep.reports));
-  if (junit !== undefined) write(junit, junitReport(sweep.reports));
+  sweep.summarize();
   options.signal?.throwIfAborted();
   return sweep.conclude();
 }
@@ -85,9 +90,13 @@ class Sweep {
   readonly #chosen: readonly Partial<Trial>[];
   readonly #unwanted: readonly Partial<Trial>[];
   readonly #warnings: Set<string> = new Set();
-  /** By job, and by fault of the user: whether any of its trials has shown something. */
+  /** By job, by fault of the user, and for the kills of the service: whether any of its trials has shown something. */
   readonly #wasTested: Map<string, boolean> = new Map();
   #baseline: Baseline = { jobs: [], queued: [], lengths: new Map(), span: 0, endless: [], failing: [] };
+  /** The jobs that the load does not run. */
+  #unused: readonly string[] = [];
+  /** By trial: why its check has failed before the next load, and not after it. */
+  readonly #repaired: Map<string, string> = new Map();
   #mustReset = false;
   /** The trials that have left it to the next one to show that the service recovers. */
   #unproven: string[] = [];
@@ -116,6 +125,12 @@ class Sweep {
     await this.#run('no-fault', '');
     // What fails without a fault would fail with each one.
     if (this.#mustReset) return;
+    this.#unused = unusedJobs(this.#deployment);
+    if (this.#plan(0).some(({ step }) => step === 'mid-job')) {
+      const run = new TrialRun(this.#deployment, this.#options, this.#baseline);
+      await run.measureWarm();
+      this.#baseline = run.baseline;
+    }
     const ifWanted = (name: PlainTrial): PlainTrial[] =>
       (only.length === 0 || only.includes(name)) && !skip.includes(name) ? [name] : [];
     const plan = [...ifWanted('leaks'), ...this.#plan(0)];
@@ -146,10 +161,35 @@ class Sweep {
     if (untested !== '') this.#warnings.add(`Warning: ${text}`);
   }
 
+  /** Tells what was covered, and writes the reports. */
+  summarize(): void {
+    const { report, junit } = this.#options;
+    const trials = this.reports.filter(({ cannotApply }) => !cannotApply);
+    const warnings = [...this.#deployment.warnings, ...this.#warnings];
+    const [damage] = this.#repaired.values();
+    if (damage !== undefined)
+      warnings.push(`Warning: ${[...this.#repaired.keys()].join(', ')} would fail with --strict-check. ${damage}`);
+    const coverage = coverageOf(trials, this.#untried());
+    const totals = totalsOf(trials);
+    if (report !== undefined) write(report, sweepPage(trials, totals, [...coverage, ...warnings]));
+    if (junit !== undefined) write(junit, junitReport(this.reports));
+    for (const line of [...warnings, ...coverage]) this.#tell(line);
+    this.#tell(report === undefined ? totals : `${totals} The report is ${report}.`);
+  }
+
+  #untried(): string[] {
+    const { check, only = [], skip = [] } = this.#options;
+    const untried = [...this.#deployment.untried];
+    if (this.#unused.length > 0) untried.push(`${this.#unused.join(', ')}, which the load does not run`);
+    if (check === undefined) untried.push('a check of your data (--check)');
+    if (only.length > 0) untried.push(`all trials but ${only.join(', ')} (--only)`);
+    if (skip.length > 0) untried.push(`${skip.join(', ')} (--skip)`);
+    return untried;
+  }
+
   /** @throws ChaosError unless the sweep has passed */
   conclude(): SweepResult {
     const [failed, passed] = [this.#with('failed'), this.#with('passed').map(({ scenario }) => scenario)];
-    for (const line of [...this.#deployment.warnings, ...this.#warnings]) this.#tell(line);
     if (failed.length === 0)
       return { passed, skipped: this.#with('skipped').map(({ scenario, note }) => ({ name: scenario, why: note })) };
     const count = `${failed.length} of ${many(failed.length + passed.length, 'trial')} failed.`;
@@ -189,15 +229,18 @@ class Sweep {
     const [scenario, says] = isPlain ? [trial, plainTrials[trial]] : [nameOf(trial), sentenceOf(trial)];
     const obstacle = isPlain ? undefined : this.#obstacleOf(trial);
     const report: TrialReport = obstacle
-      ? { scenario, says, verdict: 'skipped', violations: [], took: 0, note: obstacle }
+      ? { scenario, says, verdict: 'skipped', violations: [], took: 0, note: obstacle, cannotApply: true }
       : await this.#decide(trial, scenario, says, !isPlain && this.#isFollowed(trial, next));
     this.reports.push(report);
     const { verdict, took, note } = report;
     const { job = '', fault = '' } = isPlain || obstacle ? {} : trial;
-    for (const name of [job && !isMessage({ job }) && `@${job}`, this.#own.includes(fault) && fault])
+    const kind = kills.includes(fault) ? kills.join() : this.#own.includes(fault) && fault;
+    for (const name of [job && !isMessage({ job }) && `@${job}`, kind])
       if (name) this.#wasTested.set(name, verdict !== 'skipped' || this.#wasTested.get(name) === true);
     const outcome = verdict === 'skipped' ? `: ${note}` : ` (${duration(took)})${note && `; ${note}`}`;
-    this.#tell(`${place.padStart(5)}  ${scenario.padEnd(36)} ${verdict}${outcome}`);
+    this.#tell(
+      `${place.padStart(5)}  ${scenario.padEnd(36)} ${report.cannotApply ? 'does not apply' : verdict}${outcome}`,
+    );
     if (verdict === 'failed') this.#tell(explanationOf(report).replaceAll(/^/gm, '       '));
     this.#options.signal?.throwIfAborted();
   }
@@ -225,21 +268,30 @@ class Sweep {
 
   async #decide(trial: Trial | PlainTrial, name: string, sentence: string, isFollowed: boolean): Promise<TrialReport> {
     await this.#prepare(trial);
-    const { only, signal, strict } = this.#options;
+    const { only, signal, strict, strictCheck } = this.#options;
     const began = now();
     const isMissed = ({ skipped }: TrialRun): boolean => skipped !== undefined && only?.includes(name) === true;
     const isOpen = (run: TrialRun): boolean =>
       !signal?.aborted &&
       run.findings.length + (strict ? run.warnings.size : 0) === 0 &&
-      (run.suspicions.length > 0 || isMissed(run));
+      (run.suspicions.length > 0 || run.hasMissed || isMissed(run));
     let run = await this.#attempt(trial, 1, isFollowed);
-    for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) run = await this.#attempt(trial, nth, isFollowed);
+    let { damage } = run;
+    for (let nth = 2; nth <= attempts && isOpen(run); nth += 1) {
+      run = await this.#attempt(trial, nth, isFollowed);
+      damage ??= run.damage;
+    }
     const { met, failedRequests, warnings } = run;
-    const skipped = run.skipped ?? (typeof trial === 'string' || met ? undefined : 'its fault has met no job');
+    const isPlain = typeof trial === 'string';
+    const skipped = run.skipped ?? (isPlain || met ? undefined : 'its fault has met no job');
     const findings = [...run.findings, ...run.suspicions, ...(strict ? warnings : [])];
+    if (damage !== undefined && findings.length === 0) {
+      const text = `The data was wrong until the load had run again. ${damage}`;
+      if (strictCheck) findings.push(text);
+      else this.#repaired.set(name, text);
+    }
     if (findings.length === 0 && isMissed(run) && met === undefined)
       findings.push(`The load does not reach this step. Its jobs are: ${this.#baseline.jobs.join(', ')}.`);
-    this.#baseline = run.baseline;
     this.#mustReset = findings.length > 0;
     const verdict = this.#mustReset ? 'failed' : skipped === undefined ? 'passed' : 'skipped';
     const suspects = [...this.#unproven, name];
@@ -264,7 +316,9 @@ class Sweep {
       verdict,
       violations: verdict === 'failed' ? [...details, repetitionOf(suspects, this.#options)] : requests,
       took: now() - began,
-      note: skipped ?? `${isWarning ? 'warning: ' : ''}${lost}`,
+      note: skipped ?? (this.#repaired.has(name) ? repaired : `${isWarning ? 'warning: ' : ''}${lost}`),
+      fault: isPlain ? undefined : trial.fault,
+      cannotApply: verdict === 'skipped' && !isPlain && met === undefined && !isReachable(trial, run.baseline),
       story: storySince(lab, began, run.blow),
     };
   }
@@ -278,6 +332,8 @@ class Sweep {
       if (!signal?.aborted) run.findings.push(messageOf(error));
       else if (run.doubt !== undefined) run.findings.push(`Interrupted before the check had passed. ${run.doubt}`);
     });
+    this.#baseline = run.baseline;
+    rmSync(this.#deployment.killMark, { force: true });
     if (run.findings.length === 0) signal?.throwIfAborted();
     for (const line of run.unseen) this.#warnings.add(line);
     return run;
@@ -291,7 +347,9 @@ class Sweep {
       this.#options.skip?.includes('leaks') || this.#with('failed').some(({ scenario }) => scenario === 'leaks');
     const mayLeak = !growsAnyway && ['client-leaves', 'kill-node', 'kill-job', ...this.#own].includes(trial.fault);
     const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
-    for (const job of needsLongJob && this.#baseline.jobs.length > 0 ? this.#baseline.jobs : [trial.job]) {
+    const { jobs, queued } = this.#baseline;
+    const candidates = jobs.length > 0 ? jobs : [queued[0]];
+    for (const job of needsLongJob ? candidates : [trial.job]) {
       await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }, isFollowed));
       if (run.met !== undefined) return;
     }

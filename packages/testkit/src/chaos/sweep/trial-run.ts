@@ -1,4 +1,5 @@
 import { many } from '@muster/base/text';
+import { writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ChaosError } from '../chaos-error.ts';
 import { temporaryFiles } from '../lab/leftovers.ts';
@@ -12,7 +13,7 @@ import { endOfSession, type Deployment } from './deployment.ts';
 import { runsSince, workloadOf, type JobRun } from './job-runs.ts';
 import type { ScriptOptions } from './options.ts';
 import { addNode, reload, removeNode, rollingRestart, terminate } from './ordinary-day.ts';
-import { crashes, orderly, type Trial, type Workload } from './plan.ts';
+import { isReachable, isTaken, orderly, type Trial, type Workload } from './plan.ts';
 import type { Action, Task } from './task.ts';
 import { isMessage, isOfService, type CastJob } from './traffic.ts';
 
@@ -23,6 +24,8 @@ const times = {
   reaction: 2_000,
   /** For a job that has started to make its files and programs. */
   headStart: 150,
+  /** A job that is shorter gets no head start, since a timer could come after its end. */
+  tiny: 10,
   /** By which held messages come after the death of their sender. */
   lateness: 200,
   /** A job that can end so soon needs no signal. */
@@ -33,8 +36,10 @@ const times = {
   betweenLoads: 2_500,
   /** After which a service has read the list of nodes again. */
   listRead: 5_500,
-  /** For a queue to read its inbox, on which a killed node may still have a lease. */
-  inbox: 5_000,
+  /** For a job that may not come at all, from a queue or its inbox. */
+  queue: 5_000,
+  /** After which no further load begins only to measure the jobs. */
+  warmUp: 5_000,
   /** For which a queue may wait for a lost node, by default. */
   queueLease: 20_000,
 };
@@ -58,6 +63,10 @@ export class TrialRun {
   readonly warnings: Set<string> = new Set();
   /** Why this attempt shows nothing. */
   skipped: string | undefined;
+  /** Whether the fault has missed its moment, which another attempt may hit. */
+  hasMissed = false;
+  /** Why the check has failed between the fault and the next load. */
+  damage: string | undefined;
   /** The requests that the fault has cost. */
   failedRequests: readonly string[] = [];
   /** Why the check fails, while there is still time for it to pass. */
@@ -90,7 +99,9 @@ export class TrialRun {
     const { begun } = this.#load;
     const hasQueued = (): boolean => runsSince(deployment, begun).some(({ isQueued }) => isQueued);
     // No list shows the jobs of an inbox.
-    if (traffic.queues.size > 0 && (await deployment.happens(hasQueued, times.inbox))) await pause(times.hold);
+    const isExpected = traffic.jobs.size === 0 || this.baseline.queued.length > 0;
+    const patience = isExpected ? timeout : Math.max(times.queue, timeout / 6);
+    if (traffic.queues.size > 0 && (await deployment.happens(hasQueued, patience))) await pause(times.hold);
     if ((traffic.jobs.size === 0 && !hasQueued()) || !(await deployment.happens(hasStarted, times.cleanUp)))
       throw new ChaosError(
         'No job has started. Each run of the load must start one, through connect() without nodes, Cluster.start or Cluster.local. A script may need --reset for that.',
@@ -101,6 +112,21 @@ export class TrialRun {
     this.baseline = { ...workload, endless, failing: [...failing, ...(probe.failures(begun, Infinity, 400) ?? [])] };
     this.#keepFiles();
     if (await this.#judge()) await this.#check();
+  }
+
+  /** Runs the load twice more, and keeps the shortest times. A cold cache or a busy machine only makes a job longer. */
+  async measureWarm(): Promise<void> {
+    const deployment = this.#deployment;
+    for (let left = 2, end = now() + times.warmUp; left > 0 && now() < end; left -= 1) {
+      if (deployment.isScript) await deployment.reset();
+      await this.#serve();
+      const { queued, endless, lengths, span } = this.baseline;
+      await deployment.happens(() => queued.every((job) => this.#hasBegun(job)), times.queue);
+      await settle(deployment, deployment.timeout, endless);
+      const warm = workloadOf(runsSince(deployment, this.#load.begun), []);
+      const least = Array.from(lengths, ([job, ms]) => [job, Math.min(ms, warm.lengths.get(job) ?? ms)] as const);
+      this.baseline = { ...this.baseline, lengths: new Map(least), span: Math.min(span, warm.span) };
+    }
   }
 
   /** Runs a trial, or else the load alone, and suspects a leak if there are more objects or files afterwards. */
@@ -152,7 +178,8 @@ export class TrialRun {
       await deployment.startService();
     }
     this.#keepFiles();
-    const met = (this.met = await this.#reach(trial));
+    const met = (this.met = await this.#reachHalted(trial));
+    this.hasMissed = met === undefined && isReachable(trial, this.baseline);
     this.blow = now();
     this.skipped = met ? undefined : 'the load does not reach this step';
     if (met === undefined) {
@@ -167,19 +194,38 @@ export class TrialRun {
     const [casts, { begun }] = [traffic.jobs.size, this.#load];
     const hadAnswered = met.end !== undefined;
     await this.#cause(fault, met);
-    if (needsRunningJob(trial) && (hadAnswered || (this.#runOf(met)?.to ?? Infinity) < this.blow))
+    if (needsRunningJob(trial) && (hadAnswered || (this.#runOf(met)?.to ?? Infinity) < this.blow)) {
       this.skipped = tooLate;
+      // Only a job of its own is halted at its start.
+      this.hasMissed = step === 'mid-job' || !isMessage(met);
+    }
     if (!(await this.#judge())) return;
     traffic.release();
     await deployment.startService();
     // A client that tries again does so now.
     const failure = await deployment.finish('load', this.#load);
     this.#countRequests(fault, begun);
-    if (isFollowed && (await this.#passesCheck(0))) return;
-    // `kill` shows that a killed service recovers, so it can stay fresh after `kill-both`. A script that reports success gets no second run.
-    if (isScript ? failure !== undefined || fault === 'sigterm' : fault !== 'kill-both') await this.#serve();
+    // A script that reports success gets no second run.
+    if (isScript && failure === undefined && fault !== 'sigterm') return this.#check();
+    // The next load could repair what the fault has left.
+    if (isFollowed || this.#options.check !== undefined) await this.#passesCheck(0);
+    this.damage = this.doubt;
+    if (isFollowed && this.damage === undefined) return;
+    // `kill` shows that a killed service recovers, so it can stay fresh after `kill-both`.
+    if (isScript || fault !== 'kill-both' || this.damage !== undefined) await this.#serve();
     if (!isScript && casts > 0 && (fault === 'kill' || fault === 'cut-off')) await this.#serveUntilCast(casts);
     await this.#check();
+  }
+
+  /** Halts the job at its moment, since the sweep would be too late for a short one. The job must run during a fault of the user. */
+  async #reachHalted(trial: Trial): Promise<CastJob | undefined> {
+    const { step, fault, job = '', ms = this.#headStartOf(job) } = trial;
+    const hasMoment = step === 'mid-job' || (step === 'after-start' && !isMessage({ job }));
+    const nodes = hasMoment && needsRunningJob(trial) && isTaken(fault) ? [...this.#deployment.lab.nodes.values()] : [];
+    for (const node of nodes) node.setTrap({ job, ms });
+    const met = await this.#reach(trial);
+    for (const node of nodes) node.setTrap(undefined);
+    return met;
   }
 
   async #reach({ step, fault, job, ms = 0 }: Trial): Promise<CastJob | undefined> {
@@ -193,16 +239,13 @@ export class TrialRun {
       );
     // A service that only fills an inbox casts nothing.
     if (step === 'after-start' && this.baseline.jobs.length === 0)
-      return this.#serveUntilRun(queued[0], ([run]) => run);
+      return this.#serveUntilRun(job, (runs) => runs.find((run) => run.job === job));
     if (step === 'mid-job') {
       const isDue = (run: JobRun | undefined): boolean => run !== undefined && now() >= run.from + ms;
-      const nodes = job !== undefined && crashes.includes(fault) ? [...deployment.lab.nodes.values()] : [];
-      for (const node of nodes) node.setTrap({ job: String(job), ms });
       const met = await this.#serveUntilRun(job, (runs) => {
         if (job !== undefined) return runs.find((run) => run.job === job && run.to === Infinity && isDue(run));
         return isDue(runs[0]) && !this.#load.isOver ? runs.at(-1) : undefined;
       });
-      for (const node of nodes) node.setTrap(undefined);
       traffic.halt();
       return met;
     }
@@ -214,10 +257,7 @@ export class TrialRun {
     const hasStarted = (): boolean => (halted.end ?? this.#runOf(halted)) !== undefined;
     if (isMessage(halted)) await deployment.happens(hasStarted, times.reaction);
     else await deployment.until(`the job ${halted.job} starts`, hasStarted);
-    await deployment.happens(
-      () => halted.end !== undefined,
-      Math.min(times.headStart, this.#durationOf(halted.job) / 2),
-    );
+    await deployment.happens(() => halted.end !== undefined, this.#headStartOf(halted.job));
     traffic.halt();
     return step === 'after-start' || (await this.#isKilledWithClient(halted)) ? halted : undefined;
   }
@@ -232,8 +272,10 @@ export class TrialRun {
     const isMet = (): boolean => (met ??= pick(runsSince(deployment, this.#load.begun))) !== undefined;
     deployment.traffic.haltAt(undefined);
     await this.#serve(isMet);
-    const hasBegun = (): boolean => runsSince(deployment, this.#load.begun).some((run) => run.job === job);
-    if (this.baseline.queued.includes(job ?? '')) await deployment.happens(hasBegun, times.inbox);
+    const { queued } = this.baseline;
+    // A killed node may still have a lease on the inbox. If the load does not queue the job again, no later trial waits for it.
+    if (job && queued.includes(job) && !(await deployment.happens(() => this.#hasBegun(job), deployment.timeout)))
+      this.baseline = { ...this.baseline, queued: queued.filter((other) => other !== job) };
     if (isMet()) return met;
     const rest = deployment.begin(({ signal }) =>
       settle(deployment, deployment.timeout, this.baseline.endless, signal),
@@ -278,6 +320,7 @@ export class TrialRun {
         const pids = [this.#runOf(met)?.pid ?? []].flat();
         deployment.lab.timeline.note(node, 'kill', `SIGKILL to the process of ${met.job}`);
         if (pids.length === 0) this.skipped = 'the job has no process yet';
+        writeFileSync(deployment.killMark, '');
         signalAll(pids, 'SIGKILL');
         return deployment.traffic.release();
       }
@@ -371,7 +414,9 @@ export class TrialRun {
     if (lab.node(id).ending === undefined) await lab.killAgent(id);
     // What the proxy holds is lost with the node.
     lab.proxy(id).cut();
-    await this.#underLoad(lab.restartAgent(id).then(() => this.#deployment.untilConnected()));
+    this.#deployment.traffic.release();
+    await lab.restartAgent(id);
+    await this.#deployment.untilConnected();
   }
 
   /** Repeats the load while the nodes change. */
@@ -451,9 +496,22 @@ export class TrialRun {
         this.warnings.add(`The job ${job} has not recovered: ${thrown}`);
     if (check === undefined) return true;
     for (const deadline = now() + patience; ; await pause(times.betweenAttempts)) {
-      this.doubt = await deployment.finish('check', deployment.begin(check));
+      const task = deployment.begin(check);
+      // A check may wait for what only the next load brings.
+      if (patience === 0 && !(await deployment.happens(() => task.isOver, timeout))) task.stop();
+      this.doubt = await deployment.finish('check', task);
       if (this.doubt === undefined || now() > deadline) return this.doubt === undefined;
     }
+  }
+
+  #hasBegun(job: string): boolean {
+    return runsSince(this.#deployment, this.#load.begun).some((run) => run.job === job);
+  }
+
+  /** How long a job runs before a fault at `after-start`. */
+  #headStartOf(job: string): number {
+    const length = Math.min(this.#durationOf(job), this.baseline.lengths.get(job) ?? Infinity);
+    return length < times.tiny ? 0 : Math.min(times.headStart, length / 2);
   }
 
   /** The shortest whole run of a job so far, since a busy machine only makes runs longer. Infinity: there was none. */

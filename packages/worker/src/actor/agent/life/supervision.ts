@@ -1,3 +1,4 @@
+import { isKillStaged } from '../../../contract/chaos.ts';
 import type { Clock } from '@muster/rexi';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 import type { OwnChildSpec } from '../../../supervisor/child.ts';
@@ -41,7 +42,7 @@ export class Supervision implements SupervisorOptions {
   }
 
   get maxRestarts(): number {
-    return this.#actor.rules().maxRestarts;
+    return isKillStaged() ? Infinity : this.#actor.rules().maxRestarts;
   }
 
   get withinMs(): number {
