@@ -37,6 +37,7 @@ export const capabilities: Readonly<
     | 'spans'
     | 'releases'
     | 'child-casts'
+    | 'kept-files'
     | 'second-secret'
     | 'deep-values',
     string
@@ -77,6 +78,7 @@ export const capabilities: Readonly<
   releases:
     'Says, or asks for, the release of jobs: `release` in `session-accepted`, `jobs-changed` and `cast`, and `runs-on`.',
   'child-casts': 'Says, or reads, which casts a job has asked for: `isChild` in `cast`.',
+  'kept-files': 'Keeps files of a job until its `kill`, or sends that when its parent ends (section 4.1).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -23,11 +23,17 @@ export type StartRequest = (begin: ChildBegin, args: ChildArgs, options: Request
 /** A stream of groups has nothing but its rows. */
 type Rows = RowReader<unknown> & Partial<Pick<RowStream<unknown>, 'missing' | 'stats'>>;
 
+export interface Casts {
+  readonly node: ClusterNode;
+  readonly session: number;
+  readonly counters: readonly number[];
+}
+
 /** One request of a job. */
 export class ChildRequest {
   readonly target: Pick<ChildBegin, 'job' | 'actor'>;
   /** The jobs that were cast for it, including those that have ended. */
-  readonly casts: { readonly node: ClusterNode; readonly counters: readonly number[] }[] = [];
+  readonly casts: Casts[] = [];
   /** The job waits for its value or next rows. Later waits have higher numbers. Undefined: it does not wait. */
   wait: number | undefined;
   readonly #codec: ValueCodec;
@@ -63,7 +69,7 @@ export class ChildRequest {
         packed,
         kin !== undefined,
         (node, counters) => {
-          this.casts.push({ node, counters });
+          this.casts.push({ node, session: node.session.number, counters });
           kin?.add(node, counters);
         },
         begin.carrier,

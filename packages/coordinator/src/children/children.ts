@@ -134,9 +134,11 @@ export class Children {
     this.#parents.hold(parent, begin.holds);
     const request = new ChildRequest(begin, begin.sole === true ? this.#marking : this.#codecFor(parent));
     parent.requests.set(begin.request, request);
+    const { node, counter } = parent;
+    if (begin.keepsFiles === true)
+      parent.keepers.push(request.casts, [{ node, session: node.session.number, counters: [counter] }]);
     // To confirm the end of a message could cost its actor the process.
-    const kin =
-      begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Kin.of(parent.node, parent.counter);
+    const kin = begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Kin.of(node, counter);
     const run = this.#run.bind(this, parent);
     return this.#wait(parent, begin.request, request, request.begin(begin, args, run, kin, this.#mapFor(begin)));
   }

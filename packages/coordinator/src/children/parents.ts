@@ -2,7 +2,7 @@ import type { Clock, Timer } from '@muster/base';
 import type { ChildBegin } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
 import type { ReleasePin } from '../session/release-pin.ts';
-import type { ChildRequest } from './child-request.ts';
+import type { Casts, ChildRequest } from './child-request.ts';
 import { Pieces } from './pieces.ts';
 
 /** A running job that has made requests. */
@@ -11,6 +11,8 @@ export class Parent {
   readonly counter: number;
   /** Its open requests, by the ids that it chose. */
   readonly requests: Map<number, ChildRequest> = new Map();
+  /** The jobs that may have left files, for each request that has said so. */
+  readonly keepers: (readonly Casts[])[] = [];
   readonly pieces: Pieces = new Pieces();
   /** Whether it can fetch answers in pieces. */
   fetches = false;
@@ -117,6 +119,7 @@ export class Parents {
     if (holds !== undefined && this.holderOf(node, holds) === parent) byActor.delete(nameOf(holds));
     if (holds !== undefined && this.latestHolderOf(holds) === parent) this.#latest.delete(nameOf(holds));
     for (const request of requests.values()) request.cancel('The job that made this request has ended.');
+    for (const cast of parent.keepers.flat()) cast.node.session.dropFiles(cast.session, cast.counters);
   }
 
   #at(node: ClusterNode): OfNode {

@@ -206,6 +206,12 @@ export class Session {
     await killed;
   }
 
+  /** Removes the files that these jobs of the session `number` have left. */
+  dropFiles(number: number, counters: readonly number[]): void {
+    if (!this.isOpen || this.number !== number || !this.supports('kept-files')) return;
+    void this.#kills.kill(counters, this.#options.constants.killGrace, false);
+  }
+
   /** Kills all jobs. Resolves when the node has confirmed it. */
   killAll(grace: number): Promise<void> {
     return this.kill(this.casts.counters, grace, true);

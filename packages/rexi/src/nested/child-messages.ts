@@ -71,6 +71,8 @@ export interface ChildBegin {
   readonly carrier?: Carrier | undefined;
   /** A message that the actor gets if the coordinator closes while the job runs. It replaces the job's earlier one with this `id`. */
   readonly atClose?: { readonly id: number; readonly job: string; readonly args: unknown } | undefined;
+  /** The job and those of this request may leave files on their nodes. So when it ends, all get a `kill`, even if they have ended (`kept-files`). */
+  readonly keepsFiles?: boolean | undefined;
 }
 
 export type ChildAsk =

@@ -7,7 +7,7 @@ import type { ObjectTable } from './object-table.ts';
 import { maxCredit, maxTransfers, violation, type ObjectAnswer, type ObjectAsk } from './transfer.ts';
 
 export interface ObjectServiceOptions {
-  readonly table: ObjectTable;
+  readonly table: Pick<ObjectTable, 'read' | 'find' | 'drop'>;
   send(message: ObjectAnswer): void;
   /** The session of the link, which may drop its own objects. Absent for a link from another node. */
   readonly session?: string | undefined;

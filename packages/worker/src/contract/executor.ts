@@ -177,6 +177,8 @@ export interface Executor {
   /** The release that it has loaded. Absent: unknown. */
   readonly jobsRelease?: string | undefined;
   readonly pid: number | undefined;
+  /** Its own directory, in that of its node. Absent: it has none. */
+  readonly scratch?: string;
   readonly isolation: Isolation;
   /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */
   readonly ending: boolean;

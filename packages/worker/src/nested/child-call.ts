@@ -105,6 +105,7 @@ export class ChildCall {
       holds: this.#port.holds,
       ...(carrier && { carrier: withOption(carrier, options['trace'] as Trace | undefined) }),
       ...(atClose in options && { atClose: options[atClose] as ChildBegin['atClose'] }),
+      ...(keepsFiles in options && { keepsFiles: true }),
     };
     const body = handOver(() => withConversion(true, () => this.#port.argsCodec.pack(args, 'args')));
     this.#endWith(signal, this.#port.ending());
@@ -265,6 +266,9 @@ function withOption(carrier: Carrier, trace: Trace | undefined): Carrier {
 
 /** An option for the client of a catalog, which may be of another build. */
 const atClose = Symbol.for('muster.atClose');
+
+/** The option of a statement's requests for `ChildBegin.keepsFiles`. */
+const keepsFiles = Symbol.for('muster.keepsFiles');
 const empty = new Uint8Array(0);
 const nothing = (): void => undefined;
 const verbsOfOneJob: ReadonlySet<string> = new Set(['call', 'hedged', 'stream', 'actor.call', 'actor.stream']);

@@ -369,6 +369,7 @@ export class Agent {
     const { confirm } = message;
     if (confirm !== 0) this.#checkOpen((from.kills += 1));
     const gone = session === undefined ? Promise.resolve() : this.jobs.termination.kill(session, message, by);
+    if (session !== undefined) this.#objects.killed(session, message.counters);
     if (confirm === 0) return;
     void gone.then(() => {
       from.kills -= 1;

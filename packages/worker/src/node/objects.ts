@@ -1,7 +1,8 @@
+import { dirname, join, resolve, sep } from 'node:path';
 import { pause } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Message, Transport } from '@muster/rexi';
 import { Channel, CloseCode, ClusterError } from '@muster/rexi';
-import type { ObjectOwner, ObjectPort, PassedPort } from '@muster/store';
+import type { ObjectName, ObjectOwner, ObjectPort, PassedPort } from '@muster/store';
 import {
   blameAnotherCopy,
   ByteCache,
@@ -17,9 +18,11 @@ import {
   PeerResolver,
   StoreError,
 } from '@muster/store';
+import type { FileOrder } from '../executor/agent-connector.ts';
 import { maxObjectBytes } from '../wire/inbox.ts';
 import type { Draining, HandOver } from '../contract/hand-over.ts';
 import type { Job } from './jobs/job.ts';
+import { KeptFiles } from './kept-files.ts';
 import type { LinkId, Session } from './sessions.ts';
 
 export interface ObjectsOptions {
@@ -60,6 +63,9 @@ export class Objects implements HandOver {
   readonly transferred: { in: number; out: number } = { in: 0, out: 0 };
   readonly #options: ObjectsOptions;
   readonly #resolver: PeerResolver;
+  readonly #files: KeptFiles;
+  /** For the pieces of files, which are not worth a cache. */
+  readonly #pieces: PeerResolver;
   readonly #services: Map<LinkId, Transfers> = new Map();
 
   constructor(options: ObjectsOptions) {
@@ -73,6 +79,13 @@ export class Objects implements HandOver {
     });
     const local = { node: identity.id, table: this.table };
     this.#resolver = new PeerResolver({ clock, local, dial: (address, node) => this.#dial(address, node) });
+    this.#files = new KeptFiles(clock, entropy);
+    this.#pieces = new PeerResolver({
+      clock,
+      local,
+      cacheBytes: 0,
+      dial: (address, node) => this.#dial(address, node),
+    });
   }
 
   linked(link: LinkId, send: Channel['send']): void {
@@ -115,6 +128,10 @@ export class Objects implements HandOver {
     this.table.endJob(task);
   }
 
+  killed(session: Session, counters: readonly number[]): void {
+    if (this.#files.count > 0) this.#files.drop(nameOf(session), counters);
+  }
+
   countOf(session: Session): number {
     return this.table.countOf(nameOf(session));
   }
@@ -130,6 +147,7 @@ export class Objects implements HandOver {
 
   endSession(session: Session): void {
     this.table.endSession(nameOf(session));
+    this.#files.drop(nameOf(session));
   }
 
   /** Handles a store operation of a job; see agent-connector.ts. */
@@ -164,9 +182,29 @@ export class Objects implements HandOver {
           throw new StoreError('foreign', { key, detail: 'only the service that put it can drop it' });
         await this.#resolver.drop(key, nameOf(job.session));
         return Buffer.alloc(0);
+      case 'keepFile':
+      case 'fetchFile':
+        return Buffer.from(await this.#operateOnFile(job, JSON.parse(key) as FileOrder));
       default:
         throw new ClusterError('protocol_error', `An executor requested the unknown store operation "${operation}".`);
     }
+  }
+
+  async #operateOnFile(job: Job, order: FileOrder): Promise<string> {
+    const { identity, address } = this.#options;
+    const { session, counter, executor } = job;
+    const path = resolve(order.path);
+    if (executor?.scratch === undefined || !path.startsWith(resolve(executor.scratch) + sep))
+      throw new StoreError('foreign', { detail: `${path} is no temporary file of the job` });
+    if ('key' in order) {
+      await this.#files.fetch(parseObjectKey(order.key), path, this.#pieces, () => job.dyingSince === undefined);
+      return '';
+    }
+    if (!session.supports('kept-files'))
+      throw new ClusterError('version_mismatch', 'The service runs an older version, which would not remove the file.');
+    const folder = join(dirname(executor.scratch), 'kept');
+    const kept = this.#files.keep(path, folder, { session: nameOf(session), counter }, order.budget);
+    return formatObjectKey({ node: identity.id, incarnation: identity.incarnation, address, ...kept });
   }
 
   /** Keys name the node that holds the object, so objects cannot move. The node stays until they are dropped, or have been read. */
@@ -175,7 +213,9 @@ export class Objects implements HandOver {
     const { clock, awaitsHeldResults = false } = this.#options;
     const held = (): number => this.table.stats().objects;
     const isNeeded = (): boolean => (awaitsHeldResults ? held() > 0 : clock.now() < this.table.lastRead() + rereadMs);
-    while (!deadline.aborted && (this.#reading || isNeeded())) await pause(pollMs, { clock, signal: deadline });
+    const lends = (): boolean => this.#files.count > 0 && clock.now() < this.#files.usedAt + rereadMs;
+    while (!deadline.aborted && (this.#reading || isNeeded() || lends()))
+      await pause(pollMs, { clock, signal: deadline });
     if (held() > 0)
       throw new ClusterError(
         'unavailable',
@@ -189,6 +229,7 @@ export class Objects implements HandOver {
 
   close(): void {
     this.#resolver.close();
+    this.#pieces.close();
   }
 
   #transfersOf(session: Session | undefined): Transfers | undefined {
@@ -226,7 +267,12 @@ export class Objects implements HandOver {
       if (message.type === 'object-chunk') this.transferred.out += message.bytes.length;
       send(message);
     };
-    return new ObjectService({ table: this.table, send: counted, session, chunk: chunkFor(frame) });
+    const table = {
+      read: (name: ObjectName) => this.#files.read(name) ?? this.table.read(name),
+      find: this.table.find.bind(this.table),
+      drop: this.table.drop.bind(this.table),
+    };
+    return new ObjectService({ table, send: counted, session, chunk: chunkFor(frame) });
   }
 
   async #dial(address: string, node: string): Promise<ObjectPort> {

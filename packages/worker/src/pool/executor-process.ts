@@ -147,6 +147,10 @@ export class ExecutorProcess implements PooledExecutor {
     this.#gone = this.#live();
   }
 
+  get scratch(): string {
+    return this.#spawned.cwd;
+  }
+
   get pid(): number {
     return this.#tree.pid;
   }

@@ -6,6 +6,7 @@ import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
+import type { FileOrder } from '../agent-connector.ts';
 import type { HostedTask } from '../host.ts';
 import { madeDataDir, makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage, Traced } from '../../wire/messages.ts';
@@ -160,6 +161,15 @@ export class TaskContext implements JobContext {
       put: async (value) => host.as(this.#task, () => host.store.put(value)).then((ref) => this.#collectable(ref)),
       ref: (from) => host.store.ref(from),
     });
+  }
+
+  /** For the stages of a statement, which pass files to each other. See `KeptFiles`. */
+  get orderFile(): (order: FileOrder) => Promise<string> {
+    const task = this.#task;
+    return async (order) => {
+      const operation = 'key' in order ? 'fetchFile' : 'keepFile';
+      return Buffer.from(await task.host.ask(task, operation, Buffer.from(JSON.stringify(order)))).toString();
+    };
   }
 
   /** A job that runs for long would otherwise keep all that it has put. */

@@ -1,0 +1,113 @@
+// Files that a job leaves on its node's disk, for other jobs of the same parent. Other nodes read them as objects, one for each piece.
+//
+// They outlast the job, and go with a `kill` of its counter, which the coordinator sends when the parent ends, or with the session.
+import { closeSync, mkdirSync, openSync, readSync, renameSync, statSync } from 'node:fs';
+import { copyFile, link, open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock, Entropy } from '@muster/rexi';
+import type { Found, ObjectKey, ObjectName, PeerResolver } from '@muster/store';
+import { formatObjectKey, StoreError } from '@muster/store';
+
+const pieceBytes = 2 ** 21;
+
+/** The id of a piece begins with its number, in so many digits. The rest is random, and names its file. */
+const digits = 5;
+
+const idOf = (name: string, piece: number): string => piece.toString(36).padStart(digits, '0') + name;
+
+interface KeptFile {
+  readonly path: string;
+  readonly size: number;
+  readonly session: string;
+  readonly counter: number;
+}
+
+export class KeptFiles {
+  /** When a file was last kept or read. */
+  usedAt: number = -Infinity;
+  readonly #clock: Clock;
+  readonly #entropy: Entropy;
+  readonly #files: Map<string, KeptFile> = new Map();
+  #bytes = 0;
+
+  constructor(clock: Clock, entropy: Entropy) {
+    this.#clock = clock;
+    this.#entropy = entropy;
+  }
+
+  get count(): number {
+    return this.#files.size;
+  }
+
+  /** Moves a file into `folder`, at once, so that no kill comes between. @throws StoreError `full` if all together would exceed `budget` */
+  keep(
+    from: string,
+    folder: string,
+    owner: Pick<KeptFile, 'session' | 'counter'>,
+    budget: number,
+  ): Pick<ObjectKey, 'id' | 'size'> {
+    const { size } = statSync(from);
+    if (this.#bytes + size > budget)
+      throw new StoreError('full', { detail: `${size} bytes more than ${this.#bytes} exceed the budget of ${budget}` });
+    const name = Buffer.from(this.#entropy.bytes(16)).toString('base64url').slice(digits);
+    const path = join(folder, Buffer.from(name).toString('hex'));
+    mkdirSync(folder, { recursive: true });
+    renameSync(from, path);
+    this.#files.set(name, { path, size, ...owner });
+    this.#bytes += size;
+    this.usedAt = this.#clock.now();
+    return { id: idOf(name, 0), size };
+  }
+
+  /** Undefined: it is no piece of a file that can be read. */
+  read({ id }: ObjectName): Found | undefined {
+    const file = this.#files.get(id.slice(digits));
+    if (file === undefined) return undefined;
+    this.usedAt = this.#clock.now();
+    try {
+      return { is: 'here', bytes: pieceOf(file, Number.parseInt(id.slice(0, digits), 36)) };
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Makes a file of any node appear at `to`. */
+  async fetch(key: ObjectKey, to: string, peers: PeerResolver, isWanted: () => boolean): Promise<void> {
+    const name = key.id.slice(digits);
+    const own = this.#files.get(name);
+    if (own !== undefined) return link(own.path, to).catch(() => copyFile(own.path, to));
+    const file = await open(to, 'wx');
+    try {
+      for (let at = 0; at < key.size; at += pieceBytes) {
+        if (!isWanted()) throw new StoreError('cancelled', { detail: 'its job has ended' });
+        const piece = { ...key, id: idOf(name, at / pieceBytes), size: Math.min(pieceBytes, key.size - at) };
+        await file.appendFile(await peers.get(formatObjectKey(piece)));
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Without `counters`, all of the session. */
+  drop(session: string, counters?: readonly number[]): void {
+    for (const [name, file] of this.#files) {
+      if (file.session !== session || counters?.includes(file.counter) === false) continue;
+      this.#files.delete(name);
+      this.#bytes -= file.size;
+      // If this fails, it is removed with the node's scratch directory.
+      rm(file.path, { force: true }).catch(() => undefined);
+    }
+  }
+}
+
+function pieceOf({ path, size }: KeptFile, piece: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(Math.min(pieceBytes, size - piece * pieceBytes));
+  const descriptor = openSync(path, 'r');
+  try {
+    if (readSync(descriptor, bytes, 0, bytes.length, piece * pieceBytes) < bytes.length)
+      throw new Error('It was cut short.');
+    return bytes;
+  } finally {
+    closeSync(descriptor);
+  }
+}
