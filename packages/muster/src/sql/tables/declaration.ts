@@ -22,5 +22,6 @@ export interface Declaration {
   /** False: all tables are files that every node sees, so their shares are `parts` that run anywhere. */
   readonly needsShards: boolean;
   readonly maxBytes: number;
+  readonly maxDiskBytes: number;
   readonly settings: Readonly<Record<string, string>>;
 }

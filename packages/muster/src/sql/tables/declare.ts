@@ -23,8 +23,10 @@ export interface TablesOptions {
    * `{ path, options }` gives options to DuckDB's `read_csv`, `read_json` or `read_parquet`, such as `{ decimal_separator: ',' }`.
    */
   readonly files?: Readonly<Record<string, FileSource['path'] | (Pick<FileSource, 'path'> & Partial<FileSource>)>>;
-  /** How many bytes of Parquet a statement may gather for its last stage. Default 1 GiB. */
+  /** How many bytes of Parquet one node may receive for a step of a statement. Default 1 GiB. */
   readonly maxBytes?: number;
+  /** How many bytes of Parquet a node keeps on disk for other nodes, for all statements together. Further rows pass through the service. Default 16 GiB. */
+  readonly maxDiskBytes?: number;
   /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: UTC, and one thread unless a statement runs on the only node with its data. */
   readonly settings?: Readonly<Record<string, string>>;
 }
@@ -52,6 +54,7 @@ const rules: Rules<TablesOptions> = {
     is: "an object like { events: 'events/*.parquet', sales: { path: 'sales', options: { delim: ';' } } }",
   },
   maxBytes: anInteger(1),
+  maxDiskBytes: anInteger(0),
   settings: anObject,
 };
 
@@ -62,7 +65,7 @@ const rules: Rules<TablesOptions> = {
  */
 export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerator<unknown, void>> {
   checkOptions(options, rules, { of: 'declareTables' });
-  const { database, sharded = {}, whole = [], maxBytes = 2 ** 30, settings = {} } = options;
+  const { database, sharded = {}, whole = [], maxBytes = 2 ** 30, maxDiskBytes = 2 ** 34, settings = {} } = options;
   const files = new Map<string, FileSource>();
   for (const [name, given] of Object.entries(options.files ?? {})) {
     const source = typeof given === 'object' && 'path' in given ? given : { path: given };
@@ -83,6 +86,7 @@ export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerat
     connections: database && Database.connectionsOf(database),
     needsShards: database !== undefined || [...files.values()].some(({ path }) => typeof path === 'function'),
     maxBytes,
+    maxDiskBytes,
     settings,
   };
   return job({

@@ -14,33 +14,49 @@ import type {
   Fragment,
   FragmentsRequest,
   KnownFiles,
+  Failed,
   LastRequest,
+  Made,
+  Part,
+  PartsRequest,
   Request,
   Sent,
   Shard,
   ShardId,
   ShardReply,
 } from './messages.ts';
-import { errorOf, overBudget, Stale } from './messages.ts';
+import { errorOf, overBudget, PartsLost, Stale } from './messages.ts';
+import { atShard, checkHeld } from './other-shards.ts';
+import { bytesOf, fetchAll, keepsFiles } from './parts.ts';
 import { compareIds, groupsOf, nodesFor } from './placement.ts';
 import { digestOf, withoutSamples } from './schema.ts';
-import { describeShard } from './shard-stage.ts';
+import { answer, describeShard } from './shard-stage.ts';
 
 /** The rows of one fragment. */
 export interface Gathered {
-  readonly files: readonly string[];
+  readonly parts: readonly Part[];
   readonly shards: readonly Sent[];
 }
 
 interface Asker {
-  stream(job: string, args: Request, options: object): AsyncIterable<ShardReply>;
+  stream<Reply = ShardReply>(job: string, args: Request, options: object): AsyncIterable<Reply>;
   unordered(job: string, args: Request, options: object): AsyncIterable<ShardReply>;
 }
 
 /** The processors of the nodes that have described a shard. */
 const processors = new Map<string, number>();
 
+/** A smaller file arrives sooner as a part of its job's answer. */
+const byKeyFrom = 2 ** 17;
+
+/** Until when the rows of these nodes pass through the service, since their parts could not be fetched. */
+const unreachable = new Map<string, number>();
+const unreachableMs = 60_000;
+
 export class Shards {
+  readonly maxBytes: number;
+  /** How often parts were lost. After two, no shard keeps any. */
+  losses = 0;
   readonly #declaration: Declaration;
   readonly #request: LastRequest;
   readonly #ctx: JobContext;
@@ -53,6 +69,7 @@ export class Shards {
     this.#declaration = declaration;
     this.#request = request;
     this.#ctx = ctx;
+    this.maxBytes = request.maxBytes ?? declaration.maxBytes;
     this.#map = (declaration.needsShards && request.placement?.shards) || [];
   }
 
@@ -110,13 +127,21 @@ export class Shards {
     }
   }
 
+  processorsOf(node: string): number {
+    return processors.get(node) ?? availableParallelism();
+  }
+
+  /** `receivers`: how many nodes may share the rows. */
   async gather(
     tables: readonly string[],
     shards: readonly Description[],
     isFresh: boolean,
-    fragments: readonly Fragment[],
+    planned: readonly Fragment[],
+    receivers = 1,
   ): Promise<Gathered[]> {
-    const { maxBytes = this.#declaration.maxBytes, reportsProgress } = this.#request;
+    const { maxBytes } = this;
+    const { reportsProgress } = this.#request;
+    const fragments = this.#nearby(planned, shards);
     if (fragments.length === 0) return [];
     const ids = shards.map(({ shard }) => shard);
     const asked = ids.filter((id) => fragments.some((fragment) => fragment.shards?.includes(id) ?? true));
@@ -128,7 +153,13 @@ export class Shards {
     const fileOf = (shard: ShardId, fragment: number): string =>
       join(directory, `${fragment}-${ids.indexOf(shard)}.parquet`);
     const written = new Map<ShardId, readonly (Sent | undefined)[]>();
+    const keys = new Map<ShardId, readonly (string | undefined)[] | undefined>();
     const sentOf = (fragment: number): Sent[] => ids.flatMap((id) => written.get(id)?.[fragment] ?? []);
+    const partsOf = (fragment: number): Part[] =>
+      sentOf(fragment).flatMap(({ shard, node, bytes }): Part[] => {
+        const key = keys.get(shard)?.[fragment];
+        return bytes === 0 ? [] : [key === undefined ? { path: fileOf(shard, fragment), bytes } : { node, key, bytes }];
+      });
     const done = new Set<ShardId>();
     let arrived = 0;
     const report = (): unknown =>
@@ -142,6 +173,7 @@ export class Shards {
         known,
         fragments,
         maxBytes,
+        byKey: this.#byKey(receivers),
       },
       isForAll ? undefined : asked,
     )) {
@@ -153,7 +185,11 @@ export class Shards {
           for (const at of fragments.keys()) rmSync(fileOf(reply.shard, at), { force: true });
         written.set(reply.shard, reply.files);
         done.delete(reply.shard);
-        const sizes = fragments.map((_, at) => sentOf(at).reduce((sum, { bytes }) => sum + bytes, 0));
+        keys.set(reply.shard, reply.keys);
+        arrived += bytesOf(reply.files.flatMap((file, at) => (file && reply.keys?.[at] ? file : [])));
+        const sizes = fragments.map((_, at) =>
+          bytesOf(partsOf(at).filter((part) => receivers === 1 || 'path' in part)),
+        );
         if (sizes.reduce((sum, size) => sum + size) > maxBytes)
           throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, maxBytes);
       } else throw new Stale();
@@ -161,10 +197,45 @@ export class Shards {
       report();
     }
     if (!asked.every((id) => done.has(id))) throw new Stale();
-    return fragments.map((_, at) => ({
-      files: sentOf(at).flatMap(({ shard, bytes }) => (bytes > 0 ? fileOf(shard, at) : [])),
-      shards: sentOf(at),
-    }));
+    return fragments.map((_, at) => ({ parts: partsOf(at), shards: sentOf(at) }));
+  }
+
+  #byKey(receivers: number): FragmentsRequest['byKey'] {
+    if (this.losses > 1) return undefined;
+    const except = [...unreachable].flatMap(([node, until]) => (performance.now() < until ? node : []));
+    return { from: this.#request.alwaysExchanges ? 1 : byKeyFrom, except, maxBytes: receivers * this.maxBytes };
+  }
+
+  /** Any shard can run what reads only whole tables, and one of this node needs no job. */
+  #nearby(fragments: readonly Fragment[], shards: readonly Description[]): readonly Fragment[] {
+    const own = this.#map.find(
+      ({ id, nodes }) => nodes.includes(this.#ctx.node) && shards.some(({ shard }) => shard === id),
+    );
+    const areWhole = fragments.every(({ reads }) =>
+      reads.every(({ table }) => this.#declaration.tables.get(table) === undefined),
+    );
+    return own && areWhole ? fragments.map((fragment) => ({ ...fragment, shards: [own.id] })) : fragments;
+  }
+
+  /** Brings the parts to this node, and returns the files of each fragment. */
+  async fetch(fetched: readonly Gathered[]): Promise<string[][]> {
+    const kept = fetched.flatMap(({ parts }) => parts.filter((part) => 'key' in part));
+    const directory = kept.length > 0 ? mkdtempSync(join(this.#ctx.tmpDir, 'rows-')) : '';
+    const paths = new Map(kept.map(({ key }, at) => [key, join(directory, `${at}.parquet`)]));
+    const errors = await fetchAll(this.#ctx, paths);
+    for (const { node, key } of kept) if (errors.has(key)) unreachable.set(node, performance.now() + unreachableMs);
+    if (errors.size > 0) throw new PartsLost();
+    return fetched.map(({ parts }) =>
+      parts.map((part) => ('key' in part ? (paths.get(part.key) as string) : part.path)),
+    );
+  }
+
+  async *runTasks(request: PartsRequest, node: string, signal: AbortSignal): AsyncGenerator<Made, void> {
+    const options = { ...keepsFiles, node, priority: this.#priority, signal };
+    for await (const reply of (this.#ctx.cluster as Asker).stream<Made | Failed>(this.#request.job, request, options)) {
+      if (reply.is === 'failed') throw errorOf(reply);
+      yield reply;
+    }
   }
 
   /** `some`: these shards, and not all that the map has by now. */
@@ -185,7 +256,12 @@ export class Shards {
     const replies = new Readable({ objectMode: true, read() {} });
     const ended = new AbortController();
     const send = async (share: ShardId, node: string | undefined): Promise<void> => {
-      const options = { ...(node ? { node } : { parts: [share] }), priority: this.#priority, signal: ended.signal };
+      const options = {
+        ...keepsFiles,
+        ...(node ? { node } : { parts: [share] }),
+        priority: this.#priority,
+        signal: ended.signal,
+      };
       const cluster = this.#ctx.cluster as Asker;
       try {
         for await (const reply of cluster[node ? 'stream' : 'unordered'](
@@ -218,7 +294,8 @@ export class Shards {
 
   async *#sendInGroups(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
     const wanted = this.#map.filter(({ id }) => some?.includes(id) ?? true);
-    const groups = groupsOf(wanted, (node) => processors.get(node) ?? availableParallelism());
+    if (request.stage === 'fragments' && some?.length === 1 && (yield* this.#runHere(request, wanted[0]))) return;
+    const groups = groupsOf(wanted, (node) => this.processorsOf(node));
     if (groups.length === wanted.length) return yield* this.#send(request, some);
     const left = new Set(some ?? wanted.map(({ id }) => id));
     try {
@@ -238,9 +315,25 @@ export class Shards {
     }
   }
 
+  /** A job costs more than a small query. Returns false if the shard needs one after all, since another replica may have what this one lacks. */
+  async *#runHere(request: FragmentsRequest, shard: Shard | undefined): AsyncGenerator<ShardReply, boolean> {
+    const ctx = this.#ctx;
+    if (!shard?.nodes.includes(ctx.node) || this.#request.alwaysExchanges) return false;
+    try {
+      for await (const reply of answer(this.#declaration, { ...request, byKey: undefined }, atShard(ctx, shard))) {
+        checkHeld(ctx, [shard]);
+        yield reply;
+      }
+      return true;
+    } catch {
+      ctx.signal.throwIfAborted();
+      return false;
+    }
+  }
+
   async *#send(request: Request, some?: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
     const over = some && (this.#declaration.needsShards ? { over: some } : { parts: some });
-    const options = { ...over, priority: this.#priority };
+    const options = { ...keepsFiles, ...over, priority: this.#priority };
     try {
       yield* (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options);
     } catch (error) {

@@ -1,25 +1,36 @@
 // Plans a statement, gathers what the shards send, and runs the rest. It is a job, so a node removes its files however it ends.
 import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
-import { ClusterError, LruCache } from '@muster/base';
+import { ClusterError, LruCache, messageOf } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { numbered } from '../statement.ts';
 import { type Asked, bind, parse } from './binding.ts';
 import { withTime } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
-import { type Gathered, Shards } from './gather.ts';
+import { exchange, sizesOf, type Stage, stageOf } from './exchange.ts';
+import { mayExchange } from './exchange-plan.ts';
+import { Shards } from './gather.ts';
 import { withAdvice } from './file-advice.ts';
 import { check } from './guard.ts';
 import { runInPlace } from './in-place.ts';
-import { type Description, type LastRequest, type Rows, Stale, type Typed } from './messages.ts';
-import { type Fetch, type Plan, Planner } from './plan.ts';
+import {
+  type Description,
+  type Fragment,
+  type LastRequest,
+  overBudget,
+  PartsLost,
+  type Rows,
+  Stale,
+  type Typed,
+} from './messages.ts';
+import { readParts, rowsOf } from './parts.ts';
+import { type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
-import { digestOf, noRows, projection } from './schema.ts';
-import { gathered } from './splits.ts';
-import { literal, quoted } from './tree.ts';
+import { digestOf } from './schema.ts';
+import { quoted } from './tree.ts';
 
-type Planned = Plan & { readonly columns: readonly Typed[] };
+type Planned = Plan & { readonly columns: readonly Typed[]; readonly mayExchange: boolean };
 
 // What this process has found out. Each shard checks that its description still holds before it runs a fragment.
 const descriptions = new LruCache<string, readonly Description[]>(2 ** 22, 2 ** 22);
@@ -46,30 +57,37 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, 
   for (let tries = 1; ; tries += 1) {
     const kept = tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
     const described = await shards.describe(parsed.tables, kept).catch((error: unknown) => {
-      if (tries === maxTries || !(error instanceof Stale)) throw error;
+      if (tries >= maxTries + shards.losses || !(error instanceof Stale)) throw error;
     });
     if (!described) continue;
     if (kept === undefined) descriptions.set(key, described, serialize(described).length);
     const engine = await Engine.of(ctx, { ...declaration.settings, ...described[0]?.settings }, { isSealed: true });
     using session = await engine.connect(ctx.signal);
-    let [plan, fetched]: [Planned | undefined, Gathered[]] = [undefined, []];
+    let plan: Planned | undefined;
+    let ready: Ready;
     try {
-      plan = await planOf({ ...asked, described, engine, session, isPlain: fault !== undefined });
-      const fragments = plan.fetches.map(({ fragment }) => fragment);
-      fetched = await shards.gather(parsed.tables, described, kept === undefined, fragments);
+      const situation = { ...asked, described, engine, session, isPlain: fault !== undefined };
+      plan = await planOf(situation);
+      ready = await bringRows(plan, situation, shards, kept === undefined);
     } catch (error) {
       ctx.signal.throwIfAborted();
+      if (error instanceof PartsLost) shards.losses += 1;
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
       const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
-      if (tries === maxTries || !(mayBeOutdated || isFault))
+      if (tries >= maxTries + shards.losses || !(mayBeOutdated || isFault))
         throw error instanceof ClusterError && error.code === 'limit'
           ? (fault ?? error)
           : withAdvice(error, parsed.tables, described);
       if (isFault) fault = error;
       continue;
     }
-    const { fetches, last, columns } = plan;
-    const views = fetches.map((fetch, at) => [quoted(fetch.view), rowsOf(fetch, fetched[at]?.files ?? [])]);
+    const { columns } = plan;
+    const { stage, files, notExchanged } = ready;
+    const { fetches, last } = stage.plan;
+    const views = fetches.map((fetch, at) => [
+      quoted(fetch.view),
+      rowsOf(fetch, files[at]?.length ? readParts(files[at]) : undefined),
+    ]);
     // Views cost a statement each, but leave the user's own text as it is.
     if (plan.isPlain) for (const [name, rows] of views) await session.run(`CREATE TEMP VIEW ${name} AS ${rows}`);
     const ctes = plan.isPlain ? '' : views.map(([name, rows]) => `${name} AS NOT MATERIALIZED (${rows})`).join(', ');
@@ -80,9 +98,9 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, 
             /^(?:WITH( RECURSIVE)? )?/,
             (own, recursive = '') => `WITH${recursive} ${ctes}${own ? ',' : ''} `,
           );
-    const queries = fetches.map(({ view: name, sql }, at) => ({ name, sql, shards: fetched[at]?.shards ?? [] }));
+    const { queries, exchanges } = stage;
     const explanation = request.explain
-      ? { way: 'shards' as const, reason, queries, last: { node: ctx.node, sql: last.text } }
+      ? { way: 'shards' as const, reason, queries, exchanges, notExchanged, last: { node: ctx.node, sql: last.text } }
       : undefined;
     return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, ctx);
   }
@@ -94,6 +112,39 @@ interface Situation extends Asked {
   /** It will run the last stage. */
   readonly session: Session;
   readonly isPlain: boolean;
+}
+
+interface Ready {
+  readonly stage: Stage;
+  /** For each fetch of its plan. */
+  readonly files: readonly (readonly string[])[];
+  readonly notExchanged: string | undefined;
+}
+
+/** Lets the shards write their rows, and the nodes exchange them if that pays. What is left comes here. */
+async function bringRows(plan: Planned, situation: Situation, shards: Shards, isFresh: boolean): Promise<Ready> {
+  const { declaration, request, parsed, described, engine } = situation;
+  const nodeCount = request.placement?.nodeCount ?? described.length;
+  const fragments = plan.fetches.map(({ fragment }) => fragment);
+  const first = stageOf(
+    plan,
+    await shards.gather(parsed.tables, described, isFresh, fragments, plan.mayExchange ? nodeCount : 1),
+  );
+  const settings = { ...declaration.settings, ...described[0]?.settings };
+  const context = { ...situation, shards, nodeCount, settings, results: plan.columns, without: request.without ?? [] };
+  const { stage, failure } = plan.mayExchange ? await exchange(first, context, engine) : { stage: first };
+  const sizes = sizesOf(stage);
+  if (sizes.reduce((sum, size) => sum + size, 0) > shards.maxBytes) {
+    if (failure instanceof ClusterError && /^(sql|maxBytes)$/.test(failure.detail ?? '')) throw failure;
+    // A node may have been lost, whose shards have other replicas.
+    if (failure instanceof ClusterError && shards.losses === 0) throw new PartsLost();
+    throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, shards.maxBytes, failure);
+  }
+  return {
+    stage,
+    files: await shards.fetch(stage.fetched),
+    notExchanged: failure === undefined ? undefined : messageOf(failure),
+  };
 }
 
 async function planOf(situation: Situation): Promise<Planned> {
@@ -139,12 +190,6 @@ async function makePlan(situation: Situation): Promise<Planned> {
     without,
   };
   const rewritten = isPlain || without.includes('all') ? undefined : await new Planner(planning).rewritten(columns);
-  return { ...(rewritten ?? (await new Planner(planning).plain())), columns };
-}
-
-function rowsOf({ columns, sent }: Fetch, files: readonly string[]): string {
-  const valueOf = ({ name }: Typed): string | undefined =>
-    sent.includes(name) ? gathered(sent.indexOf(name)) : undefined;
-  const rows = `${projection(columns, valueOf)} FROM read_parquet([${files.map(literal).join(', ')}], hive_partitioning = false)`;
-  return files.length > 0 ? rows : noRows(columns);
+  const plan = rewritten ?? (await new Planner(planning).plain());
+  return { ...plan, columns, mayExchange: !without.includes('exchange') && (await mayExchange(plan, session)) };
 }

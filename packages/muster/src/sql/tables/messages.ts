@@ -5,13 +5,15 @@
 //   service ── last ──> last stage ── describe ──> shards      once, and again after `stale`
 //                                  ── fragments ─> shards
 //                                  <─ written, bytes… | stale | failed
+//                                  ── parts ─────> any nodes   twice for each exchange
+//                                  <─ made… | failed
 //           <─ rows… | failed
 import { ClusterError, type ErrorCode, messageOf } from '@muster/base';
 import type { FileKind, ReaderOptions } from './file-options.ts';
 
 export type ShardId = number | string;
 
-export type Rewrite = 'all' | 'filters' | 'groups' | 'top' | 'joins' | 'keys';
+export type Rewrite = 'all' | 'filters' | 'groups' | 'top' | 'joins' | 'keys' | 'exchange';
 
 /** SQL with the values of $1, $2, … */
 export interface Bound {
@@ -49,6 +51,8 @@ export interface LastRequest {
   readonly priority?: number | undefined;
   /** For tests, which compare the rewrites with the plain way. With any list, the shards are asked. */
   readonly without?: readonly Rewrite[];
+  /** For tests too: however few the rows and the nodes are. */
+  readonly alwaysExchanges?: boolean;
 }
 
 export interface ListedFile {
@@ -112,9 +116,48 @@ export interface FragmentsRequest extends Grouped {
   readonly known: readonly (readonly [ShardId, string])[];
   readonly fragments: readonly Fragment[];
   readonly maxBytes: number;
+  /** Files of at least `from` bytes stay on their nodes, except on those that cannot be reached. `maxBytes` then replaces the other. */
+  readonly byKey?: { readonly from: number; readonly except: readonly string[]; readonly maxBytes: number } | undefined;
 }
 
-export type Request = LastRequest | DescribeRequest | FragmentsRequest;
+/** A query over parts. */
+export interface Task extends Bound {
+  /** The keys of the parts of each table that it reads. */
+  readonly inputs: readonly (readonly string[])[];
+  /** Its last column is the bucket of each row. */
+  readonly isSplit?: boolean;
+}
+
+export interface PartsRequest {
+  readonly stage: 'parts';
+  /** Of DuckDB. */
+  readonly version: string;
+  readonly settings: Description['settings'];
+  readonly tasks: readonly Task[];
+  /** For all that its tasks write. */
+  readonly maxBytes: number;
+}
+
+/** A Parquet file that a node keeps. */
+export interface Kept {
+  readonly node: string;
+  readonly key: string;
+  readonly bytes: number;
+}
+
+/** Some rows of a fragment. With `path`, they have come to the last stage as bytes. */
+export type Part = Kept | { readonly path: string; readonly bytes: number };
+
+/** What a task has written. */
+export interface Made {
+  readonly is: 'made';
+  readonly task: number;
+  readonly parts: readonly (Kept & { readonly bucket: number })[];
+  readonly rows: number;
+  readonly ms: number;
+}
+
+export type Request = LastRequest | DescribeRequest | FragmentsRequest | PartsRequest;
 
 /** A query that shards run, and whose rows they send as a Parquet file. */
 export interface Fragment extends Bound {
@@ -206,12 +249,26 @@ export interface Failed {
 /** `isLast` ends a job, and `isDone` an earlier shard of its group. A replica that takes over begins again with `written`. */
 export type ShardReply = { readonly isLast?: boolean; readonly isDone?: boolean } & (
   | { readonly is: 'description'; readonly description: Description; readonly host?: Host }
-  | { readonly is: 'written'; readonly shard: ShardId; readonly files: readonly (Sent | undefined)[] }
+  | {
+      readonly is: 'written';
+      readonly shard: ShardId;
+      readonly files: readonly (Sent | undefined)[];
+      readonly keys?: readonly (string | undefined)[];
+    }
   | { readonly is: 'bytes'; readonly shard: ShardId; readonly fragment: number; readonly bytes: Uint8Array }
   // Version 0.5 knows no lists of files, and finds every request with one stale.
   | { readonly is: 'stale'; readonly knowsLists?: true }
   | Failed
 );
+
+/** How the nodes have divided rows among them. */
+export interface Exchanged {
+  /** Those whose hash has decided the bucket of each row. */
+  readonly columns: readonly string[];
+  readonly buckets: number;
+  /** The bytes of each node's buckets, including those that it had itself. */
+  readonly received: readonly { readonly node: string; readonly bytes: number }[];
+}
 
 /** What a statement has done. */
 export interface Explanation {
@@ -221,6 +278,10 @@ export interface Explanation {
   readonly reason?: string;
   /** The queries that shards have run. The last stage reads their rows under `name`. */
   readonly queries: readonly { readonly name: string; readonly sql: string; readonly shards: readonly Sent[] }[];
+  /** In their order. The queries that follow one have its buckets as their shards. */
+  readonly exchanges?: readonly Exchanged[];
+  /** Why rows that were worth an exchange went to the last stage. */
+  readonly notExchanged?: string | undefined;
   /** `threads`: how many one executor could use. */
   readonly last: { readonly node: string; readonly sql: string; readonly threads?: number };
 }
@@ -236,7 +297,7 @@ export interface Rows {
   readonly isLast: boolean;
 }
 
-export type Reply = ShardReply | Rows;
+export type Reply = ShardReply | Made | Rows;
 
 /** Whether DuckDB finds fault with the statement or the values that it meets, and not with its machine. */
 export const isFaultOfStatement = (error: unknown): boolean =>
@@ -254,6 +315,9 @@ export class Stale extends ClusterError {
   }
 }
 
+/** A node has lost its parts, or cannot be reached. The shards must write them again. */
+export class PartsLost extends Stale {}
+
 export function failed(error: unknown): Failed {
   if (error instanceof ClusterError)
     return { is: 'failed', code: error.code, text: error.text, detail: error.detail, cause: error.cause };
@@ -264,11 +328,12 @@ export function failed(error: unknown): Failed {
 export const errorOf = ({ code, text, detail, cause }: Failed): ClusterError =>
   new ClusterError(code, text, { detail, cause });
 
-export function overBudget({ reads }: Fragment, maxBytes: number): ClusterError {
+export function overBudget({ reads }: Fragment, maxBytes: number, cause?: unknown): ClusterError {
+  const why = cause === undefined ? '' : ` The nodes could not share the rows: ${messageOf(cause)}`;
   const tables = [...new Set(reads.map((read) => read.table))].join(', ');
   return new ClusterError(
     'limit',
-    `The statement would gather more than ${maxBytes} bytes on one node, mostly from ${tables}. Select fewer columns or rows, group or join by the shard column, or raise maxBytes.`,
-    { detail: 'maxBytes' },
+    `The statement would gather more than ${maxBytes} bytes on one node, mostly from ${tables}. Select fewer columns or rows, group or join by the shard column, or raise maxBytes.${why}`,
+    { detail: 'maxBytes', cause },
   );
 }

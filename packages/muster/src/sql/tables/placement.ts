@@ -61,3 +61,14 @@ export function groupsOf(shards: readonly Shard[], processorsOf: (node: string) 
     return Array.from({ length }, (_, job) => alike.filter((_shard, at) => at % length === job));
   });
 }
+
+/** Divides items into so many lists of about equal weight. */
+export function spreadOver<Item>(count: number, items: readonly Item[], weigh: (item: Item) => number): Item[][] {
+  const lists = Array.from({ length: count }, () => ({ weight: 0, items: [] as Item[] }));
+  for (const item of items.toSorted((a, b) => weigh(b) - weigh(a))) {
+    const lightest = lists.reduce((least, list) => (list.weight < least.weight ? list : least));
+    lightest.weight += weigh(item);
+    lightest.items.push(item);
+  }
+  return lists.map((list) => list.items);
+}

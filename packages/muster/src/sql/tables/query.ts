@@ -23,7 +23,7 @@ export interface QueryPlan extends Explanation {
 export interface QueryOptions {
   /** The name under which the jobs module exports its tables. Default `tables`. */
   readonly tables?: string;
-  /** How many bytes the statement may gather for its last stage. Default: as the tables declare. */
+  /** How many bytes one node may receive for a step of the statement. Default: as the tables declare. */
   readonly maxBytes?: number;
   /** Records which way the statement took, and what each shard ran and sent. A function gets that before the first row; with `true` it is the stream's `plan`. */
   readonly explain?: true | ((plan: QueryPlan) => void);
@@ -247,7 +247,7 @@ class Statement<Row> implements RowSource<Row> {
   }
 }
 
-function printed({ way, reason, queries, last }: Explanation): string {
+function printed({ way, reason, queries, exchanges = [], notExchanged, last }: Explanation): string {
   if (way === 'one executor') return `one executor on ${last.node}, threads = ${last.threads}: ${last.sql}`;
   const lines = queries.flatMap(({ name, sql, shards }) => [
     `${name}: ${sql}`,
@@ -256,6 +256,11 @@ function printed({ way, reason, queries, last }: Explanation): string {
         `  shard ${shard} on ${node}: ${rows} rows, ${bytes} bytes, ${Math.round(ms)} ms`,
     ),
   ]);
+  for (const [at, { columns, buckets, received }] of exchanges.entries()) {
+    const shares = received.map(({ node, bytes }) => `${bytes} bytes to ${node}`);
+    lines.push(`exchange ${at + 1} by ${columns.join(', ')} into ${buckets} buckets: ${shares.join(', ')}`);
+  }
+  if (notExchanged !== undefined) lines.push(`not exchanged: ${notExchanged}`);
   return [...lines, `last stage on ${last.node}: ${last.sql}`, ...(reason ? [`not in place: ${reason}`] : [])].join(
     '\n',
   );

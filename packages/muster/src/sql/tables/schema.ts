@@ -20,6 +20,8 @@ export interface Table {
   readonly columns: readonly Typed[];
   readonly isSharded: boolean;
   readonly key: ShardKey | undefined;
+  /** After an exchange: rows that agree in all of these columns, also in nulls, are on one shard. */
+  readonly together?: readonly string[] | undefined;
   /** Every shard has exactly these columns. */
   readonly isUniform: boolean;
 }

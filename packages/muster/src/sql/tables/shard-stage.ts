@@ -10,6 +10,7 @@ import { check } from './guard.ts';
 import type { DescribeRequest, Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
 import { isFaultOfStatement, overBudget, Stale } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
+import { keep } from './parts.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { ShardData } from './shard-data.ts';
 import { literal, nodesIn, quoted } from './tree.ts';
@@ -48,7 +49,7 @@ export async function* answerForGroup(
   yield* answer(declaration, request, ctx);
 }
 
-async function* answer(
+export async function* answer(
   declaration: Declaration,
   request: DescribeRequest | FragmentsRequest,
   ctx: JobContext,
@@ -65,9 +66,17 @@ async function* sendFragments(
 ): AsyncGenerator<ShardReply, void> {
   const written = await writeAll(declaration, request, ctx);
   if (written.is !== 'written') return yield written;
-  let left = written.files.reduce((sum, file) => sum + (file?.bytes ?? 0), 0);
-  yield { ...written, isLast: left === 0 };
-  for (const [fragment, { bytes: size = 0 } = {}] of written.files.entries()) {
+  const keys: (string | undefined)[] = [];
+  for (const [at, { bytes = 0 } = {}] of written.files.entries()) {
+    const stays = bytes >= (byKeyOf(request, ctx)?.from ?? Infinity);
+    // Without room on the node, the bytes are sent.
+    const kept = stays ? await keep(ctx, fileOf(ctx, at), declaration.maxDiskBytes).catch(() => undefined) : undefined;
+    keys.push(kept?.key);
+  }
+  const sizes = written.files.map((file, at) => (keys[at] === undefined ? (file?.bytes ?? 0) : 0));
+  let left = sizes.reduce((sum, size) => sum + size, 0);
+  yield { ...written, keys, isLast: left === 0 };
+  for (const [fragment, size] of sizes.entries()) {
     if (size === 0) continue;
     const file = fileOf(ctx, fragment);
     const pieces = size <= pieceSize ? [readFileSync(file)] : createReadStream(file, { highWaterMark: pieceSize });
@@ -75,6 +84,9 @@ async function* sendFragments(
       yield { is: 'bytes', shard: written.shard, fragment, bytes, isLast: (left -= bytes.length) === 0 };
   }
 }
+
+const byKeyOf = ({ byKey }: FragmentsRequest, { node }: JobContext): FragmentsRequest['byKey'] =>
+  byKey?.except.includes(node) ? undefined : byKey;
 
 const fileOf = (ctx: JobContext, fragment: number): string => join(ctx.tmpDir, `${fragment}.parquet`);
 
@@ -89,7 +101,7 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     throw new Stale();
   await data.moveSpills(ctx);
   const files: (Sent | undefined)[] = [];
-  let budget = maxBytes;
+  let budget = byKeyOf(request, ctx)?.maxBytes ?? maxBytes;
   for (const [at, fragment] of fragments.entries()) {
     files.push(undefined);
     if (fragment.shards?.includes(id) === false) continue;

@@ -170,7 +170,7 @@ export function splitGroups(
     ownNodesIn(group).some((node) => isColumn(node) && rootOf(scope, node));
   if (!groups?.every(isPlain) || results.length !== query.select_list.length) return undefined;
   if (ownNodesIn([query.select_list, groups]).some(expands) || !spreadOf(rows, knowledge)?.isSharded) return undefined;
-  const [spelled, isKey] = [spelling(scope), keyTest(rows, knowledge)];
+  const [spelled, isKey] = [spelling(scope), keyTest(rows, knowledge, query.group_sets.length > 1 ? [] : groups)];
   // Distinct values of the shard column add up, unless the last stage also combines several groups of one shard.
   const distincts = ownNodesIn(clausesOf(query)).filter((node) => node.distinct && functions.isAggregate(node));
   const addsUp =

@@ -15,6 +15,8 @@ export interface Spread {
   readonly isSharded: boolean;
   /** For each column of the result. */
   readonly keys: readonly (Key | undefined)[];
+  /** After an exchange: rows that agree in all columns of one of these lists, also in nulls, are on one shard. */
+  readonly together?: readonly (readonly number[])[] | undefined;
   /** Only the shards of these keys of the ring have rows. Undefined: any may. */
   readonly only?: readonly string[] | undefined;
   /** For each row of the outer query, the shard of that row has all that this subquery reads. */
@@ -51,10 +53,14 @@ export function spreadOf(query: Query, knowledge: Knowledge, { rowsOnly = false 
   }
 }
 
-/** Returns a test of whether each value of an expression is on one shard. The rows of the query must have a spread. */
-export function keyTest(query: Select, knowledge: Knowledge): (node: Expression) => boolean {
+/** Returns a test of whether each value of an expression is on one shard, for each of the groups. The rows of the query must have a spread. */
+export function keyTest(
+  query: Select,
+  knowledge: Knowledge,
+  groups: readonly Expression[],
+): (node: Expression) => boolean {
   const block = new Block(query, knowledge);
-  return (node) => block.keyOf(node) !== undefined;
+  return (node) => block.keyOf(node) !== undefined || block.areTogether([...groups, node]);
 }
 
 function ofQuery(query: Query, knowledge: Knowledge, outer?: Block): Spread {
@@ -114,6 +120,7 @@ class Block {
   readonly #keys = new Map<Column, Key>();
   readonly #teams = new Map<From | 'outer', Team>();
   readonly #sources = new Map<From, Spread>();
+  #together: readonly (readonly Column[])[] = [];
   #only: readonly string[] | undefined;
 
   constructor(query: Select, knowledge: Knowledge, outer?: Block) {
@@ -153,12 +160,23 @@ class Block {
     if (isGrouped(query, functions)) {
       const groups = groupsOf(query, this.#scope, functions) ?? [];
       const sets = query.group_sets.length > 0 ? query.group_sets : [[...groups.keys()]];
-      need(groups.some((group, at) => isKey(group) && sets.every((set) => set.includes(at))) && sets.length === 1);
+      const own = groups.filter((_, at) => sets[0]?.includes(at));
+      need(sets.length === 1 && (own.some(isKey) || this.areTogether(own)));
     }
-    const keys = names.resultsOf(query)?.map((result) => result.column && this.#keys.get(result.column)) ?? [];
-    need(!modifierOf(query, 'ORDER') && windows.every(({ partitions }) => partitions?.some(isKey)));
-    need(!distinct || keys.some((key) => key?.hasNulls === false));
-    return { ...this.rows, keys };
+    const results = names.resultsOf(query)?.map((result) => result.column) ?? [];
+    const keys = results.map((result) => result && this.#keys.get(result));
+    const together = this.#together
+      .map((list) => list.map((each) => results.indexOf(each)))
+      .filter((list) => !list.includes(-1));
+    need(!modifierOf(query, 'ORDER'));
+    need(windows.every(({ partitions = [] }) => partitions.some(isKey) || this.areTogether(partitions)));
+    need(!distinct || together.length > 0 || keys.some((key) => key?.hasNulls === false));
+    return { ...this.rows, keys, together };
+  }
+
+  areTogether(nodes: readonly Expression[]): boolean {
+    const columns = nodes.map((node) => resolve(this.#scope, node));
+    return this.#together.some((list) => list.every((each) => columns.includes(each)));
   }
 
   keyOf(node: Expression): Key | undefined {
@@ -170,7 +188,10 @@ class Block {
   #from(from: From): From[] {
     if (isJoin(from)) return this.#join(from);
     const spread = this.#spreadOfSource(from);
-    for (const [at, each] of this.#knowledge.names.of(from).columns.entries()) {
+    const { columns } = this.#knowledge.names.of(from);
+    const lists = spread.together?.map((list) => list.map((at) => columns[at] as Column)) ?? [];
+    this.#together = [...this.#together, ...lists];
+    for (const [at, each] of columns.entries()) {
       const key = spread.keys[at];
       if (key !== undefined) this.#keys.set(each, key);
     }
@@ -186,6 +207,9 @@ class Block {
     return {
       isSharded: table.isSharded,
       keys: table.columns.map(({ name }) => (folded(name) === table.key?.column ? table.key : undefined)),
+      together: table.together && [
+        table.together.map((name) => table.columns.findIndex((each) => folded(each.name) === name)),
+      ],
     };
   }
 
@@ -217,11 +241,10 @@ class Block {
     need(this.#areOneTeam(left) && this.#areOneTeam(right));
     for (const pair of pairs) this.#equate(pair, false);
     need(this.#areOneTeam([...left, ...right]));
-    for (const [each, key] of this.#keys) {
-      const from = each.source?.from as From;
-      if ((keepsLeft && right.includes(from)) || (keepsRight && left.includes(from)))
-        this.#keys.set(each, { ...key, hasNulls: true });
-    }
+    const getsNulls = ({ source }: Column): boolean =>
+      (keepsLeft && right.includes(source?.from as From)) || (keepsRight && left.includes(source?.from as From));
+    for (const [each, key] of this.#keys) if (getsNulls(each)) this.#keys.set(each, { ...key, hasNulls: true });
+    this.#together = this.#together.filter((list) => !list.some(getsNulls));
     return [...left, ...right];
   }
 

@@ -4,6 +4,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import { lastStage } from './last-stage.ts';
 import { failed, type Reply, type Request, Stale } from './messages.ts';
+import { runTasks } from './part-stage.ts';
 import { answerForGroup } from './shard-stage.ts';
 
 export async function* runStage(
@@ -17,12 +18,16 @@ export async function* runStage(
   try {
     if (stage === undefined) throw badOptions('This job answers statements; send one with query of muster/sql.');
     if (request.stage === 'last') yield* lastStage(declaration, request, ctx);
+    else if (request.stage === 'parts') yield* runTasks(declaration, request, ctx);
     else yield* answerForGroup(declaration, request, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (error instanceof Stale && stage !== 'last') return yield { is: 'stale', knowsLists: true, isLast: true };
     // Another replica may have what this one lacks.
-    const isFinal = stage === 'last' || (error instanceof ClusterError && /^(bad_options|limit)$/.test(error.code));
+    const isFinal =
+      stage === 'last' ||
+      stage === 'parts' ||
+      (error instanceof ClusterError && /^(bad_options|limit)$/.test(error.code));
     if (!isFinal) throw error;
     yield { ...failed(error), isLast: true };
   }

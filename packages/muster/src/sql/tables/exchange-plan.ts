@@ -1,0 +1,147 @@
+// Plans the last stage once more, as if the rows that it reads were tables that are sharded by the columns that it needs.
+// Each bucket is a shard of those, and gets the other tables whole.
+import { Binder } from './binder.ts';
+import type { Session, Settings } from './engine.ts';
+import { type Keys, keysFor } from './exchange-keys.ts';
+import { check } from './guard.ts';
+import type { Bound, Rewrite, Typed } from './messages.ts';
+import { Names } from './names.ts';
+import { bucketColumn, inputName } from './parts.ts';
+import { type Fetch, type Plan, Planner } from './plan.ts';
+import { cast, noRows, type Table } from './schema.ts';
+import { gathered } from './splits.ts';
+import { folded } from './tree.ts';
+
+export interface Replanning {
+  readonly session: Session;
+  readonly settings: Settings;
+  /** The columns of the statement. */
+  readonly results: readonly Typed[];
+  readonly without: readonly Rewrite[];
+}
+
+/** One exchange, and what follows it. */
+export interface Step {
+  /** The fetches of the earlier plan, under the names that the new one has for them. */
+  readonly inputs: readonly Fetch[];
+  /** For each input, the columns to hash and the type in which they meet. Undefined: each bucket gets all its rows. */
+  readonly keys: readonly (Key | undefined)[];
+  readonly plan: Plan;
+}
+
+export interface Key {
+  readonly columns: readonly Typed[];
+  /** Undefined: each column has its own. */
+  readonly type: string | undefined;
+  /** Equal for inputs that meet. */
+  readonly domain: string;
+}
+
+/** Each costs as much as planning a statement. */
+const maxProposals = 4;
+
+export async function mayExchange(plan: Plan, session: Session): Promise<boolean> {
+  return !plan.isPlain && (await proposalsIn(plan.last.text, plan.fetches, session)).length > 0;
+}
+
+/** The exchanges after which buckets can do a part of the last stage. Those that spread the most of `sizes` come first. */
+export async function* stepsFor(
+  plan: Plan,
+  sizes: readonly number[],
+  round: number,
+  replanning: Replanning,
+): AsyncGenerator<Step, void> {
+  const { session } = replanning;
+  const { inputs, last } = renamed(plan, round) ?? {};
+  if (inputs === undefined || last === undefined) return;
+  const sizeOf = (keys: Keys): number =>
+    inputs.reduce((sum, { view }, at) => sum + (keys.has(view) ? (sizes[at] ?? 0) : 0), 0);
+  const largest = Math.max(...sizes);
+  const proposals = (await proposalsIn(last.text, inputs, session)).sort((a, b) => sizeOf(b) - sizeOf(a));
+  const spelled = new Map(
+    proposals.map((keys) => [JSON.stringify([...keys].sort(([a], [b]) => (a < b ? -1 : 1))), keys]),
+  );
+  const worthwhile = [...spelled.values()].filter((keys) => sizeOf(keys) >= largest / 2).slice(0, maxProposals);
+  // Independent parts of a statement, such as those of a UNION, each have their own.
+  const together = proposals.reduce<Keys[]>(
+    (taken, keys) =>
+      taken.some((other) => [...keys.keys()].some((view) => other.has(view))) ? taken : [...taken, keys],
+    [],
+  );
+  for (const choice of [...(together.length > 1 ? [together] : []), ...worthwhile.map((keys) => [keys])]) {
+    const keys = await keysOf(inputs, choice, session);
+    const next = await replan(inputs, keys, last, replanning);
+    if (next !== undefined) yield { inputs, keys, plan: next };
+  }
+}
+
+/** The planner makes up the same names each time. Undefined: the statement has one of the new names itself. */
+function renamed({ fetches, last }: Plan, round: number): { inputs: Fetch[]; last: Bound } | undefined {
+  const prefix = `muster${round}_`;
+  const names = fetches.flatMap(({ columns }) => columns.map(({ name }) => name));
+  if ([last.text, ...names].some((text) => folded(text).includes(prefix))) return undefined;
+  const rename = (text: string): string => text.replaceAll(/muster_(?=\d|with_|rows_)/g, prefix);
+  const inputs = fetches.map((fetch) => ({
+    ...fetch,
+    view: rename(fetch.view),
+    columns: fetch.columns.map((column) => ({ ...column, name: rename(column.name) })),
+    sent: fetch.sent.map(rename),
+  }));
+  return { inputs, last: { ...last, text: rename(last.text) } };
+}
+
+function tablesOf(inputs: readonly Fetch[], keys: Step['keys']): Map<string, Table> {
+  const tables = inputs.map(({ view: name, columns }, at): Table => {
+    const together = keys[at]?.columns.map((column) => folded(column.name));
+    const domain = keys[at]?.domain ?? '';
+    const key =
+      together?.length === 1
+        ? { column: together[0] as string, domain, hasNulls: true, followsRing: false }
+        : undefined;
+    return { name, columns, isSharded: together !== undefined, isUniform: true, key, together };
+  });
+  return new Map(tables.map((table) => [table.name, table]));
+}
+
+async function proposalsIn(text: string, inputs: readonly Fetch[], session: Session): Promise<Keys[]> {
+  const tables = tablesOf(inputs, []);
+  const { tree, ctes } = check(await session.parse(text), [...tables.keys()]);
+  return keysFor(tree, new Names(tables, ctes), await session.functions());
+}
+
+async function keysOf(inputs: readonly Fetch[], choice: readonly Keys[], session: Session): Promise<Step['keys']> {
+  const found = new Map<string, Key>();
+  for (const [at, keys] of choice.entries()) {
+    const all = [...keys.values()].flat();
+    const [common] =
+      keys.size > 1 ? await session.describe(all.map((column) => noRows([column])).join(' UNION ALL ')) : [];
+    for (const [view, columns] of keys) found.set(view, { columns, type: common?.type, domain: `exchange ${at}` });
+  }
+  return inputs.map(({ view }) => found.get(view));
+}
+
+/** Undefined: the buckets would only pass their rows on. */
+async function replan(
+  inputs: readonly Fetch[],
+  keys: Step['keys'],
+  last: Bound,
+  { session, settings, results, without }: Replanning,
+): Promise<Plan | undefined> {
+  const tables = tablesOf(inputs, keys);
+  const statement = { ...last, ...check(await session.parse(last.text), [...tables.keys()]) };
+  const binder = new Binder(session, settings, statement.tree, statement.values);
+  for (const { name, columns } of tables.values()) binder.declare(name, columns);
+  const shards = [{ shard: 0, range: undefined, settings, tables: [] }];
+  const functions = await session.functions();
+  const plan = await new Planner({ session, binder, functions, statement, tables, shards, without }).rewritten(results);
+  for (const { sql, fragment } of plan?.fetches ?? [])
+    if (fragment.shards === undefined && (await proposalsIn(sql, inputs, session)).length > 0) return plan;
+  return undefined;
+}
+
+/** The query that gives each row of an input its bucket. DuckDB's tables use the plain hash, whose last bits must not all be alike. */
+export function splitOf({ sent }: Fetch, { columns, type }: Key, buckets: number): string {
+  const values = columns.map((column) => cast(gathered(sent.indexOf(column.name)), column));
+  const met = values.map((value) => (type === undefined ? value : cast(value, { type })));
+  return `SELECT *, (hash(hash(${met.join(', ')})) % ${buckets})::USMALLINT AS ${bucketColumn} FROM ${inputName(0)}`;
+}

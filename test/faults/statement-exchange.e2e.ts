@@ -1,0 +1,203 @@
+// Nodes exchange rows by key where one node would have to take them all.
+import { spawn } from 'node:child_process';
+import { dirname } from 'node:path';
+import { rounds } from '@muster/rexi/testing';
+import { type HeldPort, holdPort } from '@muster/rigs/held-port';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { expectSame, jobs, type Options, Shop } from '../harness/shop.ts';
+import { until } from '../harness/wait.ts';
+
+type Plan = Parameters<Exclude<Options['explain'], true | undefined>>[0];
+
+/** However few the rows are. A small table would otherwise be sent to the shards. */
+const always = { without: ['small'], alwaysExchanges: true };
+const onPair = { tables: 'pair', without: ['small'] };
+
+async function planOf(shop: Shop, text: string, options: object): Promise<Plan> {
+  let found: Plan | undefined;
+  await expectSame(shop, { text }, { ...options, explain: (plan) => (found = plan) });
+  return found as Plan;
+}
+
+/** Each shard gets every fourth row of the query, whose first column `i` numbers them. */
+async function fill(shop: Shop, tables: Record<string, string>): Promise<void> {
+  const script = (filter: string): string =>
+    Object.entries(tables)
+      .map(([name, rows]) => `CREATE OR REPLACE TABLE ${name} AS FROM (${rows}) WHERE ${filter}`)
+      .join(';');
+  await shop.one.run(script('true'));
+  await shop.write((at) => script(`i % 4 = ${at}`));
+}
+
+/** About 2.4 MB each, since hashes cannot be compressed. */
+const large = {
+  x: 'SELECT i, hash(i % 100_000) AS id, CASE WHEN i % 9 = 0 THEN hash(i) ELSE 7 END AS tenant, hash(-i) AS n FROM range(150_000) AS r(i)',
+  y: 'SELECT i, hash(i // 2) AS id, hash(i, 1) AS n FROM range(150_000) AS r(i)',
+};
+const join = 'SELECT count(*), sum(xor(x.n, y.n)) FROM x JOIN y USING (id)';
+
+const keptFiles = (shop: Shop): string[] => shop.leftovers().filter((path) => /\bkept\b/.test(path));
+
+describe('An exchange among three nodes', () => {
+  const shop = new Shop(['n1', 'n2', 'n3']);
+  beforeAll(() => shop.open('duckdb'), 120_000);
+  afterAll(() => shop.close());
+
+  it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
+    let exchanges = 0;
+    const explain = (plan: Plan): void => {
+      exchanges += plan.exchanges?.length ?? 0;
+      // A failed exchange would hide behind the plan that replaces it.
+      expect(plan.notExchanged ?? 'no step', String(plan)).toMatch(/^no step/);
+    };
+    for await (const statement of shop.statements(rounds(100, 25), 6))
+      await expectSame(shop, statement, { ...always, explain });
+    expect(exchanges).toBeGreaterThan(0);
+  });
+
+  it.each([
+    ['n', 'SELECT count(*), sum(a.d) FROM a JOIN b ON a.n = b.n'],
+    ['n', 'SELECT a.k, b.k FROM a FULL JOIN b USING (n)'],
+    ['n', 'SELECT count(*) FROM a WHERE NOT EXISTS (FROM b WHERE b.n = a.n AND b.d > 0)'],
+    ['n,s', 'SELECT n, s, median(d) FROM a GROUP BY n, s'],
+    ['s', 'SELECT max(total) FROM (SELECT s, sum(n) AS total FROM a GROUP BY s)'],
+    ['n,s', 'SELECT count(*) FROM (SELECT DISTINCT n, s FROM a)'],
+    ['s,n', 'SELECT s, count(DISTINCT n) FROM a GROUP BY s'],
+    ['s', 'SELECT s, d, rank() OVER (PARTITION BY s ORDER BY d) AS place FROM a QUALIFY place < 3'],
+  ])('divides the rows by %s for %s', async (columns, text) => {
+    expect((await planOf(shop, text, always)).exchanges?.[0]?.columns.join()).toBe(columns);
+  });
+
+  it.each([
+    'SELECT k, n NOT IN (SELECT n FROM b) FROM a',
+    'SELECT count(*) FROM a WHERE n NOT IN (SELECT n FROM b)',
+    'SELECT b.n, count(*) FROM a LEFT JOIN (FROM b WHERE n > 4) AS b ON a.n = b.n GROUP BY b.n',
+    'SELECT n, count(*) FROM a GROUP BY ROLLUP (n)',
+    'WITH t AS (FROM a) SELECT count(*) FROM t AS p JOIN t AS q ON p.n = q.k',
+  ])('leaves to the last stage what no bucket can know: %s', async (text) => {
+    await expectSame(shop, { text }, always);
+  });
+
+  it.each([
+    ['INTEGER', 'DECIMAL(9, 2)', '1, 2, 3, 0, NULL'],
+    ['BIGINT', 'FLOAT', '16777217, 16777219, 33554433, 5'],
+    ['DECIMAL(18, 3)', 'DOUBLE', '0.1, 1.1, 123456789012345.678'],
+    ['DECIMAL(18, 3)', 'FLOAT', '0.1, 1.1, 1234567.891'],
+    ['HUGEINT', 'UBIGINT', '18446744073709551615, 1, 2'],
+    ['DATE', 'TIMESTAMPTZ', "'2024-01-01', '2024-01-02', '1999-12-31'"],
+    ["ENUM('b', 'a', 'c')", 'VARCHAR', "'a', 'b', 'c'"],
+    ['DOUBLE', 'DOUBLE', "'0.0', '-0.0', 'nan', '-nan', NULL"],
+    ['INTERVAL', 'INTERVAL', "'1 month', '30 days', '720 hours', '1 day', '24 hours'"],
+  ])('lets equal keys of %s and %s meet', async (left, right, list) => {
+    const rows = (type: string): string => `SELECT i, [${list}][i // 4 + 1]::${type} AS id FROM range(20) AS r(i)`;
+    await fill(shop, { x: rows(left), y: rows(right) });
+    for (const text of ['SELECT x.i, y.i FROM x JOIN y USING (id)', 'SELECT median(i) FROM x GROUP BY id'])
+      expect((await planOf(shop, text, { ...always, ...onPair })).exchanges).not.toEqual([]);
+  });
+
+  it.each([
+    ["['a', 'A', 'b'][i % 3 + 1] COLLATE nocase", "['A', 'B'][i % 2 + 1]"],
+    ['i % 3', "'0' || i % 3"],
+    ['(i % 3)::VARIANT', '(i % 3)::DOUBLE::VARIANT'],
+  ])('answers too where a hash would tell equal keys apart: %s', async (left, right) => {
+    const rows = (id: string): string => `SELECT i, ${id} AS id FROM range(12) AS r(i)`;
+    await fill(shop, { x: rows(left), y: rows(right) });
+    for (const text of ['SELECT x.i, y.i FROM x, y WHERE x.id = y.id', 'SELECT median(i) FROM x GROUP BY id'])
+      await expectSame(shop, { text }, { ...always, ...onPair });
+  });
+
+  describe('with more rows than maxBytes', () => {
+    const bounded = { ...onPair, maxBytes: 3e6 };
+    beforeAll(() => fill(shop, large));
+
+    it('answers, gives no node more than that, and leaves no part', async () => {
+      const { exchanges = [] } = await planOf(shop, join, bounded);
+      expect(exchanges[0]?.received.length).toBeGreaterThan(1);
+      for (const { bytes } of exchanges[0]?.received ?? []) expect(bytes).toBeLessThanOrEqual(3e6);
+      await until('the parts are gone', () => shop.leftovers().length === 0);
+      await expect(shop.rows(join, { ...bounded, without: ['small', 'exchange'] })).rejects.toMatchObject({
+        detail: 'maxBytes',
+      });
+    });
+
+    it('makes no exchange for rows that one node takes with ease', async () => {
+      expect((await planOf(shop, join, onPair)).exchanges).toEqual([]);
+    });
+
+    it('keeps the order of the rows within a group', async () => {
+      const text = 'SELECT sum(hash(own)) AS sum FROM (SELECT list(n) AS own FROM x GROUP BY tenant)';
+      const rows = shop.ask({ text }, { ...always, ...onPair, explain: true });
+      expect(await rows.toArray()).toEqual(await shop.rows(text, onPair));
+      expect(rows.plan?.exchanges).toHaveLength(1);
+    });
+
+    it('refuses a key that is too frequent, with its column', async () => {
+      await expect(
+        shop.rows('SELECT median(n) FROM x GROUP BY tenant LIMIT 1', { ...onPair, maxBytes: 1e6 }),
+      ).rejects.toThrow(/too many rows have the same value of "tenant"/);
+    });
+
+    it('sends the rows through the service if the nodes have no room for parts', async () => {
+      await expectSame(shop, { text: join }, { ...always, tables: 'withoutRoom' });
+      await expect(shop.rows(join, { ...bounded, tables: 'withoutRoom' })).rejects.toMatchObject({
+        detail: 'maxBytes',
+      });
+    });
+
+    const endless =
+      'SELECT count(*) FROM (SELECT max(x.n) AS m FROM x JOIN y USING (id)), range(1e12::BIGINT) AS r(i) WHERE hash(i) > m';
+
+    it('leaves no part when it is cancelled', async () => {
+      const stop = new AbortController();
+      const rows = shop.rows(endless, { ...bounded, signal: stop.signal });
+      await until('parts are kept', () => keptFiles(shop).length > 0);
+      stop.abort();
+      await expect(rows).rejects.toMatchObject({ code: 'cancelled' });
+      await until('the parts are gone', () => shop.leftovers().length === 0);
+    });
+
+    it('leaves no part when its service is killed', async () => {
+      const options = shop.lab.options(
+        shop.nodes.map(({ address }) => address),
+        { shards: shop.map },
+      );
+      const program = `import { connect } from 'muster'; import { query, sql } from 'muster/sql';
+        await query(await connect(${JSON.stringify(options)}), sql.raw('${endless}'), { tables: 'pair', maxBytes: 3e6 }).toArray();`;
+      const service = spawn(process.execPath, ['--input-type=module'], { cwd: dirname(jobs), env: shop.lab.env });
+      service.stdin.end(program);
+      await until('parts are kept', () => keptFiles(shop).length > 0).finally(() => service.kill('SIGKILL'));
+      await until('the parts are gone', () => shop.leftovers().length === 0);
+    });
+
+    it('answers if a node with parts is killed, and so do random statements', { timeout: 3_600_000 }, async () => {
+      const others = (async () => {
+        for await (const statement of shop.statements(rounds(20, 5), 7)) await expectSame(shop, statement, always);
+      })();
+      let isKilled = false;
+      const onProgress = ({ done, total }: { done: number; total: number }): void => {
+        if (done === total && !isKilled) shop.nodes[0]?.signal('SIGKILL');
+        isKilled ||= done === total;
+      };
+      await Promise.all([others, expectSame(shop, { text: join }, { ...onPair, maxBytes: 4e6, onProgress })]);
+    });
+  });
+});
+
+describe('A statement on nodes that cannot reach each other', () => {
+  const shop = new Shop(['n1', 'n2']);
+  let closed: HeldPort;
+  beforeAll(async () => {
+    closed = await holdPort();
+    await shop.open('duckdb', ['--advertise', `127.0.0.1:${closed.port}`]);
+  }, 120_000);
+  afterAll(async () => {
+    closed[Symbol.dispose]();
+    await shop.close();
+  });
+
+  it('gets its rows through the service', async () => {
+    await fill(shop, large);
+    await expectSame(shop, { text: join }, onPair);
+    await expect(shop.rows(join, { ...onPair, maxBytes: 2e6 })).rejects.toThrow(/would gather more/);
+  });
+});
