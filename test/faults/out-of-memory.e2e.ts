@@ -90,6 +90,19 @@ describe.skipIf(lacksCgroups)('In a container of 512 MiB', { timeout: 120_000 },
     expect(output).toBe('true');
   });
 
+  it('the service gives back the memory of its dead buffers', async () => {
+    const output = await runIn512MiB(
+      'export const double = (n) => 2 * n;',
+      `// Small buffers come from malloc's heap, and the last one keeps that from shrinking.
+      const burst = () => Array.from({ length: 4_500 }, () => Buffer.alloc(65_536, 1)).slice(-1);
+      const buffers = burst();
+      const isLarge = () => process.memoryUsage.rss() > 200 * 2 ** 20;
+      for (let look = 0; look < 400 && isLarge(); look += 1) await sleep(50);
+      console.log(buffers.length, isLarge());`,
+    );
+    expect(output).toBe('1 false');
+  });
+
   it('actors call a burst of parents whose children are parents, and all keep their state', async () => {
     const output = await runIn512MiB(
       `import { actor } from 'muster/jobs';

@@ -13,6 +13,7 @@ import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
 import type { Make } from '../contract/executor.ts';
 import { lostFiles } from '../contract/lost-files.ts';
 import type { ReuseOptions } from '../contract/reuse.ts';
+import { returnFreedMemory } from './freed-memory.ts';
 import type { RunMessage, Warning } from '../wire/messages.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';
@@ -92,6 +93,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #groups: Groups;
   readonly #modules: OwnModules;
   readonly #addon: string | undefined;
+  readonly #stopReturning: (() => void) | undefined;
   readonly #guard: string | undefined;
   readonly #from: string | undefined = currentDirectory();
   readonly #pairs: SocketPairs | undefined = processes.handsOnSockets ? new SocketPairs() : undefined;
@@ -117,6 +119,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#groups = Groups.open(life.scratch);
     this.#modules = new OwnModules(life.scratch, around.clock, service === undefined);
     this.#addon = addon ?? writeAddon(life.scratch);
+    if (addon === undefined && this.#addon !== undefined)
+      this.#stopReturning = returnFreedMemory(around.clock, this.#addon);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
     this.#guard = service?.hasPreloads === true ? writePortGuard(life.scratch) : undefined;
     const ofService = service && {
@@ -278,6 +282,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async close(): Promise<void> {
+    this.#stopReturning?.();
     this.#pairs?.close();
     // The directories of the last executors are still being read.
     await this.#lastOnDisk;

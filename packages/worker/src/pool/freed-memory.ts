@@ -1,0 +1,52 @@
+/* oxlint-disable no-restricted-globals -- this shell looks after the memory of its process */
+import { orUndefined } from '@muster/base';
+import type { Clock } from '@muster/rexi';
+import { getHeapStatistics } from 'node:v8';
+import { resources } from './resources.ts';
+
+/** Time between two looks in ms. */
+const lookMs = { large: 100, small: 500 };
+
+/** To collect a larger heap would stop the process for too long. */
+const maxHeapBytes = 256 * 2 ** 20;
+
+/**
+ * V8 collects dead buffers late, such as the bodies of requests, and glibc then keeps their memory, which executors may need. So while this
+ * process has over half of the container, it collects whenever its buffers have grown by much, and returns what was freed. The result stops that.
+ */
+export function returnFreedMemory(clock: Clock, addon: string): () => void {
+  let limit: number | undefined;
+  let free: ((collects: boolean) => void) | undefined;
+  /** The lowest sizes since the last time, in bytes. */
+  const least = { buffers: 0, rss: 0 };
+  let hasCollected = false;
+  const look = (): void => {
+    limit ??= resources().memory;
+    const began = clock.now();
+    const rss = process.memoryUsage.rss();
+    const { external_memory: buffers, used_heap_size: heap } = getHeapStatistics();
+    least.buffers = Math.min(least.buffers, buffers);
+    least.rss = Math.min(least.rss, rss);
+    const isLarge = rss > limit / 2;
+    const collects = isLarge && buffers - least.buffers > limit / 16 && heap < maxHeapBytes;
+    // Another thread frees what was collected, so that is returned at the next look.
+    if (collects || hasCollected || (isLarge && rss - least.rss > limit / 64)) {
+      free ??= loadFree(addon);
+      free(collects);
+      least.rss = rss;
+      if (collects) least.buffers = buffers;
+    }
+    hasCollected = collects;
+    // It takes at most a quarter of the time.
+    timer = clock.after(Math.max(isLarge ? lookMs.large : lookMs.small, 3 * (clock.now() - began)), look);
+  };
+  let timer = clock.after(lookMs.small, look);
+  return () => timer.cancel();
+}
+
+/** Where no addon may be loaded, the result does nothing. */
+function loadFree(addon: string): (collects: boolean) => void {
+  const exports = { freeMemory: (_collects: boolean): void => undefined };
+  orUndefined(() => process.dlopen({ exports }, addon));
+  return exports.freeMemory;
+}
