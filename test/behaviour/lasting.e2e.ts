@@ -156,6 +156,7 @@ describe('A reference that a restart would end', slow, () => {
       export const lasting = actor({ durable: true, init, handlers: { keep } });
       export const events = actor({ durable: true, init, apply: keep, handlers: { keep: (_, ref, ctx) => ctx.record(ref) } });
       export const reminded = actor({ durable: true, init, onReminder() {}, handlers: { keep: (_, ref, ctx) => ctx.remind('later', 600_000, { ref }) } });
+      export const sender = actor({ durable: true, sends: true, init, handlers: { keep: (_, ref, ctx) => ctx.send({ kind: 'sender', key: 'b' }, 'drop', { ref }), drop() {} } });
       export const plain = actor({ init, snapshot: (state) => state, restore: (_, state) => state, handlers: { keep } });
       export const forgetful = actor({ init, handlers: { keep } });
       export const extract = checkpoint(async (_, { document, store }) => {
@@ -166,7 +167,7 @@ describe('A reference that a restart would end', slow, () => {
       const { openStore } = await import('@muster/store');
       const store = await openStore({ name: 'files', connector: { kind: 'file', name: 'files', directory: 'objects' } });
       await cluster.actor('lasting', 'a').call('keep', await store.put('text'));
-      for (const kind of ['stored', 'events', 'reminded', 'plain', 'forgetful'])
+      for (const kind of ['stored', 'events', 'reminded', 'sender', 'plain', 'forgetful'])
         for (const key of kind === 'stored' ? 'aab' : 'a') await cluster.actor(kind, key).call('keep', await cluster.put('text'));
       await new Engine(cluster, { run: 'a' }).register('extract').execute().done;
       await cluster.close();
@@ -174,7 +175,7 @@ describe('A reference that a restart would end', slow, () => {
     const warnings = linesOf(errors).map(
       (line) => /^muster: (.*) stores a reference .*openStore/.exec(line)?.[1] ?? line,
     );
-    const actors = ['events', 'plain', 'reminded', 'stored'].map((kind) => `The actor "${kind}"`);
+    const actors = ['events', 'plain', 'reminded', 'sender', 'stored'].map((kind) => `The actor "${kind}"`);
     expect(warnings.toSorted()).toEqual(['A workflow', ...actors]);
   });
 });

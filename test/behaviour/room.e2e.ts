@@ -109,16 +109,3 @@ it('A burst of workflows finishes, also if their steps have children', { timeout
   );
   expect(output.trim(), errors).toBe("[ 'completed' ]");
 });
-
-it('Exit hooks run before a message that has timed out costs its actor the process', { timeout: 120_000 }, async () => {
-  const project = new Project(`
-    import { actor, onExecutorExit } from 'muster/jobs';
-    const lines = [];
-    onExecutorExit(() => appendFileSync('lines', lines.join()));
-    export const cart = actor({ init: () => ({}), handlers: { add: (_, line) => lines.push(line), hang: () => sleep(600_000) } });`);
-  project.start(`
-    await cluster.actors.cart('ada').add('tea');
-    await cluster.actors.cart('ada').hang(undefined, { timeout: 1_000 }).catch(() => {});
-    await whenThere('never');`);
-  expect(await project.read('lines')).toBe('tea');
-});

@@ -90,10 +90,6 @@ export class Messages implements JobHost {
     return mayDetach;
   }
 
-  killsAtOnce(job: Job): boolean {
-    return job.entry.actor?.concurrent !== true && this.#lenientMs(job) === undefined;
-  }
-
   /** A cancel may have come just before the node heard that it is to be lenient. */
   kill(job: Job, why: string): void {
     const ms = this.#lenientMs(job);

@@ -81,8 +81,6 @@ export interface JobHost {
   outlastsDrain(job: Job): boolean;
   /** It is told to end. True: the host sees to that. False: it is stopped like any job. */
   end(job: Job, executor: Executor, reason: Reason | undefined): boolean;
-  /** Whether `kill` would take its executor without more patience. */
-  killsAtOnce?(job: Job): boolean;
   /** It has not ended in time. Kills its executor, now or after more patience. */
   kill(job: Job, why: string): void;
   /** Whether `kill` would take the executor at once. */

@@ -151,6 +151,13 @@ describe('Calls of a job that has had children', () => {
     expect([node.failures[0], node.left]).toEqual(['overloaded', 0]);
   });
 
+  it('wait for more than half a minute as long as other parents get answers', async () => {
+    const node = await Node.open(roomy);
+    node.burst(4 * most, parentOf(leaf(20_000)));
+    await node.run();
+    expect([node.failures, node.left]).toEqual([[], 0]);
+  });
+
   it('fail with `overloaded` if they nest too deeply', async () => {
     const node = await Node.open();
     let work = leaf(0);

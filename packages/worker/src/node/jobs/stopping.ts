@@ -151,16 +151,6 @@ export class Stopping {
       else this.#kill(job, lingered);
     };
     job.wait = clock.after(until - clock.now(), check);
-    if (job.kind.host !== undefined && executor.awaitsExit === true) this.#flushHosted(job, executor, until);
-  }
-
-  /** Its neighbours will die with it, so the hooks may run beside them. */
-  #flushHosted(job: Job, executor: Executor, killAt: number): void {
-    const { clock, constants } = this.#jobs;
-    const ms = flushTime(constants.killGrace);
-    clock.after(Math.max(0, killAt - ms - clock.now()), () => {
-      if (!job.isOver && job.kind.host?.killsAtOnce?.(job) === true) executor.flush?.(ms);
-    });
   }
 }
 
