@@ -135,7 +135,7 @@ async function bringRows(plan: Planned, situation: Situation, shards: Shards, is
   const { stage, failure } = plan.mayExchange ? await exchange(first, context, engine) : { stage: first };
   const sizes = sizesOf(stage);
   if (sizes.reduce((sum, size) => sum + size, 0) > shards.maxBytes) {
-    if (failure instanceof ClusterError && /^(sql|maxBytes)$/.test(failure.detail ?? '')) throw failure;
+    if (failure instanceof ClusterError && /^(bad_options|limit)$/.test(failure.code)) throw failure;
     // A node may have been lost, whose shards have other replicas.
     if (failure instanceof ClusterError && shards.losses === 0) throw new PartsLost();
     throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, shards.maxBytes, failure);
