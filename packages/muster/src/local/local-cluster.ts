@@ -110,18 +110,18 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   check(options);
   expectNoSelfStart('Cluster.local', options.jobs);
   const settings = localSettings(options);
-  const sweep = process.env['MUSTER_CHAOS'];
-  if (sweep) return (await import('../managed/under-chaos.ts')).connectUnderChaos(sweep, settings);
   const temporary = tmpdir();
-  return (await connectionCode(import('../managed/children.ts'))).startChildren(settings, temporary);
+  const chaos = process.env['MUSTER_CHAOS_DATA'] ? await import('../managed/under-chaos.ts') : undefined;
+  const sweep = process.env['MUSTER_CHAOS'];
+  if (chaos && sweep) return chaos.connectUnderChaos(sweep, settings);
+  const { startChildren } = await connectionCode(import('../managed/children.ts'));
+  return startChildren(chaos?.withScratchStores(settings) ?? settings, temporary);
 }
 
 export function localSettings(options: LocalOptions): Settings {
   const jobs = moduleOf(options.jobs);
-  // A sweep also kills a service with real local nodes, which must not get its real data.
-  const dataDir = options.dataDir && (process.env['MUSTER_CHAOS_DATA'] || options.dataDir);
   // These may be getters of a class.
-  const { nodes, shards, timeout, httpErrors, constants } = options;
+  const { dataDir, nodes, shards, timeout, httpErrors, constants } = options;
   const given = { ...options, jobs, dataDir, nodes, shards, timeout, httpErrors, constants };
   const execArgv = withSourceMaps(jobs, options.execArgv);
   return { ...settingsOf(given, { ...defaults, variables: { ...serviceEnvironment() } }), execArgv };

@@ -22,7 +22,7 @@ import { hasPreloads, wordsOf } from './node-flags.ts';
 import type { PageSecret } from './page-secret.ts';
 import { pageAdvice, remembered, secretInDatabase, secretInFolder } from './page-secret.ts';
 import type { Settings } from './settings.ts';
-import { toConnectOptions, toNodeOptions } from './settings.ts';
+import { inScratch, toConnectOptions, toNodeOptions } from './settings.ts';
 import { beforeFatalSignal } from './signals.ts';
 import type { State } from './state.ts';
 import {
@@ -34,6 +34,7 @@ import {
   statefulKinds,
   temporaryState,
 } from './state.ts';
+import type { Tap } from './under-chaos.ts';
 
 type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
@@ -45,14 +46,27 @@ const ofOneNode: NodeOwner = { retriesCrashes: true, needsShardMap: false };
 const given: Set<string> = new Set();
 
 /** Does the work of `Cluster.start`. */
-export async function embed<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
+export function embed<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
+  return process.env['MUSTER_CHAOS_DATA'] ? embedUnderChaos(settings) : embedNode(settings);
+}
+
+async function embedUnderChaos<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
+  const { connectUnderChaos, tapOfSweep, withScratchStores } = await import('./under-chaos.ts');
   const sweep = process.env['MUSTER_CHAOS'];
-  if (sweep) return (await import('./under-chaos.ts')).connectUnderChaos(sweep, settings, ofOneNode);
+  if (sweep) return connectUnderChaos(sweep, settings, ofOneNode);
+  const tap = await tapOfSweep();
+  return embedNode(
+    { ...withScratchStores(settings), ...(tap && { variables: tap.variablesOf(settings.variables) }) },
+    tap,
+  );
+}
+
+async function embedNode<Jobs>(settings: Settings, tap?: Tap): Promise<Cluster<Jobs>> {
   const constants = tableOf(settings.constants);
   const release = holdProcess();
   let node: EmbeddedNode | undefined;
   try {
-    node = new EmbeddedNode({ ...settings, constants }, await loadServicePool(), await ClusterDirectory.make());
+    node = new EmbeddedNode({ ...settings, constants }, await loadServicePool(), await ClusterDirectory.make(), tap);
     return await node.start<Jobs>();
   } catch (error) {
     await node?.lifecycle.close();
@@ -72,6 +86,7 @@ class EmbeddedNode {
   readonly #serviceLog: ServiceLog;
   readonly #log: Log;
   readonly #map: Inside['map'];
+  readonly #tap: Tap | undefined;
   #executors: Executors | undefined;
   #state: State | undefined;
   /** From the service's handle to the node. */
@@ -80,7 +95,13 @@ class EmbeddedNode {
   #hasOtherCopies = false;
   #folderWarning: string | undefined;
 
-  constructor(settings: Settings & { readonly constants: Constants }, code: PoolCode, directory: ClusterDirectory) {
+  constructor(
+    settings: Settings & { readonly constants: Constants },
+    code: PoolCode,
+    directory: ClusterDirectory,
+    tap: Tap | undefined,
+  ) {
+    this.#tap = tap;
     this.#settings = settings;
     this.#code = code;
     this.#directory = directory;
@@ -110,7 +131,7 @@ class EmbeddedNode {
     const { jobs: module, temporary, database, dataDir, constants } = this.#settings;
     const directory = this.#directory;
     const own = join(directory.path, nodeId);
-    const lasting = temporary ? undefined : (dataDir ?? orUndefined(() => defaultFolder(module)));
+    const lasting = temporary ? undefined : (dataDir ?? orUndefined(() => inScratch(defaultFolder(module))));
     const folder = lasting ?? directory.path;
     if (lasting !== undefined && dataDir === undefined) this.#folderWarning = defaultFolderWarning(folder);
     if (database !== undefined) this.#state = await databaseState(own, database);
@@ -178,7 +199,8 @@ class EmbeddedNode {
   async #connect<Jobs>(pool: Pool, state: State, pageSecret: PageSecret): Promise<Cluster<Jobs>> {
     const directory = this.#directory;
     const [, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest(this.#code);
-    const transport = directTransport({ clock, entropy });
+    const direct = directTransport({ clock, entropy });
+    const transport = this.#tap?.transportOf(direct) ?? direct;
     const { warn } = this.#serviceLog.hooks;
     const hasCopies = state.database !== undefined;
     const node = await this.#startNode(pool, state, {
@@ -222,6 +244,7 @@ class EmbeddedNode {
     directory.announce([node.address], this.#settings.jobs, state.database);
     directory.announceShards(this.#settings.shards);
     mark(directory.path, 'serving');
+    this.#tap?.started(node, join(directory.path, 'secret'));
   }
 
   /** `seams`: those of its runner of queues. */
@@ -252,6 +275,7 @@ class EmbeddedNode {
         listen: 'ws://127.0.0.1:0',
         secret: this.#directory.secret,
         log: this.#log,
+        ...defined({ note: this.#tap?.note }),
         peers: 'none',
         hasService: true,
         savesAtClose: true,

@@ -41,7 +41,7 @@ type Known<Options> = Options &
 export function settingsOf<Options extends Given>(options: Known<Options>, defaults: Given): Settings {
   const given = defined<Given>(options);
   const all = { ...defined(defaults), ...given, chosen: Object.keys(given) } as Settings;
-  const paths = { directory: all.directory && absolute(all.directory), dataDir: all.dataDir && absolute(all.dataDir) };
+  const paths = { directory: all.directory && absolute(all.directory), dataDir: all.dataDir && inScratch(all.dataDir) };
   return { ...all, ...defined(paths) };
 }
 
@@ -49,8 +49,15 @@ export function absolute(path: string | URL): string {
   return String(path).startsWith('file://') ? fileURLToPath(path) : resolve(String(path));
 }
 
+/** The absolute path of a folder with state. A service under `muster chaos` gets another one for each. */
+export function inScratch(folder: string | URL): string {
+  // oxlint-disable-next-line no-restricted-globals -- only the environment tells of a sweep
+  const scratch = process.env['MUSTER_CHAOS_DATA'];
+  return scratch ? join(scratch, absolute(folder)) : absolute(folder);
+}
+
 /** The settings that are no option of a node, with who reads them. The `owner` is each of embed.ts, children.ts and under-chaos.ts.
- * A sweep cannot honour those of `log`, `state` and `copies`, and says so. */
+ * The nodes that a sweep starts cannot honour those of `log`, `state` and `copies`, and it says so. */
 export const otherReaders = {
   shards: 'handle',
   timeout: 'handle',

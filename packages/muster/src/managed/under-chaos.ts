@@ -1,22 +1,84 @@
-import { badOptions, holdProcess } from '@muster/base';
+/* oxlint-disable no-restricted-globals -- this shell reads what a sweep has put into the environment */
+// A service that `muster chaos` has started. The sweep sets these variables:
+//
+//   MUSTER_CHAOS_DATA      always: the scratch folder, which stands for the root of all folders with state
+//   MUSTER_CHAOS_DATABASE  the PostgreSQL that the command was given, and how the names of its schemas begin
+//   MUSTER_CHAOS_TAP       the module that shows the sweep a node inside the service
+//   MUSTER_CHAOS           the sweep starts the nodes, or does not know the service yet
+import { badOptions, defined, holdProcess } from '@muster/base';
 import { replaceFile } from '@muster/base/files';
 import { connect, type Cluster, type NodeOwner } from '@muster/coordinator';
+import type { Transport } from '@muster/rexi';
+import type { NodeOptions, WorkerNode } from '@muster/worker';
+import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Settings } from './settings.ts';
-import { otherReaders, storeFiles, toConnectOptions, toFlags } from './settings.ts';
+import { inScratch, otherReaders, storeFiles, toConnectOptions, toFlags } from './settings.ts';
 
-/** Why a sweep cannot honour a setting, by who would read it. */
+/** How a sweep watches a node inside the service, and halts it. `inside-main.ts` of the testkit has the other side. */
+export interface Tap {
+  /** The environment of jobs. */
+  variablesOf(variables: NodeJS.ProcessEnv | undefined): NodeJS.ProcessEnv;
+  transportOf(transport: Transport): Transport;
+  readonly note: NonNullable<NodeOptions['note']>;
+  started(node: WorkerNode, secretFile: string): void;
+}
+
+/** Why the nodes of a sweep cannot honour a setting, by who would read it. */
 const obstacles: Readonly<Record<string, string>> = {
   log: 'its nodes write their own log',
   state: 'it keeps state in a place of its own',
-  copies: 'it runs one copy',
+  copies: 'the copies that it runs are all alike',
 };
 
+/** Gives each store a scratch place that follows from the real one. So a restart finds what it would find in production, and no more. */
+export function withScratchStores(settings: Settings): Settings {
+  const { database, logs, snapshots, ...rest } = settings;
+  const schema = database && schemaFor(database);
+  const stores = defined({
+    database: schema || undefined,
+    dataDir: database && !schema ? folderFor(database) : undefined,
+    logs: logs && scratchStore(logs, 'lmdb'),
+    snapshots: typeof snapshots === 'object' ? scratchStore(snapshots, 'file') : undefined,
+  });
+  // No other copy would do the work.
+  return { ...rest, ...stores, work: undefined };
+}
+
+/** `kind`: the store in a folder that stands for a server. */
+function scratchStore<Store extends { readonly kind: string }>(store: Store, kind: string): Store {
+  if (store.kind === 'memory') return store;
+  if ('directory' in store) return { ...store, directory: inScratch(String(store.directory)) };
+  const schema = store.kind === 'postgres' && schemaFor(store);
+  return (schema ? { kind: store.kind, ...schema } : { kind, directory: folderFor([kind, store]) }) as never;
+}
+
+function schemaFor(place: unknown): { url: string; schema: string } | undefined {
+  const given = process.env['MUSTER_CHAOS_DATABASE'];
+  if (!given) return undefined;
+  const { url, prefix } = JSON.parse(given) as { url: string; prefix: string };
+  return { url, schema: prefix + digestOf(place) };
+}
+
+function folderFor(place: unknown): string {
+  return inScratch(`/${digestOf(place)}`);
+}
+
+function digestOf(place: unknown): string {
+  return createHash('sha256').update(JSON.stringify(place)).digest('hex').slice(0, 8);
+}
+
+/** It is required by its path, so that no bundler or tracer takes the testkit along. */
+export function tapOfSweep(): Promise<Tap> | undefined {
+  const file = process.env['MUSTER_CHAOS_TAP'];
+  if (!file) return undefined;
+  return (process.getBuiltinModule('node:module').createRequire(file)(file) as () => Promise<Tap>)();
+}
+
 /**
- * `Cluster.local` or `Cluster.start` in a service that `muster chaos` has started. The sweep must stand between the service and its nodes, so it starts them
- * itself. The first run of the service only describes them in the sweep's directory, and waits to be replaced. `embedded`: what the handle
- * does if it stands for that of `Cluster.start`.
+ * The first run of the service only describes its nodes in the sweep's directory, and waits to be replaced. Later runs connect to the nodes
+ * that the sweep has started. `embedded`: what the handle does if it stands for that of `Cluster.start`.
  */
 export async function connectUnderChaos<Jobs>(
   dir: string,
@@ -33,7 +95,7 @@ export async function connectUnderChaos<Jobs>(
       );
     return connect<Jobs>({ ...toConnectOptions(settings), minNodes: nodes, seams: { nodeOwner: embedded ?? {} } });
   }
-  for (const [name, text] of storeFiles(settings)) await replaceFile(join(dir, name), text);
+  for (const [name, text] of storeFiles(withScratchStores(settings))) await replaceFile(join(dir, name), text);
   const args = await toFlags(settings, dir);
   // Jobs see what the service has added to its environment, as with dotenv.
   const env = {
@@ -46,6 +108,10 @@ export async function connectUnderChaos<Jobs>(
     const why = obstacles[otherReaders[name as keyof typeof otherReaders]];
     return why === undefined ? [] : `Warning: the sweep does not use the option ${name}, since ${why}.`;
   });
-  await replaceFile(file, JSON.stringify({ ...wanted, args, env, warnings, isEmbedded: embedded !== undefined }));
+  const servers = [settings.database && { kind: 'postgres' }, settings.logs, settings.snapshots].flatMap((store) =>
+    typeof store === 'object' && store.kind !== 'memory' && !('directory' in store) ? store.kind : [],
+  );
+  const isEmbedded = embedded !== undefined;
+  await replaceFile(file, JSON.stringify({ ...wanted, args, env, warnings, servers, isEmbedded }));
   return new Promise(() => void holdProcess());
 }

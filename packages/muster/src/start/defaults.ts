@@ -29,11 +29,8 @@ export function startSettings(module: string | URL, options: StartOptions): Sett
   const execArgv = withSourceMaps(jobs, options.execArgv ?? inheritedFlags(variables));
   if (options.execArgv !== undefined && variables['NODE_OPTIONS'] !== undefined)
     variables['NODE_OPTIONS'] = sortFlags(wordsOf(variables['NODE_OPTIONS'])).others.join(' ');
-  // A sweep also kills a service with its real node, which must not get its real state.
-  const sweepData = process.env['MUSTER_CHAOS_DATA'];
-  const dataDir = sweepData || options.dataDir;
-  const database = sweepData || options.temporary ? undefined : options.database;
-  return { ...settingsOf({ ...options, dataDir, database }, { ...defaults, jobs, variables }), execArgv };
+  const database = options.temporary ? undefined : options.database;
+  return { ...settingsOf({ ...options, database }, { ...defaults, jobs, variables }), execArgv };
 }
 
 function inheritedFlags(variables: NodeJS.ProcessEnv): string[] {

@@ -64,6 +64,8 @@ export class NodeProcess extends Child {
   readonly history: Line[] = [];
   /** In the environment of all processes of the node except the reaper. */
   readonly mark: string;
+  /** @internal The pid of the service in which it runs. Undefined: it has a process of its own. */
+  service: number | undefined;
   readonly #process: ChildProcess;
 
   constructor(

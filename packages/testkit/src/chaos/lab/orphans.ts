@@ -1,7 +1,15 @@
 import { isGuardian } from '../coordinator/coordinator-process.ts';
 import type { Child } from '../process/child.ts';
 import type { ProcessFacts } from '../process/machine.ts';
-import { descendants, isAlive, lockLimitOf, processesWith, startTimeOf, variableOf } from '../process/machine.ts';
+import {
+  descendants,
+  isAlive,
+  isExecutors,
+  lockLimitOf,
+  processesWith,
+  startTimeOf,
+  variableOf,
+} from '../process/machine.ts';
 import type { Callers, Loss } from './callers.ts';
 import { endOf, lossOfJob } from './callers.ts';
 import { isExecutor, type Line, markerName, type NodeProcess } from './node-process.ts';
@@ -37,8 +45,7 @@ const noteLagMs = 1_000;
 export function orphansIn(scene: Scene): Orphan[] {
   const below = descendants();
   const ofNodes = scene.nodes.flatMap((node) => {
-    const subreaper = scene.subreapers.get(node.pid);
-    const all = subreaper === undefined ? withMarked(scene, node, below(node.pid)) : below(subreaper);
+    const all = processesOf(scene, node, below);
     const judge = judgeOf(scene, node, all);
     return all.flatMap((one) => {
       const finding = judge(one);
@@ -58,7 +65,17 @@ export function orphansIn(scene: Scene): Orphan[] {
       since,
     }));
   });
-  return [...ofNodes, ...ofServices].filter(({ pid }) => isAlive(pid));
+  const others = ofServices.filter(({ pid }) => !ofNodes.some((one) => one.pid === pid));
+  return [...ofNodes, ...others].filter(({ pid }) => isAlive(pid));
+}
+
+function processesOf(scene: Scene, node: NodeProcess, below: (pid: number) => ProcessFacts[]): ProcessFacts[] {
+  const subreaper = scene.subreapers.get(node.service ?? node.pid);
+  const all = below(subreaper ?? node.pid);
+  if (node.service === undefined) return subreaper === undefined ? withMarked(scene, node, all) : all;
+  // The service has processes of its own, and perhaps other nodes. They are judged when it has ended.
+  const isAlone = scene.nodes.filter(({ service }) => service === node.service).length === 1;
+  return isAlone ? all.filter(({ pid }) => isExecutors(pid) || lockLimitOf(pid) !== undefined) : [];
 }
 
 /** Without a subreaper, only the environment shows what has left its parent. */

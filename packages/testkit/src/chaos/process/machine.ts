@@ -141,12 +141,12 @@ export function socketsOn(ports: ReadonlySet<number>): string[] {
   });
 }
 
-/** Whether a process listens on a TCP port. */
-export function isListening(pid: number): boolean {
+/** The number of TCP ports on which a process listens. */
+export function listenersOf(pid: number): number {
   const descriptors = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
   const own = new Set(descriptors.map((fd) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`))));
   const table = `${read('/proc/net/tcp')}${read('/proc/net/tcp6')}`;
-  return [...table.matchAll(/ 0A(?: +\S+){5} +(\d+)/g)].some(([, inode]) => own.has(`socket:[${inode}]`));
+  return [...table.matchAll(/ 0A(?: +\S+){5} +(\d+)/g)].filter(([, inode]) => own.has(`socket:[${inode}]`)).length;
 }
 
 /** All files below a directory. */

@@ -1,5 +1,6 @@
 /** Work that no request waits for. A runner reaches its own node without a proxy, so the sweep halts the runner instead of its traffic. */
-import { connect, noGuardian } from '@muster/coordinator';
+import { connect, noGuardian, type Cluster } from '@muster/coordinator';
+import { readFileSync } from 'node:fs';
 import type { NodeProcess } from '../lab/node-process.ts';
 import { now } from '../process/child.ts';
 import { childrenOf, signalAll } from '../process/machine.ts';
@@ -22,9 +23,8 @@ export async function settle(
   endless: readonly string[],
   signal?: AbortSignal,
 ): Promise<string[]> {
-  const { traffic, lab, addresses: nodes } = deployment;
-  const observer = { nodes, secret: lab.secret, minNodes: nodes.length, reminders: false, id: 'queues-sweep' };
-  await using cluster = traffic.queues.size > 0 ? await connect({ ...observer, seams: { spawn: noGuardian } }) : null;
+  const { traffic } = deployment;
+  await using cluster = traffic.queues.size > 0 ? await observerOf(deployment) : undefined;
   const queues = [...traffic.queues].flatMap((name) => cluster?.queue(name) ?? []);
   const hurried = new Set<string>();
   for (const deadline = now() + ms; ; await deployment.pause(100)) {
@@ -48,6 +48,13 @@ export async function settle(
   }
 }
 
+/** A script takes its node with it. */
+function observerOf({ entrance: { nodes, secretFile } }: Deployment): Promise<Cluster> | undefined {
+  if (nodes.length === 0) return undefined;
+  const observer = { nodes, minNodes: nodes.length, reminders: false, id: 'queues-sweep' };
+  return connect({ ...observer, secret: readFileSync(secretFile, 'utf8'), seams: { spawn: noGuardian } });
+}
+
 /**
  * Kills the node of a queued job when that has finished, but its queue does not know it. `length`: the ms that the job takes. `start` makes
  * it start. Undefined: no job was met at that moment.
@@ -60,12 +67,15 @@ export async function killWithResult(
   const { lab, timeout } = deployment;
   const runners = new Map(Array.from(lab.nodes.values(), (node) => [node, runnersOf(node)]));
   const callers = [...runnersIn(deployment)];
-  const isShort = length < longestHalt;
+  const isShort = length < longestHalt || deployment.isInside;
   if (isShort) for (const [node, pids] of runners) node.setTrap({ job, callers, pids });
   try {
     const met = await start();
     if (met === undefined) return undefined;
     const node = lab.node(met.node);
+    // Such a node stands still by itself, and dies with its service.
+    const hasHalted = (): boolean => node.lines('halted').some(({ ref }) => ref === met.ref);
+    if (deployment.isInside) return (await deployment.happens(hasHalted, length + timeout)) ? met : undefined;
     const end = (): number => node.lines('gone').find(({ ref }) => ref === met.ref)?.at ?? Infinity;
     await deployment.pause(length - longestHalt);
     signalAll(runners.get(node) ?? [], 'SIGSTOP');

@@ -7,10 +7,13 @@ import { temporaryFiles } from '../lab/leftovers.ts';
 import type { Line, NodeProcess } from '../lab/node-process.ts';
 import type { ServiceProcess } from '../lab/service-process.ts';
 import { now } from '../process/child.ts';
-import { isListening } from '../process/machine.ts';
+import { listenersOf } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
+import { Balancer } from './balancer.ts';
+import { InsideNodes } from './inside-nodes.ts';
 import type { ScriptOptions } from './options.ts';
 import { Probe } from './probe.ts';
+import { ScratchDatabase } from './scratch-database.ts';
 import { endOf, Task, type Action } from './task.ts';
 import { Traffic } from './traffic.ts';
 
@@ -20,10 +23,12 @@ const settings = ['lease=2500', 'heartbeat=500', 'closedGrace=300'].flatMap((eac
 /** For a service that has connected to open its port, or for one with a port to connect, in ms. */
 const secondSign = 5_000;
 
-/** The nodes that `Cluster.local` would have started, as `under-chaos.ts` of the package `muster` describes them. */
+/** The nodes that the service would have started, as `under-chaos.ts` of the package `muster` describes them. */
 type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'>> & {
   readonly isEmbedded?: boolean;
   readonly warnings?: readonly string[];
+  /** The kinds of the servers in which it keeps state. */
+  readonly servers?: readonly string[];
 };
 
 /** What a service does before its first request. Some have no port, and some connect only when they need to. */
@@ -36,9 +41,12 @@ interface Habits {
 export class Deployment {
   lab!: ChaosLab;
   traffic!: Traffic;
+  /** The copy that the next fault hits. */
   service!: ServiceProcess;
-  /** The nodes that the service is told to use. */
-  listed: readonly string[] = [];
+  /** The latest process of each copy of the service. */
+  readonly copies: ServiceProcess[] = [];
+  balancer: Balancer | undefined;
+  database: ScratchDatabase | undefined;
   /** Whether the service has had no load since its start. */
   isFresh = false;
   /** Whether the service ends by itself, and so is its own load. */
@@ -52,13 +60,18 @@ export class Deployment {
   readonly #list = join(this.#dir, 'nodes');
   /** The service has a temporary folder of its own, since nothing can clean up there after SIGKILL. */
   readonly #temporary = join(this.#dir, 'temporary');
+  /** In place of all folders with state. */
+  readonly #data = join(this.#dir, 'data');
   readonly #compileCache = { NODE_COMPILE_CACHE: join(this.#dir, 'compiled') };
   /** While this file exists, the nodes blame no job for a killed executor. */
   readonly killMark: string = join(this.#dir, 'kill');
   readonly #tasks: Task[] = [];
+  /** The copies whose end would be a failure. */
+  readonly #mustLive: Set<ServiceProcess> = new Set();
+  #listed: readonly string[] = [];
   #local: LocalNodes | undefined;
+  #inside: InsideNodes | undefined;
   #isOpen = false;
-  #mustLive = false;
   #habits: Habits | undefined;
 
   constructor(options: ScriptOptions) {
@@ -77,25 +90,58 @@ export class Deployment {
     return this.#local?.isEmbedded === true;
   }
 
+  /** Whether it also keeps its real node. */
+  get isInside(): boolean {
+    return this.isEmbedded && !this.#options.args?.length;
+  }
+
+  /** Whether a real node keeps its state in the PostgreSQL of the sweep. */
+  get hasDatabase(): boolean {
+    return this.isInside && this.#namesDatabase && this.database !== undefined;
+  }
+
   /** About options of the service that its nodes do not get. */
   get warnings(): readonly string[] {
-    return this.#local?.warnings ?? [];
+    const all = this.#local?.warnings ?? [];
+    return this.isInside ? all.filter((text) => text.includes('option work,')) : all;
+  }
+
+  /** The nodes that the service uses. */
+  get listed(): readonly string[] {
+    const own = this.copies.flatMap((copy) => this.#inside?.of(copy) ?? []);
+    return [...this.#listed, ...own.flatMap((node) => (node.lines('ready').length > 0 ? node.id : []))];
+  }
+
+  /** How commands reach the nodes: past the proxies, where no fault meets a connection. Each node inside a service has its own secret. */
+  get entrance(): { readonly nodes: string[]; readonly secretFile: string } {
+    if (!this.#isOpen) return { nodes: [], secretFile: '' };
+    const { lab, listed, traffic } = this;
+    const ids = this.isInside ? [listed.find((id) => id === traffic.queueNode) ?? listed[0] ?? []].flat() : listed;
+    const [ready] = ids.flatMap((id) => lab.node(id).lines('ready'));
+    const secretFile = String(ready?.['secretFile'] ?? lab.secretFile);
+    return { nodes: ids.map((id) => lab.node(id).address), secretFile };
   }
 
   /** What the sweep does not cover of this deployment, each with its remedy. */
   get untried(): string[] {
-    return [];
-  }
-
-  /** These lead past the proxies, where no fault meets a connection. */
-  get addresses(): string[] {
-    return this.#isOpen ? this.listed.map((id) => this.lab.node(id).address) : [];
+    const { isEmbedded, isInside, isScript, balancer, database } = this;
+    const untried = [...new Set(this.#local?.servers)].flatMap((kind) => {
+      if (kind !== 'postgres') return `${kind}, for which a folder stood`;
+      return database ? [] : 'PostgreSQL, for which a folder stood (--database URL)';
+    });
+    if (database && !this.#namesDatabase) untried.push('PostgreSQL, since the service names no database');
+    if (isEmbedded && !isInside) untried.push('the real node of the service, and its store (--node-arg)');
+    if (isInside && !isScript && !balancer) untried.push('two copies (--copies 2)');
+    if (balancer?.servers.size === 0) untried.push('one address for both copies, which needs a fixed port');
+    return untried;
   }
 
   /** Starts the nodes and the service, unless they run. `hasOwnNodes`: `Cluster.local` starts real local nodes instead. */
   async open(hasOwnNodes = false): Promise<void> {
     if (this.#isOpen) return;
-    const { jobs, nodes = 2, env = {} } = this.#local ?? this.#options;
+    const { jobs, nodes = 2, env = {} } = this.isInside ? { env: this.#options.env } : (this.#local ?? this.#options);
+    const { database, copies = 1 } = this.#options;
+    if (database !== undefined) this.database ??= await ScratchDatabase.open(database, copies);
     const own = [...(this.#local?.args ?? []), ...(this.#options.args ?? [])];
     const args = ['--spares', '0', ...settings, ...own, '--peers', `file:${this.#list}`];
     this.lab = await chaosLab({
@@ -109,6 +155,8 @@ export class Deployment {
     this.traffic = new Traffic();
     for (const [id, proxy] of this.lab.proxies) this.traffic.watch(id, proxy);
     this.list([...this.lab.nodes.keys()]);
+    if (this.isInside) this.#inside = new InsideNodes(this.lab, this.traffic, this.copies, this.#preload);
+    if (this.isInside && copies > 1) this.balancer = new Balancer(this.probe);
     try {
       await this.startService();
     } catch (error) {
@@ -119,34 +167,47 @@ export class Deployment {
       // An interrupted sweep must not leave the secrets of an environment on disk.
       writeFileSync(join(this.#dir, 'local.json'), JSON.stringify({ jobs: wanted.jobs, nodes: wanted.nodes }));
       await this.stop();
+      if (copies > 1 && this.isInside && this.#namesDatabase && !this.hasDatabase)
+        throw new ChaosError('Two copies share their state in PostgreSQL. Give the sweep one with --database URL.');
       await this.open();
     }
+    if (copies > 1 && (!this.isInside || this.isScript))
+      throw new ChaosError('--copies 2 is for a server that uses Cluster.start, without --node-arg.');
   }
 
   list(ids: readonly string[]): void {
-    this.listed = ids;
+    this.#listed = ids;
     writeFileSync(`${this.#list}.new`, ids.map((id) => this.lab.proxy(id).address).join('\n'));
     renameSync(`${this.#list}.new`, this.#list);
   }
 
   /** Starts the service unless it runs, and waits until it is ready. */
   async startService(): Promise<void> {
-    if (this.#mustLive) return this.untilConnected();
     if (this.isScript) return;
-    this.#launch();
-    this.#mustLive = this.isFresh = true;
+    const missing = (this.balancer ? [0, 1] : [0]).filter(
+      (at) => !this.#mustLive.has(this.copies[at] as ServiceProcess),
+    );
+    if (missing.length === 0) return this.untilConnected();
+    for (const at of missing) this.#mustLive.add(this.#launch(at));
+    this.isFresh = true;
     this.#habits ??= await this.#learnHabits();
     await this.untilConnected();
     if (this.#habits.listens) await this.until('the service listens', () => this.#listens());
   }
 
-  /** From now on, the end of the service is no failure. */
-  expectEnd(): void {
-    this.#mustLive = false;
+  /** From now on, the end of this copy is no failure. */
+  expectEnd(copy: ServiceProcess = this.service): void {
+    this.#mustLive.delete(copy);
+    this.balancer?.leaving.add(this.copies.indexOf(copy));
+  }
+
+  /** The next fault hits the copy with this node. */
+  aimAt(id: string): void {
+    this.service = this.copies.find(({ pid }) => pid === this.lab.node(id).service) ?? this.service;
   }
 
   async untilConnected(): Promise<void> {
-    if (this.#habits?.connects && this.listed.length > 0)
+    if (this.#habits?.connects && (this.listed.length > 0 || this.isInside))
       await this.until('the service is connected to all nodes', () => this.#isConnected());
   }
 
@@ -160,11 +221,14 @@ export class Deployment {
 
   /** The objects of the service and all temporary files, in one line each. */
   async stock(): Promise<string[]> {
-    const { nodes, temporary } = this.lab;
+    const objectsOf = (node: NodeProcess): ReturnType<NodeProcess['objects']> | [] =>
+      node.ending ? [] : node.objects();
     const objects = await Promise.all(
-      Array.from(nodes.values(), (node) =>
-        until(`node ${node.id} lists its objects`, () => node.objects(), this.timeout),
-      ),
+      this.listed.map((id) => until(`node ${id} lists its objects`, () => objectsOf(this.lab.node(id)), this.timeout)),
+    );
+    // A node inside the service has its own folder there.
+    const own = temporaryFiles(this.#temporary).filter(
+      (path) => !path.startsWith(join(this.#temporary, 'muster-local-')),
     );
     return [
       ...objects
@@ -172,27 +236,24 @@ export class Deployment {
         .flatMap(({ key, coordinator }) =>
           this.traffic.incarnations.has(coordinator) ? `object ${key}, which the service has not dropped` : [],
         ),
-      ...temporaryFiles(this.#temporary).map((path) => `temporary file ${path} of the service`),
-      ...temporaryFiles(temporary).map((path) => `temporary file ${path} of a job`),
+      ...own.map((path) => `temporary file ${path} of the service`),
+      ...temporaryFiles(this.lab.temporary).map((path) => `temporary file ${path} of a job`),
     ];
   }
 
   beginLoad(): Task {
     const { load } = this.#options;
     this.isFresh = false;
-    if (load !== undefined && !this.isScript) return this.begin(load);
-    this.#launch();
-    const { service } = this;
+    if (load !== undefined && !this.isScript) return this.balancer ? this.#beginTwice(load) : this.begin(load);
+    const service = this.#launch(0);
     return this.begin(async () => {
       if ((await service.ended).code !== 0) throw new Error(`The script ${endOf(service)}`);
     });
   }
 
   begin(action: Action, mayLeave = false): Task {
-    const cluster = {
-      MUSTER_NODES: this.addresses.join(),
-      MUSTER_SECRET_FILE: this.#isOpen ? this.lab.secretFile : '',
-    };
+    const { nodes, secretFile } = this.entrance;
+    const cluster = { MUSTER_NODES: nodes.join(), MUSTER_SECRET_FILE: secretFile };
     const task = new Task(
       action,
       { ...this.#compileCache, ...process.env, ...this.#options.env, ...cluster },
@@ -220,15 +281,16 @@ export class Deployment {
     const look = (): boolean => {
       this.#options.signal?.throwIfAborted();
       if (this.#wantedNodes() !== undefined) throw new ChaosError('The service has called Cluster.local too late.');
-      if (!this.#mustLive || this.service.ending === undefined) return holds();
+      const ended = [...this.#mustLive].find(({ ending }) => ending !== undefined);
+      if (ended === undefined) return holds();
       // It may turn out to be a script.
-      if (this.#habits === undefined && this.service.ending.code === 0) return true;
+      if (this.#habits === undefined && ended.ending?.code === 0) return true;
       const advice =
         this.listed.length > 0 || this.isLocal
           ? ''
           : '\nUnless it uses Cluster.start or Cluster.local, name its jobs module (--jobs).';
-      const who = `The service (process ${this.service.pid}, ${this.#options.service.join(' ')})`;
-      throw new ChaosError(`${who} ${endOf(this.service)}${advice}`);
+      const who = `The service (process ${ended.pid}, ${this.#options.service.join(' ')})`;
+      throw new ChaosError(`${who} ${endOf(ended)}${advice}`);
     };
     await until(what, look, ms);
   }
@@ -244,34 +306,66 @@ export class Deployment {
     await this.happens(() => false, ms);
   }
 
-  /** Ends all processes. The next `open` begins with new nodes. */
+  /** Ends all processes. The next `open` begins with new nodes, and without state. */
   async stop(): Promise<void> {
     for (const task of this.#tasks.splice(0)) task.stop();
     if (!this.#isOpen) return;
-    this.#isOpen = this.#mustLive = false;
+    this.#isOpen = false;
+    this.#mustLive.clear();
+    this.balancer?.close();
+    this.#inside?.close();
     // Each trial has had its verdict, and nobody waits for the jobs that still run.
-    await this.service.kill({ guardian: true });
+    for (const copy of this.copies.splice(0)) await copy.kill({ guardian: true });
     for (const node of this.lab.nodes.values()) node.signal('SIGINT');
     await this.lab.close().catch(() => undefined);
-    rmSync(this.#list, { force: true });
+    for (const path of [this.#list, this.#data]) rmSync(path, { recursive: true, force: true });
+    await this.database?.empty();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop();
-    rmSync(this.#dir, { recursive: true, force: true });
+    try {
+      await this.stop();
+    } finally {
+      await this.database?.close();
+      rmSync(this.#dir, { recursive: true, force: true });
+    }
   }
 
-  #launch(): void {
-    const nodes = this.listed.length > 0 ? `file:${this.#list}` : '';
+  get #namesDatabase(): boolean {
+    return this.#local?.servers?.includes('postgres') === true;
+  }
+
+  get #preload(): string {
+    return `--require ${JSON.stringify(this.probe.file)}`;
+  }
+
+  /** So that the load meets both copies at once. */
+  #beginTwice(load: Action): Task {
+    const both = [this.begin(load), this.begin(load)];
+    return this.begin(async ({ signal }) => {
+      for (const task of both) signal.addEventListener('abort', () => task.stop());
+      await Promise.all(both.map(({ ended }) => ended));
+      for (const { failure } of both) if (failure !== undefined) throw new Error(failure);
+    });
+  }
+
+  #launch(copy: number): ServiceProcess {
+    const nodes = this.#listed.length > 0 ? `file:${this.#list}` : '';
     const env = {
       MUSTER_NODES: nodes,
       MUSTER_SECRET_FILE: this.lab.secretFile,
-      ...(this.isLocal && nodes === '' ? { MUSTER_CHAOS_DATA: join(this.#dir, 'data') } : { MUSTER_CHAOS: this.#dir }),
+      MUSTER_CHAOS: this.isLocal && nodes === '' ? undefined : this.#dir,
+      MUSTER_CHAOS_DATA: this.#data,
+      MUSTER_CHAOS_DATABASE: this.database?.variableOf(copy),
+      MUSTER_CHAOS_TAP: this.#inside?.file,
+      MUSTER_CHAOS_COPY: this.balancer && String(copy),
       TMPDIR: this.#temporary,
-      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(this.probe.file)}`,
+      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} ${this.#preload}`,
       ...this.#compileCache,
     };
-    this.service = this.lab.startService([...this.#options.service], { env });
+    this.service = this.copies[copy] = this.lab.startService([...this.#options.service], { env });
+    this.balancer?.leaving.delete(copy);
+    return this.service;
   }
 
   async #learnHabits(): Promise<Habits> {
@@ -283,7 +377,7 @@ export class Deployment {
     // What runs jobs unasked may be a script, and only its end shows that.
     if (load === undefined || this.traffic.jobs.size > 0) await this.happens(hasListened, this.timeout);
     this.isScript = !listens && this.service.ending !== undefined;
-    this.#mustLive = !this.isScript;
+    if (this.isScript) this.#mustLive.clear();
     if (this.isScript) return { connects: false, listens };
     if (load === undefined)
       throw new ChaosError(
@@ -296,11 +390,18 @@ export class Deployment {
   }
 
   #listens(): boolean {
-    return this.service.own.some(isListening);
+    const { balancer } = this;
+    if (balancer) return this.copies.every((_, at) => balancer.serves(at));
+    const ports = this.service.own.reduce((sum, pid) => sum + listenersOf(pid), 0);
+    return ports > (this.#inside?.of(this.service).length ?? 0);
   }
 
   #isConnected(): boolean {
-    return this.listed.length > 0 && this.listed.every((id) => this.sessionsAt(this.lab.node(id)).length > 0);
+    const { listed, copies } = this;
+    return (
+      listed.length >= (this.isInside ? copies.length : 1) &&
+      listed.every((id) => this.sessionsAt(this.lab.node(id)).length > 0)
+    );
   }
 
   #wantedNodes(): LocalNodes | undefined {

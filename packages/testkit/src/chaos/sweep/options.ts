@@ -1,3 +1,4 @@
+import { postgresRules } from '@muster/backends/postgres';
 import { aFunction, anInteger, anObject, aSwitch, aText, checkOptions, type Rule, type Rules } from '@muster/base';
 import { isTaken } from './plan.ts';
 import type { Action } from './task.ts';
@@ -26,7 +27,14 @@ export interface SweepOptions {
   readonly for?: number;
   /** The number of nodes, which are called `n1`, `n2`, … Default 2. `Cluster.local` has its own number. */
   readonly nodes?: number;
-  /** More options of `muster-worker` for all nodes. */
+  /**
+   * The URL of a PostgreSQL that stands for the one that the service names, to which a sweep never connects. It makes schemas of its own
+   * there, and removes them. Default: none, and that state is in a folder.
+   */
+  readonly database?: string;
+  /** 2 runs two copies of a service of `Cluster.start` behind its port, and each load twice at once. Default 1. */
+  readonly copies?: number;
+  /** More options of `muster-worker` for all nodes. With any, the sweep also starts the node of `Cluster.start` itself. */
   readonly args?: readonly string[];
   /** More environment variables for the nodes and all commands. */
   readonly env?: NodeJS.ProcessEnv;
@@ -76,6 +84,8 @@ const rules: Rules<SweepOptions> = {
   seed: anInteger(0, Number.MAX_SAFE_INTEGER),
   for: anInteger(0, Number.MAX_SAFE_INTEGER),
   nodes: anInteger(1, 64),
+  database: postgresRules.url,
+  copies: anInteger(1, 2),
   args: someTexts,
   env: anObject,
   only: someTexts,
@@ -94,10 +104,22 @@ export function checkSweep(options: ScriptOptions): void {
 
 /** How to repeat trials. No command can hold a function, and none should show an environment. */
 export function repetitionOf(trials: readonly string[], options: ScriptOptions): string {
-  const { service, jobs, load, check, reset, faults = {}, strict, nodes, timeout, args = [], env } = options;
+  const { service, jobs, load, check, reset, faults = {}, strict, nodes, copies, timeout, args = [], env } = options;
   if ([jobs, load, check, reset, env, ...Object.values(faults)].some((value) => typeof (value ?? '') !== 'string'))
     return `Repeat it with the option only: ['${trials.join("', '")}']`;
-  const flags = Object.entries({ jobs, load, check, reset, count: nodes, timeout, only: trials.join() });
+  // Reports are passed around, and PGPASSWORD can give the password.
+  const database = options.database?.replace(/(?<=\/\/[^:/]*):.*(?=@)|(?<=[?&])password=[^&]*/g, '');
+  const flags = Object.entries({
+    jobs,
+    load,
+    check,
+    reset,
+    database,
+    copies,
+    count: nodes,
+    timeout,
+    only: trials.join(),
+  });
   const words = [
     ...flags.flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
     ...Object.entries(faults).flatMap(([name, command]) => ['--fault', `${name}=${String(command)}`]),

@@ -9,7 +9,7 @@ export async function terminate(deployment: Deployment): Promise<void> {
   const { service, lab } = deployment;
   deployment.expectEnd();
   // A shell does not pass the signal on, so it also goes to the processes that have connected.
-  const parents = service.guardians.map((pid) => processOf(pid)?.parent);
+  const parents = [...service.guardians.map((pid) => processOf(pid)?.parent), ...lab.agents.map(({ pid }) => pid)];
   const pids = service.own.filter((pid) => pid === service.pid || parents.includes(pid));
   const who = pids.map((pid) => `process ${pid}, ${processOf(pid)?.command}`).join('; ');
   lab.timeline.note('coordinator', 'stop', `SIGTERM to ${who}`);
@@ -29,10 +29,19 @@ export async function reload({ lab, listed }: Deployment): Promise<void> {
 }
 
 export async function rollingRestart(deployment: Deployment): Promise<void> {
+  if (deployment.isInside) return rollingDeployment(deployment);
   for (const id of deployment.listed) {
     await drain(deployment, id);
     await deployment.lab.restartAgent(id);
     await deployment.untilConnected();
+  }
+}
+
+async function rollingDeployment(deployment: Deployment): Promise<void> {
+  for (const copy of deployment.copies) {
+    deployment.service = copy;
+    await terminate(deployment);
+    await deployment.startService();
   }
 }
 

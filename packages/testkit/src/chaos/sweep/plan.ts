@@ -27,6 +27,14 @@ const faults = {
   'add-node': 'another node joins',
 } as const;
 
+/** What these mean for a node inside the service. With two copies, the service is the one that runs the job. */
+const insideFaults: Readonly<Record<string, string>> = {
+  'cut-off': 'the service is cut off from its database',
+  'kill-both': 'all copies of the service are killed',
+  'kill-node': 'the service is killed with its node and the job',
+  'rolling-restart': 'the copies of the service restart one after the other',
+};
+
 /** The trials that have no step. */
 export const plainTrials = {
   'no-fault': 'The load runs without a fault.',
@@ -78,7 +86,8 @@ export function nameOf({ step, fault, job, ms }: Trial): string {
   return `${step}${ms === undefined ? '' : `:${ms}ms`}/${fault}${job === undefined ? '' : `@${job}`}`;
 }
 
-export function sentenceOf({ step, fault }: Trial): string {
+export function sentenceOf({ step, fault }: Trial, isInside: boolean): string {
+  if (isInside && Object.hasOwn(insideFaults, fault)) return `${steps[step]}, ${insideFaults[fault]}.`;
   return `${steps[step]}, ${isTaken(fault) ? faults[fault as keyof typeof faults] : `your fault ${fault} comes`}.`;
 }
 

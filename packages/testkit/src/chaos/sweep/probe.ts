@@ -1,4 +1,6 @@
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { isAlive } from '../process/machine.ts';
 
 const preload = `const fs = require('node:fs');
 const log = fs.openSync(__filename + '.log', 'a');
@@ -13,7 +15,22 @@ require('node:diagnostics_channel').subscribe('http.server.request.start', ({ re
   response.once('finish', () => socket.destroyed || note(response.statusCode));
   const hasClientLeft = () => response.headersSent && (socket.readableEnded || socket.errored?.syscall);
   response.once('close', () => hasClientLeft() && note(response.statusCode));
+});
+require('node:diagnostics_channel').subscribe('tracing:net.server.listen:asyncStart', ({ server, options }) => {
+  const [copy, { port, host }] = [process.env.MUSTER_CHAOS_COPY, options];
+  if (!copy || !(port > 0)) return;
+  options.port = 0;
+  process.nextTick(() => (options.port = port));
+  const facts = { pid: process.pid, copy: Number(copy), wanted: { port: Number(port), host } };
+  server.once('listening', () => fs.appendFileSync(__filename + '.ports', JSON.stringify({ ...facts, ...server.address() }) + '\\n'));
 });`;
+
+/** A copy of the service has got a free port in place of the one that it wanted. */
+export interface Listening extends AddressInfo {
+  readonly pid: number;
+  readonly copy: number;
+  readonly wanted: { readonly port: number; readonly host?: string };
+}
 
 /** A file that the service preloads. It notes each HTTP request, since a load may take any answer for a success. */
 export class Probe {
@@ -22,7 +39,11 @@ export class Probe {
   constructor(file: string) {
     this.file = file;
     writeFileSync(file, preload);
-    writeFileSync(`${file}.log`, '');
+    for (const kind of ['log', 'ports']) writeFileSync(`${file}.${kind}`, '');
+  }
+
+  listening(): Listening[] {
+    return this.#read<Listening>('ports').filter(({ pid }) => isAlive(pid));
   }
 
   /** An object that only waits for its reference to be collected is no leak. */
@@ -32,12 +53,16 @@ export class Probe {
 
   /** What has failed of the requests that arrived in this period, without the ids in their paths. Undefined: none arrived. */
   failures(from: number, to: number, least: 400 | 500): string[] | undefined {
-    const lines = readFileSync(`${this.file}.log`, 'utf8').split('\n').slice(0, -1);
-    const notes = lines.map((line) => JSON.parse(line) as { id: number; at: number; what: string; status?: number });
+    const notes = this.#read<{ id: number; at: number; what: string; status?: number }>('log');
     const latest = new Map(notes.filter(({ at }) => at >= from - 1 && at <= to).map((note) => [note.id, note]));
     const failed = [...latest.values()].filter(({ status = Infinity }) => status >= least);
     return latest.size > 0
       ? failed.map(({ what, status }) => `${what.replaceAll(/\/[^/]*\d[^/]*/g, '/*')}: ${status ?? 'cut off'}`)
       : undefined;
+  }
+
+  #read<Note>(kind: 'log' | 'ports'): Note[] {
+    const lines = readFileSync(`${this.file}.${kind}`, 'utf8').split('\n').slice(0, -1);
+    return lines.map((line) => JSON.parse(line) as Note);
   }
 }

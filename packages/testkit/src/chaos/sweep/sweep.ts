@@ -8,6 +8,7 @@
 //   job-runs.ts      when each job ran
 //   probe.ts         the requests that the service has failed
 //   deployment.ts    the lab, with the user's service in it
+//   inside-nodes.ts  the real node of `Cluster.start`, as a node of that lab
 //   traffic.ts       reads the messages at the proxies, and halts them at a step
 import { messageOf } from '@muster/base';
 import { duration, many } from '@muster/base/text';
@@ -207,8 +208,12 @@ class Sweep {
   #plan(round: number): Trial[] {
     const crash = this.#deployment.isEmbedded ? 'kill-job' : 'kill-node';
     const scope = { ...this.#baseline, own: this.#own, crash, seed: `${this.#options.seed ?? 1}/${round}` } as const;
+    // With one copy, these only repeat `kill` and `sigterm`.
+    const repeats = this.#deployment.isInside && !this.#deployment.balancer ? ['kill-both', 'rolling-restart'] : [];
+    const trialsOf = (pattern: Partial<Trial>): Trial[] =>
+      planOf(pattern, scope).filter(({ fault }) => fault === pattern.fault || !repeats.includes(fault));
     return this.#chosen
-      .flatMap((pattern) => [...new Map(planOf(pattern, scope).map((trial) => [nameOf(trial), trial])).values()])
+      .flatMap((pattern) => [...new Map(trialsOf(pattern).map((trial) => [nameOf(trial), trial])).values()])
       .filter((trial) => !this.#unwanted.some((pattern) => matches(trial, pattern)));
   }
 
@@ -226,7 +231,9 @@ class Sweep {
   /** `place` is for the progress. */
   async #run(trial: Trial | PlainTrial, place: string, next?: Trial | PlainTrial): Promise<void> {
     const isPlain = typeof trial === 'string';
-    const [scenario, says] = isPlain ? [trial, plainTrials[trial]] : [nameOf(trial), sentenceOf(trial)];
+    const [scenario, says] = isPlain
+      ? [trial, plainTrials[trial]]
+      : [nameOf(trial), sentenceOf(trial, this.#deployment.isInside)];
     const obstacle = isPlain ? undefined : this.#obstacleOf(trial);
     const report: TrialReport = obstacle
       ? { scenario, says, verdict: 'skipped', violations: [], took: 0, note: obstacle, cannotApply: true }
@@ -255,7 +262,7 @@ class Sweep {
   /** What one trial has left must not fail the next. */
   async #prepare(trial: Trial | PlainTrial): Promise<void> {
     const deployment = this.#deployment;
-    const hasOwnNodes = trial === 'local-nodes';
+    const hasOwnNodes = trial === 'local-nodes' && !deployment.isInside;
     if (this.#mustReset || hasOwnNodes) await deployment.stop();
     if (this.#mustReset || trial === 'no-fault') await deployment.reset();
     await deployment.open(hasOwnNodes);
@@ -345,7 +352,9 @@ class Sweep {
     if (trial === 'local-nodes') return run.killWithLocalNodes();
     const growsAnyway =
       this.#options.skip?.includes('leaks') || this.#with('failed').some(({ scenario }) => scenario === 'leaks');
-    const mayLeak = !growsAnyway && ['client-leaves', 'kill-node', 'kill-job', ...this.#own].includes(trial.fault);
+    // A service that dies with its node cannot remove its files.
+    const ofJob = this.#deployment.isInside ? ['kill-job'] : crashes;
+    const mayLeak = !growsAnyway && ['client-leaves', ...ofJob, ...this.#own].includes(trial.fault);
     const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
     const { jobs, queued } = this.#baseline;
     const candidates = jobs.length > 0 ? jobs : [queued[0]];
@@ -363,8 +372,11 @@ class Sweep {
   }
 
   #obstacleOf({ step, fault }: Trial): string | undefined {
-    const { isLocal, isEmbedded, isScript, listed } = this.#deployment;
+    const { isLocal, isEmbedded, isInside, isScript, hasDatabase, database, listed } = this.#deployment;
     if (isScript && (fault === 'client-leaves' || step === 'during-kill')) return 'a script has no client';
+    if (fault === 'cut-off' && hasDatabase)
+      return database?.proxies.length ? undefined : 'a database with TLS or a unix socket cannot be cut off';
+    if (fault === 'rolling-restart' && isInside && !isScript) return undefined;
     if (isEmbedded && ['cut-off', 'rolling-restart', 'add-node', 'remove-node'].includes(fault))
       return 'Cluster.start has its one node inside the service';
     if (isLocal && (fault === 'add-node' || fault === 'remove-node'))

@@ -9,6 +9,7 @@ export type Action = string | ((context: { readonly signal: AbortSignal }) => un
 /** One run of the user's load, check, reset or fault. */
 export class Task {
   readonly begun: number = now();
+  readonly ended: Promise<unknown>;
   isOver = false;
   /** Why it has failed. */
   failure: string | undefined;
@@ -19,7 +20,7 @@ export class Task {
     const { signal } = this.#stop;
     const run = async (): Promise<unknown> =>
       typeof action === 'string' ? runCommand(action, env, signal, mayLeave) : await action({ signal });
-    void untilAborted(run(), signal)
+    this.ended = untilAborted(run(), signal)
       .catch((error: unknown) => void (this.failure = messageOf(error)))
       .then(() => (this.isOver = true));
   }

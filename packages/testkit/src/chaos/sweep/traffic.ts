@@ -31,9 +31,13 @@ export class Traffic {
   readonly answered: Set<string> = new Set();
   /** The names of the queues that the nodes have. */
   queues: ReadonlySet<string> = new Set();
+  /** The latest node that has some. */
+  queueNode: string | undefined;
   /** The job at whose step the traffic was halted. */
   halted: CastJob | undefined;
   readonly #proxies: Proxy[] = [];
+  /** The messages of nodes inside the service that wait for the release. Undefined: they are not held. */
+  #held: (() => void)[] | undefined;
   readonly #streams: Set<string> = new Set();
   /** A job whose first answer halts the traffic. An earlier halt could outlast the lease while its executor starts. */
   #starting: CastJob | undefined;
@@ -54,6 +58,17 @@ export class Traffic {
     };
   }
 
+  /** Reads a message of a node inside the service, which waits for `pass`. */
+  ask(
+    { node, incarnation, message }: { node: string; incarnation: string; message?: Message },
+    pass: () => void,
+  ): void {
+    this.incarnations.add(incarnation);
+    if (message) this.#read(message, node, (counter) => formatRef({ incarnation, counter }));
+    if (this.#held) this.#held.push(pass);
+    else pass();
+  }
+
   /** When a job that is cast from now on reaches the step, holds all traffic of the service until `release`. The guardian's goes on. */
   haltAt(step: Step | undefined, job?: string): void {
     this.jobs.clear();
@@ -67,21 +82,29 @@ export class Traffic {
   }
 
   hold(concerns: (wire: Wire) => boolean): void {
+    this.#held ??= [];
     for (const proxy of this.#proxies) proxy.fault({ kind: 'hold' }, concerns);
   }
 
   release(): void {
     this.#awaited = this.#starting = undefined;
     for (const proxy of this.#proxies) proxy.heal();
+    for (const pass of this.#held ?? []) pass();
+    this.#held = undefined;
   }
 
   #read(message: Message, node: string, refOf: (counter: number) => string): void {
     const job = 'counter' in message ? this.jobs.get(refOf(message.counter)) : undefined;
     if (job && job === this.#starting && ['rows', 'reply', 'last', 'exit'].includes(message.type)) this.halt();
     switch (message.type) {
-      case 'session-accepted':
-        this.queues = new Set(queuesAt([{ jobs: message.jobs.map(({ name }) => name) }]));
+      case 'session-accepted': {
+        const queues = queuesAt([{ jobs: message.jobs.map(({ name }) => name) }]);
+        if (queues.length > 0) {
+          this.queues = new Set(queues);
+          this.queueNode = node;
+        }
         return message.jobs.forEach(({ name, stream }) => stream && this.#streams.add(name));
+      }
       case 'cast':
         return message.parts.forEach(({ counter }) => this.#cast({ ref: refOf(counter), job: message.job, node }));
       case 'stream-init':

@@ -42,6 +42,10 @@ const times = {
   warmUp: 5_000,
   /** For which a queue may wait for a lost node, by default. */
   queueLease: 20_000,
+  /** The same for a lost copy of a service. */
+  copyLease: 50_000,
+  /** For which a copy is cut off from its database. The other one takes over meanwhile. */
+  cut: 8_000,
 };
 
 export const tooLate = 'the job had already ended';
@@ -173,7 +177,8 @@ export class TrialRun {
     const { traffic, isScript } = deployment;
     const { step, fault } = trial;
     // Only the first casts of a service race with the start of its guardian.
-    if (fault === 'kill' && ['before-cast', 'between-casts'].includes(step) && !deployment.isFresh && !isScript) {
+    const hasGuardian = !isScript && !deployment.isInside;
+    if (fault === 'kill' && ['before-cast', 'between-casts'].includes(step) && !deployment.isFresh && hasGuardian) {
       await this.#loseService('kill-both');
       await deployment.startService();
     }
@@ -286,7 +291,7 @@ export class TrialRun {
   }
 
   #countRequests(fault: string, since: number): void {
-    const { probe, listed, isScript } = this.#deployment;
+    const { probe, listed, isScript, isInside, copies } = this.#deployment;
     const loads = this.#loads.filter(({ begun }) => begun >= since);
     if (loads.some(({ wasStopped }) => wasStopped)) return;
     const ofLoads = loads.flatMap(({ failure }) => failure ?? []);
@@ -296,7 +301,9 @@ export class TrialRun {
     this.failedRequests = ofService.length > 0 ? ofService : ofLoads;
     const hasAnswered = seen !== undefined && ofService.length === 0 && this.met?.end !== 'killed';
     const isExcused =
-      fault === 'sigterm' ? isScript || hasAnswered : fault === 'rolling-restart' && listed.length === 1;
+      fault === 'sigterm'
+        ? isScript || hasAnswered
+        : fault === 'rolling-restart' && (isInside ? copies : listed).length === 1;
     if (orderly.includes(fault) && this.failedRequests.length > 0 && !isExcused)
       this.warnings.add('An orderly step must not make requests fail.');
   }
@@ -304,6 +311,9 @@ export class TrialRun {
   async #cause(fault: string, met: CastJob): Promise<void> {
     const { node } = met;
     const deployment = this.#deployment;
+    deployment.aimAt(node);
+    if (deployment.isInside && ['kill', 'kill-both', 'kill-node'].includes(fault)) return this.#killInside(fault, met);
+    if (deployment.isInside && fault === 'cut-off') return this.#cutDatabase(node);
     switch (fault) {
       case 'kill':
       case 'kill-both':
@@ -356,6 +366,22 @@ export class TrialRun {
   async #holding(ms: number, fault: Promise<unknown>): Promise<void> {
     await Promise.race([fault, pause(ms)]).finally(() => this.#deployment.traffic.release());
     await fault;
+  }
+
+  async #killInside(fault: string, met: CastJob): Promise<void> {
+    const deployment = this.#deployment;
+    const copies = fault === 'kill-both' ? deployment.copies : [deployment.service];
+    for (const copy of copies) deployment.expectEnd(copy);
+    this.blow = Math.min(...(await Promise.all(copies.map((copy) => copy.crash({ guardian: false })))));
+    // A job has a moment to clean up after its service, but not if their machine is lost.
+    if (fault !== 'kill-node') signalAll([this.#runOf(met)?.pid ?? []].flat(), 'SIGCONT');
+    deployment.traffic.release();
+  }
+
+  async #cutDatabase(node: string): Promise<void> {
+    const { lab, database, copies, service } = this.#deployment;
+    lab.timeline.note(node, 'fault', 'it is cut off from its database');
+    if (database) await this.#underLoad(database.cut(copies.indexOf(service), pause(times.cut)));
   }
 
   async #loseService(fault: 'kill' | 'kill-both' | 'cut-off'): Promise<void> {
@@ -487,7 +513,11 @@ export class TrialRun {
     const { check } = this.#options;
     const { endless, queued, failing } = this.baseline;
     const known = new Set(deployment.unfinished.keys());
-    const open = await settle(deployment, times.queueLease + timeout, endless);
+    const open = await settle(
+      deployment,
+      (deployment.hasDatabase ? times.copyLease : times.queueLease) + timeout,
+      endless,
+    );
     const late = open.find((job) => !endless.includes(job) || (job === this.met?.job && queued.includes(job)));
     if (late !== undefined && this.met !== undefined) this.skipped = `the job ${late} has not finished in time`;
     if (late !== undefined && !endless.includes(late)) this.warnings.add(`The job ${late} does not finish any more.`);

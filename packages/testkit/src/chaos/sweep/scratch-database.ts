@@ -1,0 +1,81 @@
+import { loadClient } from '@muster/backends/postgres';
+import { messageOf } from '@muster/base';
+import { randomBytes } from 'node:crypto';
+import { ChaosError } from '../chaos-error.ts';
+import { Proxy } from '../proxy/proxy.ts';
+
+/** The part of `pg` that is needed here. */
+interface Client {
+  readonly host: string;
+  readonly port: number;
+  readonly ssl: unknown;
+  on(event: 'error', listener: () => void): void;
+  connect(): Promise<void>;
+  query(text: string): Promise<{ rows: { name: string }[] }>;
+  end(): Promise<void>;
+}
+
+/** The schemas of a sweep in the PostgreSQL that it was given. Each copy of the service reaches them through a proxy of its own. */
+export class ScratchDatabase {
+  /** None with TLS, whose certificate names the server, or with a unix socket. */
+  readonly proxies: Proxy[] = [];
+  readonly #url: string;
+  readonly #prefix: string = `muster_chaos_${randomBytes(6).toString('hex')}_`;
+
+  private constructor(url: string) {
+    this.#url = url;
+  }
+
+  /** @throws ChaosError if the server cannot be reached */
+  static async open(url: string, copies: number): Promise<ScratchDatabase> {
+    const database = new ScratchDatabase(url);
+    const { host, port, ssl } = await database.empty();
+    if (ssl || !URL.canParse(url) || new URL(url).hostname !== host) return database;
+    while (database.proxies.length < copies)
+      database.proxies.push(Object.assign(await Proxy.open(), { host, target: port }));
+    return database;
+  }
+
+  /** The value of MUSTER_CHAOS_DATABASE. */
+  variableOf(copy: number): string {
+    const proxy = this.proxies[copy];
+    const url = proxy ? Object.assign(new URL(this.#url), { host: proxy.authority }) : this.#url;
+    return JSON.stringify({ url, prefix: this.#prefix });
+  }
+
+  /** Holds all that this copy and the server tell each other, until `end` has settled. */
+  async cut(copy: number, end: Promise<void>): Promise<void> {
+    const proxy = this.proxies[copy] as Proxy;
+    proxy.greet = (wire) => wire.hold();
+    proxy.fault({ kind: 'hold' });
+    await end.finally(() => {
+      proxy.greet = () => undefined;
+      proxy.heal();
+    });
+  }
+
+  /** Removes the schemas. Nodes make them again. */
+  async empty(): Promise<Client> {
+    for (const proxy of this.proxies) proxy.cut();
+    const pg = (await loadClient('option database')) as { Client: new (options: object) => Client };
+    const client = new pg.Client({ connectionString: this.#url, connectionTimeoutMillis: 10_000 });
+    client.on('error', () => undefined);
+    try {
+      await client.connect();
+      const { rows } = await client.query(
+        `select nspname as name from pg_namespace where nspname ~ '^${this.#prefix}'`,
+      );
+      for (const { name } of rows) await client.query(`drop schema ${name} cascade`);
+      return client;
+    } catch (error) {
+      const schemas = `its schemas ${this.#prefix}* at ${client.host}:${client.port}`;
+      throw new ChaosError(`The sweep cannot reach ${schemas} (--database): ${messageOf(error)}`, error);
+    } finally {
+      await client.end();
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.proxies.map((proxy) => proxy.close()));
+  }
+}

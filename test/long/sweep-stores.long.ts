@@ -1,0 +1,109 @@
+// The real node of a service under `muster chaos`: where its state is, and two copies of it.
+import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, describe, it, vi } from 'vitest';
+import { tillSweeper, type TillSweep } from '../harness/till.ts';
+
+const sweep = tillSweeper();
+vi.setConfig({ maxConcurrency: 3 });
+
+/** Stands for each server that a service names. */
+const realServer = createServer((socket) => {
+  connections += 1;
+  socket.destroy();
+}).listen(0, '127.0.0.1');
+let connections = 0;
+await once(realServer, 'listening');
+const real = `127.0.0.1:${(realServer.address() as AddressInfo).port}`;
+afterAll(() => void realServer.close());
+
+const server = lacksPostgres() ? undefined : await startPostgres();
+afterAll(() => server?.stop());
+const schemasIn = (url: string) => sql({ url }, `select nspname from pg_namespace where nspname like 'muster%'`);
+
+/** A till with a durable actor, whose cluster is the value of this code. */
+function tillWith(code: string, ...flags: string[]): TillSweep {
+  const text = `import { Cluster } from 'muster';
+    const jobs = new URL('jobs.mjs', import.meta.url);
+    export const cluster = await ${code};`;
+  return { bug: 'state-in-memory', files: { 'cluster.mjs': text }, flags: ['--timeout', '15000', ...flags] };
+}
+const withDatabase = `Cluster.start(jobs, { database: 'postgres://${real}/till' })`;
+const oneKill = ['--only', 'before-cast/kill'];
+
+describe.concurrent.each(['1', '2', '3'])('With the seed %s, muster chaos', (seed) => {
+  it('names state in memory', async ({ expect }) => {
+    const flags = ['--seed', seed, '--timeout', '15000', '--only', 'mid-job/kill'];
+    const { output } = await sweep({ bug: 'state-in-memory', flags, stopAt: /Repeat it: / });
+    expect(output).toMatch(/no-fault +passed.*kill@transfer +failed.*Points were lost/s);
+  });
+
+  it.skipIf(!server)('names a mutex in one process', async ({ expect }) => {
+    const flags = ['--seed', seed, '--timeout', '15000', '--copies', '2', '--database', server?.url ?? ''];
+    const { code, errors } = await sweep({ bug: 'mutex-in-one-process', flags });
+    expect([code, errors]).toEqual([1, expect.stringMatching(/Two receipts have one number.*--copies 2/s)]);
+  });
+});
+
+describe.concurrent('In a sweep, state', () => {
+  it.for([
+    ['the default folder', 'Cluster.start(jobs)', ''],
+    ['dataDir', `Cluster.start(jobs, { dataDir: 'real' })`, ''],
+    ['database', withDatabase, 'Not tried: PostgreSQL'],
+    [
+      'the second of two clusters',
+      `Cluster.start(jobs, { temporary: true }).then(() => Cluster.start(jobs, { dataDir: 'real' }))`,
+      '',
+    ],
+    [
+      'the servers of Cluster.local',
+      `Cluster.local({ jobs, logs: { kind: 'redis', url: 'redis://${real}' }, snapshots: { kind: 'file', directory: 'real' } })`,
+      'Not tried: redis',
+    ],
+  ] as const)('in %s outlasts a kill, and the real place is not touched', async ([, code, says], { expect }) => {
+    const { output, errors, cwd } = await sweep(tillWith(code, '--only', 'before-cast/kill,local-nodes'));
+    expect([errors, output]).toEqual(['', expect.stringContaining(says)]);
+    expect(output).toMatch(/before-cast\/kill +passed/);
+    expect(['real', '.muster/state', '../.muster'].filter((path) => existsSync(join(cwd, path)))).toEqual([]);
+    expect(connections).toBe(0);
+  });
+
+  it('is lost if each start names a new folder', async ({ expect }) => {
+    const { errors } = await sweep(tillWith('Cluster.start(jobs, { dataDir: `real-${process.pid}` })', ...oneKill));
+    expect(errors).toContain('Points were lost');
+  });
+
+  it('of two copies needs a PostgreSQL', async ({ expect }) => {
+    const { errors } = await sweep(tillWith(withDatabase, '--copies', '2'));
+    expect(errors).toContain('Give the sweep one with --database URL');
+  });
+});
+
+describe.concurrent.skipIf(!server)('With --database, muster chaos', () => {
+  it('passes two correct copies through their faults, and removes its schema', async ({ expect }) => {
+    const url = await newDatabase(server ?? { url: '' });
+    const only = 'before-cast/kill,before-cast/cut-off,rolling-restart,before-cast/kill-both';
+    const till = tillWith(withDatabase, '--strict', '--copies', '2', '--database', url, '--only', only);
+    const { output, errors } = await sweep(till);
+    expect(errors).toBe('');
+    expect(output).toContain('1 × kill, 1 × cut-off, 1 × rolling-restart, 1 × kill-both');
+    expect(output).not.toMatch(/Not tried: (PostgreSQL|two copies|one address)/);
+    expect([await schemasIn(url), connections]).toEqual([[], 0]);
+  });
+
+  it('keeps state in a schema of its own, which also goes after Ctrl-C', async ({ expect }) => {
+    const url = await newDatabase(server ?? { url: '' });
+    const check = `import pg from 'pg';
+      const client = new pg.Client('${url}');
+      await client.connect();
+      const { rowCount } = await client.query("select from pg_tables where schemaname like 'muster_chaos_%'");
+      process.exit(rowCount > 0 ? 0 : 1);`;
+    const { files, ...till } = tillWith(withDatabase, '--database', url);
+    const { errors } = await sweep({ ...till, files: { ...files, 'check.mjs': check }, stopAt: /leaks +passed/ });
+    expect(errors).toContain('The sweep was interrupted.');
+    expect(await schemasIn(url)).toEqual([]);
+  });
+});
