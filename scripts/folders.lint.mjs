@@ -115,7 +115,8 @@ const mayImport = {
     runner: [],
     managed: ['runner'],
     local: ['managed'],
-    start: ['managed'],
+    plugin: ['managed'],
+    start: ['managed', 'plugin'],
     cli: ['managed', 'sql'],
     bin: ['cli'],
   },
@@ -217,7 +218,7 @@ const reserved = {
 };
 
 /** Folders without the forms of plain.lint.mjs, and without long functions. Add each new folder. */
-const plain = ['muster/src/{managed,start,local}', 'coordinator/src/deprecated'];
+const plain = ['muster/src/{managed,start,local,plugin}', 'coordinator/src/deprecated'];
 
 /** Nodes are started in one place, so that their defaults, logs and ends cannot drift apart. */
 const startOfNodes = {

@@ -35,6 +35,7 @@ import {
   temporaryState,
 } from './state.ts';
 import type { Tap } from './under-chaos.ts';
+import type { Reloader } from './watcher.ts';
 
 type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
@@ -45,29 +46,38 @@ const ofOneNode: NodeOwner = { retriesCrashes: true, needsShardMap: false };
 /** The warnings that a process gives only once, however many clusters it starts. */
 const given: Set<string> = new Set();
 
-/** Does the work of `Cluster.start`. */
-export function embed<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
-  return process.env['MUSTER_CHAOS_DATA'] ? embedUnderChaos(settings) : embedNode(settings);
+/** What a framework's plugin decides in place of the node. */
+export interface Framework {
+  /** Takes the place of Muster's own watcher. */
+  readonly follow: (reloader: Reloader) => void;
+  /** False: jobs can be added to queues, and stay there. */
+  readonly runsQueues?: boolean;
 }
 
-async function embedUnderChaos<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
+/** Does the work of `Cluster.start`. */
+export function embed<Jobs>(settings: Settings, framework?: Framework): Promise<Cluster<Jobs>> {
+  return process.env['MUSTER_CHAOS_DATA'] ? embedUnderChaos(settings, framework) : embedNode(settings, framework);
+}
+
+async function embedUnderChaos<Jobs>(settings: Settings, framework?: Framework): Promise<Cluster<Jobs>> {
   const { connectUnderChaos, tapOfSweep, withScratchStores } = await import('./under-chaos.ts');
   const sweep = process.env['MUSTER_CHAOS'];
   if (sweep) return connectUnderChaos(sweep, settings, ofOneNode);
   const tap = await tapOfSweep();
   return embedNode(
     { ...withScratchStores(settings), ...(tap && { variables: tap.variablesOf(settings.variables) }) },
+    framework,
     tap,
   );
 }
 
-async function embedNode<Jobs>(settings: Settings, tap?: Tap): Promise<Cluster<Jobs>> {
+async function embedNode<Jobs>(settings: Settings, framework?: Framework, tap?: Tap): Promise<Cluster<Jobs>> {
   const constants = tableOf(settings.constants);
   const release = holdProcess();
   let node: EmbeddedNode | undefined;
   try {
     node = new EmbeddedNode({ ...settings, constants }, await loadServicePool(), await ClusterDirectory.make(), tap);
-    return await node.start<Jobs>();
+    return await node.start<Jobs>(framework);
   } catch (error) {
     await node?.lifecycle.close();
     throw error;
@@ -93,6 +103,7 @@ class EmbeddedNode {
   #link: Link | undefined;
   #forgetSignals: (() => void) | undefined;
   #hasOtherCopies = false;
+  #runsQueues = true;
   #folderWarning: string | undefined;
 
   constructor(
@@ -127,7 +138,8 @@ class EmbeddedNode {
     given.add(message);
   }
 
-  async start<Jobs>(): Promise<Cluster<Jobs>> {
+  async start<Jobs>(framework?: Framework): Promise<Cluster<Jobs>> {
+    this.#runsQueues = framework?.runsQueues ?? true;
     const { jobs: module, temporary, database, dataDir, constants } = this.#settings;
     const directory = this.#directory;
     const own = join(directory.path, nodeId);
@@ -150,7 +162,7 @@ class EmbeddedNode {
       : temporaryState(own);
     if (hasState && database === undefined && this.#folderWarning) this.#warnOnce(this.#folderWarning);
     const cluster = await this.#connect<Jobs>(pool, this.#state, await pageSecret);
-    this.lifecycle.followSaves(module);
+    this.lifecycle.followSaves(module, framework?.follow);
     await this.lifecycle.watchQueues(cluster);
     if (hasState) {
       await this.lifecycle.watchRuns(cluster, database !== undefined);
@@ -282,6 +294,7 @@ class EmbeddedNode {
         polling: false,
         seams: { transport: seams.transport },
         ...(database !== undefined && { copies: { work, plainActors, met, left } }),
+        ...(!this.#runsQueues && { copies: { work: false } }),
         embedding: { executors, metrics, reloaded, startRunner: () => new InsideRunner(inside) },
       },
     );

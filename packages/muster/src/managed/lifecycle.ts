@@ -10,6 +10,7 @@ import type { Cluster, NodeOwner, Seams } from '@muster/coordinator';
 import type { InterruptedRuns } from './interrupted-runs.ts';
 import type { Warn } from './log.ts';
 import { LocalQueues } from './local-queues.ts';
+import type { Reloader } from './watcher.ts';
 import { reloadOnSave } from './watcher.ts';
 
 /** Nodes that start and end together, in this process or in its children. */
@@ -58,9 +59,9 @@ export class Lifecycle {
   }
 
   /** Under a watcher, the nodes load the module again whenever it is saved. */
-  followSaves(module: string): void {
+  followSaves(module: string, follow = (reloader: Reloader): void => reloadOnSave(module, reloader)): void {
     const reload = (): void => void this.#options.nodes.reload().catch(() => undefined);
-    reloadOnSave(module, { end: this.ending, warn: this.#warn, reload });
+    follow({ end: this.ending, warn: this.#warn, reload });
   }
 
   /** For `connect`, so that the end of the handle ends the nodes. */

@@ -175,7 +175,7 @@ function receiptsFor(path: string): string[] {
 }
 
 /** Changes when one of the files is written, replaced, removed or restored. */
-function stateOf(files: Iterable<string>): string {
+export function stateOf(files: Iterable<string>): string {
   return Array.from(files, (path) => {
     // A guessed path may lead through a file, or be too long.
     const stats = existsSync(path) ? statSync(path, { throwIfNoEntry: false }) : undefined;

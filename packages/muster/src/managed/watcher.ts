@@ -9,7 +9,7 @@ import type { Warn } from './log.ts';
 
 const lookMs = 250;
 
-interface Reloader {
+export interface Reloader {
   readonly end: AbortSignal;
   readonly reload: () => void;
   readonly warn: Warn;

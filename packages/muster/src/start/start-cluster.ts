@@ -3,6 +3,7 @@ import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
 import { checkReuse } from '@muster/worker';
 import { aModule } from '../managed/options.ts';
+import type { Marked } from '../plugin/plan.ts';
 import { expectNoSelfStart } from '../self-start.ts';
 import type { StartOptions } from './options.ts';
 import { startRules } from './options.ts';
@@ -29,7 +30,8 @@ export async function startCluster<Jobs = Record<string, never>>(
   options: StartOptions = {},
 ): Promise<Started<Jobs>> {
   expectNodeForJobs();
-  if (!aModule.holds(jobs))
+  const marked = (jobs as Partial<Marked> | undefined)?.musterPlan ? (jobs as unknown as Marked) : undefined;
+  if (!marked && !aModule.holds(jobs))
     throw badOptions(`The first argument of Cluster.start must be ${aModule.is}; got ${shown(jobs)}.`);
   checkOptions(options, startRules, { of: 'Cluster.start' });
   checkReuse(options, 'Cluster.start');
@@ -40,5 +42,6 @@ export async function startCluster<Jobs = Record<string, never>>(
   expectNoSelfStart('Cluster.start', jobs);
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };
+  if (marked) return (await import('./planned.ts')).startPlanned(marked, own) as Promise<Started<Jobs>>;
   return (await connectionCode(import('./defaults.ts'))).startWithDefaults<Jobs>(jobs, own) as Promise<Started<Jobs>>;
 }

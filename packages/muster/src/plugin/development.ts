@@ -1,0 +1,72 @@
+import { messageOf, orUndefined, pause, systemClock } from '@muster/base';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, readFileSync, realpathSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { stateOf } from '../managed/sources.ts';
+import type { Reloader } from '../managed/watcher.ts';
+import { bundle } from './bundle.ts';
+import type { Packages } from './packages.ts';
+import type { Plan } from './plan.ts';
+import { nameOf } from './plan.ts';
+
+const lookMs = 250;
+
+/** A jobs module that is bundled where it is developed. It lies in `node_modules`, which no framework watches. */
+export class DevelopmentBundle {
+  readonly file: string;
+  readonly #plan: Plan;
+  #code: string | undefined;
+  #inputs: readonly string[] = [];
+
+  constructor(plan: Plan) {
+    this.#plan = plan;
+    this.file = join(plan.root, 'node_modules', '.muster', nameOf(plan), 'jobs.mjs');
+  }
+
+  /** Resolves with whether the code has changed. */
+  async update(): Promise<boolean> {
+    const packages: Packages = new Map();
+    const { code, inputs } = await bundle(this.#plan, this.file, packages);
+    for (const [name, folder] of packages) {
+      const link = join(dirname(this.file), 'node_modules', name);
+      if (orUndefined(() => realpathSync(link)) !== folder) replace(link, (to) => symlinkSync(folder, to, 'junction'));
+    }
+    if (orUndefined(() => readFileSync(this.file, 'utf8')) !== code) replace(this.file, (to) => writeFileSync(to, code));
+    const hasChanged = code !== this.#code;
+    this.#code = code;
+    this.#inputs = inputs;
+    return hasChanged;
+  }
+
+  /** Reloads the jobs after each save. */
+  async follow({ end, reload, warn }: Reloader): Promise<void> {
+    while (await this.saved((why) => warn('the old jobs still run', { why }), end)) reload();
+  }
+
+  /** Waits for other code that compiles. False: `end` came first. After an error it tries at each look, since any file may mend that. */
+  async saved(report: (why: string) => void, end?: AbortSignal): Promise<boolean> {
+    let built: string | undefined;
+    let trouble: string | undefined;
+    while (!end?.aborted) {
+      const state = stateOf(this.#inputs);
+      try {
+        if (state !== built && (await this.update())) return true;
+        built = state;
+        trouble = undefined;
+      } catch (error) {
+        if (messageOf(error) !== trouble) report(messageOf(error));
+        trouble = messageOf(error);
+      }
+      await pause(lookMs, { clock: systemClock });
+    }
+    return false;
+  }
+}
+
+/** In one step, since the workers of a build or a test runner share these files. */
+function replace(path: string, make: (draft: string) => void): void {
+  const draft = `${path}-${randomUUID()}`;
+  mkdirSync(dirname(path), { recursive: true });
+  make(draft);
+  renameSync(draft, path);
+}

@@ -1,0 +1,16 @@
+import type { Project } from './plan.ts';
+import { markCalls } from './plan.ts';
+
+interface Context {
+  readonly resourcePath: string;
+  readonly rootContext: string;
+  getOptions(): Pick<Project, 'folder' | 'isDevelopment'>;
+}
+
+/** Shared files import this to stay out of browsers. It throws anywhere but in a server component. */
+const aliases = { 'server-only': 'data:text/javascript,' };
+
+/** For webpack and Turbopack. */
+export default function loader(this: Context, code: string): string {
+  return markCalls(code, this.resourcePath, { ...this.getOptions(), root: this.rootContext, aliases }) ?? code;
+}

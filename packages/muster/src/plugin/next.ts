@@ -1,0 +1,65 @@
+/* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such, and acts at its end */
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { buildVariable, jobsFolder } from './plan.ts';
+import { shipJobs, shipMuster } from './ship.ts';
+
+interface Build {
+  readonly projectDir: string;
+  readonly distDir: string;
+}
+
+interface WebpackConfig {
+  readonly module: { readonly rules: object[] };
+}
+
+interface NextConfig {
+  readonly distDir?: string;
+  readonly output?: string;
+  readonly serverExternalPackages?: readonly string[];
+  readonly turbopack?: { readonly rules?: object };
+  readonly webpack?: (config: WebpackConfig, context: object) => WebpackConfig;
+  readonly compiler?: { readonly runAfterProductionCompile?: (build: Build) => Promise<void> };
+}
+
+/**
+ * Adds the plugin to a configuration of Next.js 16. It builds, ships and reloads each jobs module that is named as in
+ * `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
+ * @example
+ * export default withMuster({ output: 'standalone' });
+ */
+export function withMuster<Config extends object>(config: Config): Config {
+  if (config instanceof Function)
+    return (async (...given: unknown[]) => withMuster(await Reflect.apply(config, undefined, given))) as Config;
+  const { distDir = '.next', output, serverExternalPackages = [], turbopack, webpack, compiler }: NextConfig = config;
+  const folder = join(distDir, jobsFolder);
+  const loader = fileURLToPath(new URL('./next-loader.js', import.meta.url));
+  const loaders = [{ loader, options: { folder, isDevelopment: process.env['NODE_ENV'] === 'development' } }];
+  const condition = { all: [{ not: 'foreign' }, { not: 'browser' }, { content: /Cluster\s*\.start/ }] };
+  const added: NextConfig = {
+    serverExternalPackages: [...serverExternalPackages, 'muster'],
+    turbopack: { ...turbopack, rules: { ...turbopack?.rules, '*.{js,jsx,mjs,ts,tsx,mts}': { condition, loaders } } },
+    webpack(own, context) {
+      own.module.rules.push({ test: /\.m?[jt]sx?$/, exclude: /node_modules/, enforce: 'pre', use: loaders });
+      return webpack?.(own, context) ?? own;
+    },
+    compiler: {
+      ...compiler,
+      async runAfterProductionCompile(build) {
+        await compiler?.runAfterProductionCompile?.(build);
+        process.env[buildVariable] = '1';
+        const hasJobs = await shipJobs(join(build.distDir, 'server'), build.distDir);
+        // Next.js writes that folder last, and has no hook after it.
+        if (hasJobs && output === 'standalone') process.once('exit', (code) => code || completeStandalone(build, folder));
+      },
+    },
+  };
+  return { ...config, ...added };
+}
+
+function completeStandalone({ projectDir, distDir }: Build, folder: string): void {
+  const standalone = join(distDir, 'standalone');
+  cpSync(join(distDir, jobsFolder), join(standalone, folder), { recursive: true });
+  shipMuster(projectDir, standalone);
+}

@@ -1,0 +1,75 @@
+// How the plugins for Vite, Nitro and Next.js work:
+//
+//   1. The framework compiles a server module. `markCalls` replaces the URL in each `Cluster.start` with a plan.
+//   2. After a build, ship.ts finds the plans in the output, and puts their bundled jobs modules there.
+//   3. `Cluster.start` gets a plan, and takes the shipped bundle. In development it bundles the module itself (start/planned.ts).
+//
+// The plugins remember nothing between the steps, so a framework may cache the first one, or run it in another process.
+import { createHash } from 'node:crypto';
+import { dirname, resolve } from 'node:path';
+import { moduleOf } from '../managed/jobs-module.ts';
+
+/** What a plugin knows of the project. */
+export interface Project {
+  readonly root: string;
+  /** Besides those of tsconfig.json. */
+  readonly aliases: Readonly<Record<string, string>>;
+  readonly isDevelopment: boolean;
+  /** Where the bundles are shipped, relative to the output. */
+  readonly folder: string;
+}
+
+export interface Plan extends Project {
+  /** The path of the jobs module. */
+  readonly source: string;
+  /** Tells this call of `Cluster.start` from all others. */
+  readonly call: string;
+}
+
+/** What `Cluster.start` gets in place of the URL. */
+export interface Marked {
+  readonly musterPlan: string;
+  /** Differs for each load of the calling module. */
+  readonly load: object;
+}
+
+/** Those aliases of a framework that esbuild can take, and that stand for files of the project. */
+export function aliasesOf(pairs: readonly (readonly [name: unknown, path: string])[]): Project['aliases'] {
+  const fits = (name: unknown): boolean => typeof name === 'string' && /^[^./].*(?<!\/)$/.test(name);
+  return Object.fromEntries(pairs.filter(([name, path]) => fits(name) && !path.includes('node_modules')));
+}
+
+export const jobsFolder = 'muster-jobs';
+/** This variable is set while a framework runs the service's modules in order to build it. */
+export const buildVariable = 'MUSTER_BUILDING';
+
+const url = String.raw`new URL\(\s*["'\x60]([^"'\x60]+)["'\x60],\s*import\.meta\.url,?\s*\)`;
+const calls = new RegExp(String.raw`(\bCluster\s*\.start\s*(?:<[^=]*?>)?\(\s*)(?:${url}|(\w+)(?=\s*[,)]))`, 'g');
+
+/** Lines stay where they are, so source maps hold. Undefined: the file has no such call. */
+export function markCalls(code: string, file: string, project: Project): string | undefined {
+  if (!/\.[cm]?[jt]sx?$/.test(file) || file.includes('node_modules') || !code.includes('Cluster')) return undefined;
+  let count = 0;
+  const marked = code.replace(calls, (whole, head: string, direct?: string, variable?: string) => {
+    const path = direct ?? new RegExp(String.raw`\bconst ${variable}\s*=\s*${url}\s*[;\n]`).exec(code)?.[1];
+    if (path === undefined) return whole;
+    count += 1;
+    const plan: Plan = { ...project, source: moduleOf(resolve(dirname(file), path)), call: `${file} ${count}` };
+    const text = Buffer.from(JSON.stringify(plan)).toString('base64url');
+    const lineEnds = whole.slice(head.length).replaceAll(/[^\n]/g, '');
+    return `${head}{ musterPlan: 'muster-plan:${text}', load: __musterLoad }${lineEnds}`;
+  });
+  return count === 0 ? undefined : `${marked}\nfunction __musterLoad() {}\n`;
+}
+
+export function plansIn(code: string): Plan[] {
+  return Array.from(
+    code.matchAll(/muster-plan:([\w-]+)/g),
+    ([, text = '']) => JSON.parse(Buffer.from(text, 'base64url').toString()) as Plan,
+  );
+}
+
+/** The name of a bundle. Projects of one repository may share an output. */
+export function nameOf({ source }: Plan): string {
+  return `jobs-${createHash('sha256').update(source).digest('hex').slice(0, 8)}`;
+}

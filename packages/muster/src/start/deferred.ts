@@ -1,0 +1,61 @@
+// A framework loads the service's modules while it builds. Most of them only make a cluster and some handles, and call nothing.
+import { Cluster } from '@muster/coordinator';
+import type { StartOptions } from './options.ts';
+
+type Members = Record<PropertyKey, unknown>;
+/** A box, since awaiting a bare stream or promise would consume it. */
+type Find = () => Promise<{ readonly value: unknown; readonly owner?: unknown }>;
+
+/** Stands for a cluster, and starts it when a result is first awaited or iterated. */
+export function deferredCluster({ shards = [] }: StartOptions, start: () => Promise<Cluster>): Cluster {
+  let starting: Promise<Cluster> | undefined;
+  let started: Members | undefined;
+  const later = deferred(async () => {
+    started = (await (starting ??= start())) as unknown as Members;
+    return { value: started };
+  });
+  const close = async (): Promise<void> => (await starting)?.close();
+  const known: Members = {
+    // oxlint-disable-next-line unicorn/no-thenable -- it says that this is no promise
+    then: undefined,
+    nodes: () => [],
+    shards: 'shards' in shards ? shards.shards : shards,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+  return new Proxy(Object.create(Cluster.prototype) as Cluster, {
+    get(_, name) {
+      const member = (started ?? (name in known ? known : later))[name];
+      return started && typeof member === 'function' ? (member as () => unknown).bind(started) : member;
+    },
+  });
+}
+
+/** Records members and calls, and replays them on the real value once somebody waits for the result. */
+function deferred(find: Find): Members {
+  let found: ReturnType<Find> | undefined;
+  const once: Find = () => (found ??= find());
+  const result = async (): Promise<unknown> => (await once()).value;
+  const waits: Members = {
+    async *[Symbol.asyncIterator]() {
+      yield* (await result()) as AsyncIterable<unknown>;
+    },
+  };
+  const member = (name: PropertyKey): Members =>
+    deferred(async () => {
+      const { value } = await once();
+      return { value: (value as Members)[name], owner: value };
+    });
+  return new Proxy((() => undefined) as unknown as Members, {
+    get(_, name) {
+      if (typeof name === 'symbol') return waits[name];
+      if (name !== 'then' && name !== 'catch' && name !== 'finally') return member(name);
+      return (...listeners: unknown[]) => Reflect.apply(Promise.prototype[name], result(), listeners) as unknown;
+    },
+    apply: (_, _this, given) =>
+      deferred(async () => {
+        const { value, owner } = await once();
+        return { value: Reflect.apply(value as () => unknown, owner, given) };
+      }),
+  });
+}

@@ -1,0 +1,52 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { StartOptions } from './options.ts';
+
+interface Request {
+  /** The place of `Cluster.start` in the sources. */
+  readonly call: string;
+  /** The load of the module that calls. */
+  readonly load: object;
+  readonly options: StartOptions;
+  /** Whether a new load takes the place of the earlier ones, as in development. */
+  readonly replaces: boolean;
+}
+
+interface Entry<Cluster> {
+  readonly call: string;
+  readonly options: StartOptions;
+  /** The loads that have got it. */
+  readonly loads: WeakSet<object>;
+  readonly cluster: Promise<Cluster>;
+}
+
+/**
+ * Gives a module that is loaded again its open cluster. A development server does that after a save, and Next.js for each kind of route.
+ * One load that calls twice gets two clusters, as it would without a framework.
+ */
+export class OpenClusters<Cluster extends { close(): Promise<void> }> {
+  readonly #entries: Set<Entry<Cluster>> = new Set();
+
+  /** `start` gets a function to call when its cluster begins to close. */
+  get({ call, load, options: given, replaces }: Request, start: (ended: () => void) => Promise<Cluster>): Promise<Cluster> {
+    // Each load makes its own logger, and no two are equal.
+    const { logger: _, ...options } = given;
+    const earlier = [...this.#entries].filter((entry) => entry.call === call && !entry.loads.has(load));
+    const same = earlier.find((entry) => isDeepStrictEqual(entry.options, options));
+    if (same !== undefined) {
+      same.loads.add(load);
+      return same.cluster;
+    }
+    const forget = (): void => void this.#entries.delete(entry);
+    // They may hold the lock of the state.
+    const cluster = this.close(replaces ? earlier : []).then(() => start(forget));
+    const entry = { call, options, loads: new WeakSet([load]), cluster };
+    this.#entries.add(entry);
+    cluster.catch(forget);
+    return cluster;
+  }
+
+  async close(entries: readonly Entry<Cluster>[] = [...this.#entries]): Promise<void> {
+    for (const entry of entries) this.#entries.delete(entry);
+    await Promise.allSettled(entries.map(async ({ cluster }) => (await cluster).close()));
+  }
+}

@@ -1,0 +1,74 @@
+/* oxlint-disable no-restricted-globals -- this shell finds out where and why its process runs */
+// `Cluster.start` in a service that a plugin has compiled. plugin/plan.ts has the whole story.
+import type { ClusterError } from '@muster/base';
+import { badOptions, messageOf, warn } from '@muster/base';
+import type { Cluster } from '@muster/coordinator';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { isTest } from '../managed/default-folder.ts';
+import type { Framework } from '../managed/embed.ts';
+import { embed } from '../managed/embed.ts';
+import type { Reloader } from '../managed/watcher.ts';
+import { DevelopmentBundle } from '../plugin/development.ts';
+import { foldersAbove } from '../plugin/packages.ts';
+import type { Marked, Plan } from '../plugin/plan.ts';
+import { buildVariable, nameOf, plansIn } from '../plugin/plan.ts';
+import { startSettings } from './defaults.ts';
+import { deferredCluster } from './deferred.ts';
+import { OpenClusters } from './open-clusters.ts';
+import type { StartOptions } from './options.ts';
+
+const ignore = (): void => undefined;
+const open = new OpenClusters<Cluster>();
+// See plugin/nitro.ts.
+process.on('muster:close', () => open.close());
+
+export async function startPlanned({ musterPlan, load }: Marked, options: StartOptions): Promise<Cluster> {
+  const [plan] = plansIn(musterPlan) as [Plan];
+  const bundle = new DevelopmentBundle(plan);
+  const start = async (framework: Framework, more?: StartOptions): Promise<Cluster> => {
+    const file = shipped(plan);
+    if (file === undefined) await bundle.update();
+    return embed(startSettings(file ?? bundle.file, { ...options, ...more }), framework);
+  };
+  if (process.env[buildVariable])
+    return deferredCluster(options, () => start({ follow: ignore, runsQueues: false }, { temporary: true }));
+  if (isTest()) return start({ follow: ignore });
+  const { call, isDevelopment } = plan;
+  return open.get({ call, load, options, replaces: isDevelopment }, (ended) => {
+    const follow = (reloader: Reloader): void => {
+      reloader.end.addEventListener('abort', ended);
+      if (isDevelopment) void bundle.follow(reloader);
+    };
+    return isDevelopment ? whenMended(bundle, () => start({ follow })) : start({ follow });
+  });
+}
+
+/** A development server would keep the error until the calling module is saved, so a start waits until its jobs module loads. */
+async function whenMended(bundle: DevelopmentBundle, start: () => Promise<Cluster>): Promise<Cluster> {
+  const reports = new Set<string>();
+  const report = (why: string): void => {
+    if (!reports.has(why)) warn(`Cluster.start waits until you save a correction. ${why}`);
+    reports.add(why);
+  };
+  for (;;) {
+    try {
+      return await start();
+    } catch (error) {
+      if ((error as ClusterError).code !== 'unavailable') throw error;
+      report(messageOf(error));
+      await bundle.saved(report);
+    }
+  }
+}
+
+/** An output has its own copy of Muster. Undefined: the sources must serve, as under `vite preview`. */
+function shipped(plan: Plan): string | undefined {
+  if (plan.isDevelopment) return undefined;
+  const file = join(plan.folder, `${nameOf(plan)}.mjs`);
+  const folders = [...foldersAbove(fileURLToPath(import.meta.url)), process.cwd()];
+  const found = folders.map((folder) => join(folder, file)).find(existsSync);
+  if (found !== undefined || existsSync(plan.source)) return found;
+  throw badOptions(`The built jobs module ${file} is missing. Deploy the whole output, with its node_modules.`);
+}
