@@ -22,9 +22,11 @@ const banner = "const require = process.getBuiltinModule('node:module').createRe
  */
 export async function bundle(plan: Plan, outfile: string, packages: Packages): Promise<Bundle> {
   const { source, root, aliases } = plan;
-  if (!existsSync(source)) throw badOptions(`The jobs module ${source} does not exist. Correct the URL in Cluster.start.`);
+  if (!existsSync(source))
+    throw badOptions(`The jobs module ${source} does not exist. Correct the URL in Cluster.start.`);
   const esbuild = orUndefined(() => createRequire(join(root, 'package.json'))('esbuild') as typeof Esbuild);
-  if (esbuild === undefined) throw badOptions(`Muster's plugin needs esbuild. Run "npm install -D esbuild" in ${root}.`);
+  if (esbuild === undefined)
+    throw badOptions(`Muster's plugin needs esbuild. Run "npm install -D esbuild" in ${root}.`);
   try {
     const { outputFiles, metafile } = await esbuild.build({
       entryPoints: [source],
@@ -43,7 +45,10 @@ export async function bundle(plan: Plan, outfile: string, packages: Packages): P
       logLevel: 'silent',
       plugins: [{ name: 'muster', setup: (build) => build.onResolve({ filter: /^[\w@]/ }, external(plan, packages)) }],
     });
-    return { code: outputFiles[0]?.text ?? '', inputs: Object.keys(metafile.inputs).map((file) => resolve(root, file)) };
+    return {
+      code: outputFiles[0]?.text ?? '',
+      inputs: Object.keys(metafile.inputs).map((file) => resolve(root, file)),
+    };
   } catch (cause) {
     const advice = messageOf(cause).includes('Could not resolve')
       ? '\nInstall that package, or add that alias to "paths" in tsconfig.json. Jobs cannot import virtual modules such as $env or #imports.'

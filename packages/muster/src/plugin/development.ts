@@ -31,7 +31,8 @@ export class DevelopmentBundle {
       const link = join(dirname(this.file), 'node_modules', name);
       if (orUndefined(() => realpathSync(link)) !== folder) replace(link, (to) => symlinkSync(folder, to, 'junction'));
     }
-    if (orUndefined(() => readFileSync(this.file, 'utf8')) !== code) replace(this.file, (to) => writeFileSync(to, code));
+    if (orUndefined(() => readFileSync(this.file, 'utf8')) !== code)
+      replace(this.file, (to) => writeFileSync(to, code));
     const hasChanged = code !== this.#code;
     this.#code = code;
     this.#inputs = inputs;

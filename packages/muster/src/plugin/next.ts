@@ -51,7 +51,8 @@ export function withMuster<Config extends object>(config: Config): Config {
         process.env[buildVariable] = '1';
         const hasJobs = await shipJobs(join(build.distDir, 'server'), build.distDir);
         // Next.js writes that folder last, and has no hook after it.
-        if (hasJobs && output === 'standalone') process.once('exit', (code) => code || completeStandalone(build, folder));
+        if (hasJobs && output === 'standalone')
+          process.once('exit', (code) => code || completeStandalone(build, folder));
       },
     },
   };

@@ -10,6 +10,7 @@ interface Nitro {
     readonly alias: Record<string, string>;
     readonly output: { readonly serverDir: string };
     inlineDynamicImports: boolean;
+    esbuild?: { readonly options?: { readonly supported?: object } };
     readonly plugins: string[];
     readonly virtual: Record<string, string>;
   };
@@ -27,6 +28,12 @@ function setup({ options, hooks }: Nitro): void {
     const aliases = aliasesOf(Object.entries(options.alias));
     const code = markCalls(source, file, { root, aliases, isDevelopment, folder: jobsFolder });
     return code === undefined ? undefined : { code, map: null };
+  };
+  // Nitro compiles for ES2019, which has no `await` at the top of a module.
+  const own = options.esbuild?.options;
+  options.esbuild = {
+    ...options.esbuild,
+    options: { ...own, supported: { 'top-level-await': true, ...own?.supported } },
   };
   hooks.hook('rollup:before', (_, { plugins }) => void plugins.unshift({ name: 'muster', transform }));
   hooks.hook('prerender:config', () => void (process.env[buildVariable] = '1'));

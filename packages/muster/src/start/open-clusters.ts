@@ -27,7 +27,10 @@ export class OpenClusters<Cluster extends { close(): Promise<void> }> {
   readonly #entries: Set<Entry<Cluster>> = new Set();
 
   /** `start` gets a function to call when its cluster begins to close. */
-  get({ call, load, options: given, replaces }: Request, start: (ended: () => void) => Promise<Cluster>): Promise<Cluster> {
+  get(
+    { call, load, options: given, replaces }: Request,
+    start: (ended: () => void) => Promise<Cluster>,
+  ): Promise<Cluster> {
     // Each load makes its own logger, and no two are equal.
     const { logger: _, ...options } = given;
     const earlier = [...this.#entries].filter((entry) => entry.call === call && !entry.loads.has(load));
