@@ -45,10 +45,10 @@ export class DevelopmentBundle {
   }
 
   /** Waits for other code that compiles. False: `end` came first. After an error it tries at each look, since any file may mend that. */
-  async saved(report: (why: string) => void, end?: AbortSignal): Promise<boolean> {
+  async saved(report: (why: string) => void, end: AbortSignal = new AbortController().signal): Promise<boolean> {
     let built: string | undefined;
     let trouble: string | undefined;
-    while (!end?.aborted) {
+    while (!end.aborted) {
       const state = stateOf(this.#inputs);
       try {
         if (state !== built && (await this.update())) return true;

@@ -1,3 +1,4 @@
+/* oxlint-disable oxc/no-this-in-exported-function -- a loader gets its context so */
 import type { Project } from './plan.ts';
 import { markCalls } from './plan.ts';
 

@@ -30,8 +30,8 @@ interface NextConfig {
  * export default withMuster({ output: 'standalone' });
  */
 export function withMuster<Config extends object>(config: Config): Config {
-  if (config instanceof Function)
-    return (async (...given: unknown[]) => withMuster(await Reflect.apply(config, undefined, given))) as Config;
+  const make = config as (...given: unknown[]) => Promise<object>;
+  if (typeof config === 'function') return (async (...given: unknown[]) => withMuster(await make(...given))) as Config;
   const { distDir = '.next', output, serverExternalPackages = [], turbopack, webpack, compiler }: NextConfig = config;
   const folder = join(distDir, jobsFolder);
   const loader = fileURLToPath(new URL('./next-loader.js', import.meta.url));

@@ -1,0 +1,165 @@
+// The core of the plugins, under the workspace's Vite. test/long/frameworks.long.ts has the real frameworks.
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { packedIn } from '../harness/packed.ts';
+import { root } from '../harness/root.ts';
+
+const lab = new Lab();
+const { project, modules, installPackage, outputOf } = packedIn(lab);
+beforeAll(async () => {
+  await installPackage();
+  for (const name of ['vite', 'esbuild']) symlinkSync(join(root, 'node_modules', name), join(modules, name));
+}, 300_000);
+afterAll(() => lab.close());
+
+const common = {
+  'package.json': '{ "name": "app", "type": "module" }',
+  'vite.config.js': `
+    import { muster } from 'muster/vite';
+    export default { plugins: [muster()], logLevel: 'silent', resolve: { alias: { $lib: import.meta.dirname + '/lib' } } };`,
+  'lib/word.ts': "export const word: string = 'Hello';",
+  'jobs.ts': `
+    import { word } from '$lib/word';
+    export const greet = async () => word;`,
+  'cluster.ts': `
+    import { Cluster } from 'muster';
+    export const cluster = await Cluster.start<typeof import('./jobs')>(new URL('./jobs.ts', import.meta.url), { ...globalThis.options });`,
+};
+
+function appWith(files: Readonly<Record<string, string>>): string {
+  const app = mkdtempSync(join(project, 'app-'));
+  for (const [name, text] of Object.entries({ ...common, ...files })) {
+    mkdirSync(dirname(join(app, name)), { recursive: true });
+    writeFileSync(join(app, name), text);
+  }
+  return app;
+}
+
+const run = (file: string, folder: string): Promise<string> => outputOf(process.execPath, [file], folder);
+
+/** Runs a program beside a development server. `load()` loads cluster.ts anew. */
+function develop(program: string, files: Readonly<Record<string, string>> = {}): Promise<string> {
+  const main = `
+    import { writeFileSync } from 'node:fs';
+    import { setTimeout as sleep } from 'node:timers/promises';
+    import { createServer } from 'vite';
+    for (const name of ['VITEST', 'NODE_ENV']) delete process.env[name];
+    const vite = await createServer({ server: { middlewareMode: true, ws: false, watch: null }, optimizeDeps: { noDiscovery: true } });
+    async function load() {
+      vite.moduleGraph.invalidateAll();
+      return (await vite.ssrLoadModule('/cluster.ts')).cluster;
+    }
+    async function until(holds) {
+      while (!(await holds())) await sleep(50);
+    }
+    ${program}
+    await vite.close();`;
+  return run('main.js', appWith({ ...files, 'main.js': main }));
+}
+
+describe('Under the development server', () => {
+  it('a saved import of a job is reloaded, and the old job runs while the new one does not compile', async () => {
+    const said = await develop(`
+      const warnings = [];
+      globalThis.options = { logger: { info() {}, error() {}, warn: (facts) => warnings.push(facts.why) } };
+      const { jobs } = await load();
+      writeFileSync('lib/word.ts', "export { word } from '$lib/other';");
+      await until(() => warnings.length > 0);
+      console.log(await jobs.greet(), warnings[0].includes('Could not resolve'));
+      writeFileSync('lib/other.ts', "export const word = 'Goodbye';");
+      await until(async () => (await jobs.greet()) !== 'Hello');
+      console.log(await jobs.greet());`);
+    expect(said).toBe('Hello true\nGoodbye\n');
+  });
+
+  it('a module gets its cluster back while that is open and the options are equal, but never in a test', async () => {
+    const said = await develop(`
+      const first = await load();
+      console.log('again', first === (await load()));
+      globalThis.options = { timeout: 60_000 };
+      const second = await load();
+      console.log('other options', first === second, await first.jobs.greet().catch(({ code }) => code));
+      await second.close();
+      const third = await load();
+      console.log('closed', second === third);
+      process.env.VITEST = 'true';
+      console.log('test', third === (await load()));`);
+    expect(said).toBe('again true\nother options false closed\nclosed false\ntest false\n');
+  });
+
+  it('a start says which alias is unknown, and waits for the correction', async () => {
+    const program = `
+      process.once('warning', () => writeFileSync('lib/word.ts', "export const word = 'Mended';"));
+      console.log(await (await load()).jobs.greet());`;
+    const said = await develop(program, { 'lib/word.ts': "export { word } from '$env/static/private';" });
+    expect(said).toMatch(/^Mended\n.*waits until you save[^]*Could not resolve "\$env\/static\/private"[^]*tsconfig/);
+  });
+});
+
+describe('A build', () => {
+  /** `during` runs where a framework prerenders its pages. */
+  const building = (during = ''): string => `
+    import { build } from 'vite';
+    const prerender = { name: 'prerender', async writeBundle() { const service = await import('./dist/service.js'); ${during} } };
+    await build({ build: { ssr: 'service.ts' }, plugins: [prerender] }).catch(({ message }) => console.log(message));`;
+
+  it('ships two jobs modules with their packages, so that only its output is needed', async () => {
+    const app = appWith({
+      'build.js': building(),
+      'node_modules/old/package.json': '{ "dependencies": { "version": "1" } }',
+      'node_modules/old/deep.js': "module.exports = require('version');",
+      'node_modules/old/node_modules/version/package.json': '{}',
+      'node_modules/old/node_modules/version/index.js': 'module.exports = 1;',
+      'node_modules/version/package.json': '{}',
+      'node_modules/version/index.js': 'module.exports = 2;',
+      'other/jobs.ts': `
+        import old from 'old/deep';
+        import version from 'version';
+        import 'muster/engine/jobs';
+        export const versions = async () => [old, version];`,
+      'service.ts': `
+        import { Cluster } from 'muster';
+        import { cluster } from './cluster';
+        const url = new URL('other/jobs.js', import.meta.url);
+        const other = await Cluster.start(url);
+        export const answer = async () => [await cluster.jobs.greet(), ...(await other.jobs.versions())];`,
+    });
+    expect(await run('build.js', app)).toBe('');
+    const output = join(lab.dir, 'output');
+    cpSync(join(app, 'dist'), output, { recursive: true });
+    rmSync(app, { recursive: true });
+    writeFileSync(join(output, 'main.mjs'), "console.log(...(await (await import('./service.js')).answer()));");
+    expect(await run('main.mjs', output)).toBe('Hello 1 2\n');
+  });
+
+  it('starts the cluster at its first call, runs no queued job, keeps no state, and ends', async () => {
+    const during = `
+      const { cluster, work } = service;
+      console.log(cluster.nodes().length);
+      await work.jobs.greet.add();
+      for await (const row of cluster.jobs.rows.stream()) console.log(row, cluster.nodes().length);
+      console.log(await cluster.jobs.greet(), (await work.stats()).waiting);
+      await cluster.close();`;
+    const app = appWith({
+      'build.js': building(during),
+      'jobs.ts': `${common['jobs.ts']}
+        import { queue } from 'muster/queue';
+        export const work = queue();
+        export async function* rows() { yield 'row'; }`,
+      'service.ts': `
+        import { cluster } from './cluster';
+        export { cluster };
+        export const work = cluster.on('trouble', () => {}).queue('work');`,
+    });
+    expect(await run('build.js', app)).toBe('0\nrow 1\nHello 1\n');
+    expect(existsSync(join(app, '.muster'))).toBe(false);
+  });
+
+  it('fails if the jobs module is missing', async () => {
+    const app = appWith({ 'build.js': building(), 'service.ts': "export * from './cluster';" });
+    rmSync(join(app, 'jobs.ts'));
+    expect(await run('build.js', app)).toContain(`The jobs module ${join(app, 'jobs.ts')} does not exist`);
+  });
+});
