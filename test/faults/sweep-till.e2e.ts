@@ -53,6 +53,37 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     expect(code).toBe(0);
   });
 
+  it('poisons no job by its kills, and says what it has covered', async ({ expect }) => {
+    const files = {
+      'sell.mjs': `export const sell = async (cluster) => void (await cluster.jobs.transfer({ order: 'a' }));`,
+    };
+    const trials = [10, 20, 30, 99_000].map((ms) => `kill-job/mid-job:${ms}ms@transfer`);
+    const { code, output, cwd } = await sweep({
+      files,
+      flags: ['--only', [...trials, 'add-node', 'kill-job/after-init'].join()],
+    });
+    expect(output).not.toContain('failed request');
+    const page = readFileSync(join(cwd, '.muster/chaos.html'), 'utf8');
+    for (const text of [output.slice(output.indexOf('Faults that')), page.slice(0, page.indexOf('<table>'))]) {
+      expect(text).toContain('4 trials passed, 1 skipped.');
+      expect(text).toContain('Faults that landed: 3 × kill-job.');
+      expect(text).toMatch(
+        /Not tried: charge, which the load does not run.*\(--only\).*the skipped mid-job:99000ms\S+\.$/ms,
+      );
+    }
+    expect(page.slice(page.indexOf('<table>'))).not.toContain('add-node');
+    expect(code).toBe(0);
+  });
+
+  it('warns of a file that the next load repairs, also with --strict', async ({ expect }) => {
+    const flags = ['--strict', '--only', 'after-start/kill-job@transfer'];
+    const { code, output } = await sweep({ bug: 'half-a-file', flags });
+    expect(output).toMatch(
+      /kill-job@transfer +passed.*kill-job@transfer would fail with --strict-check.*Half a statement/s,
+    );
+    expect(code).toBe(0);
+  });
+
   it('kills a script halfway, and skips a moment that the job does not reach', async ({ expect }) => {
     const flags = only('before-last-ack/kill,kill/mid-job:99000ms@transfer');
     const { output, errors } = await sweep({ isScript: true, flags });

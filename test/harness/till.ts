@@ -23,6 +23,12 @@ export interface TillSweep {
   readonly stopAt?: RegExp;
 }
 
+/** The flags that choose where the node of `Cluster.start` runs. */
+export const kindsOfNode = [
+  ['the node inside the service', []],
+  ['--node-arg', ['--node-arg=--set=lease=60000']],
+] as const;
+
 const till = join(root, 'test/fixtures/till');
 
 /** Installs Muster for a test file. The result runs `muster chaos` on a copy of the till, and checks that no process is left. */

@@ -5,7 +5,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, it, vi } from 'vitest';
-import { tillSweeper, type TillSweep } from '../harness/till.ts';
+import { root } from '../harness/root.ts';
+import { kindsOfNode, tillSweeper, type TillSweep } from '../harness/till.ts';
 
 interface Bug extends Omit<TillSweep, 'stopAt'> {
   readonly bug: string;
@@ -47,6 +48,16 @@ const ways = [
   { seed: '2', cluster: 'local' },
   { seed: '3', cluster: 'connect' },
 ] as const;
+
+/** The till with another body of the job `transfer`. The book `runs` has a line for each of its runs. */
+function transferWith(body: string): Record<string, string> {
+  const jobs = `import { setTimeout as sleep } from 'node:timers/promises';
+    import { job } from 'muster/jobs';
+    import { read, write } from './books.mjs';
+    export * from './correct/jobs.mjs';
+    export const transfer = job({ idempotent: true, async run({ order }) { write('runs', order); ${body} } });`;
+  return { 'jobs.mjs': jobs };
+}
 
 const sweep = tillSweeper();
 /** A failing check is repeated for so long. */
@@ -99,6 +110,19 @@ describe.concurrent('muster chaos', () => {
     },
   );
 
+  it.skipIf(lacksPostgres())('waits for an inbox as long as --timeout says', async ({ expect, onTestFinished }) => {
+    const server = await startPostgres();
+    onTestFinished(() => server.stop());
+    // The service answers at once, and commits 7 s later.
+    const sell = readFileSync(join(root, 'test/fixtures/till/bugs/charges-twice-by-inbox/sell.mjs'), 'utf8').replace(
+      /await transaction.query\('commit'\);.*end\(\);/s,
+      "setTimeout(() => transaction.query('commit').then(() => transaction.end()), 7_000);",
+    );
+    const flags = ['--only', 'sigterm', '--reset', `echo ${server.url} > data/database`];
+    const { output } = await sweep({ bug: 'charges-twice-by-inbox', files: { 'sell.mjs': sell }, flags });
+    expect(output).toMatch(/no-fault +passed.*sigterm +passed/s);
+  });
+
   it('fails with --strict if no fault has hit a chosen job', async ({ expect }) => {
     const { errors } = await sweep({ flags: ['--strict', '--only', 'leaks,kill-node@chrage'] });
     expect(errors).toContain('All trials of @chrage were skipped');
@@ -118,9 +142,81 @@ describe.concurrent('muster chaos', () => {
     await expect(again).rejects.toThrow(/\nmid-job:150ms\/kill-job@transfer: .*Twice in ledger/s);
   });
 
-  it('measures a job again whose first run was slow', async ({ expect }) => {
+  it('chooses its moments by the warm job, although the first run was slow', async ({ expect }) => {
     const { output } = await sweep({ flags: ['--only', 'kill-job', '--reset', 'echo 3000 > data/warm-up'] });
+    expect(output).toMatch(/\d +mid-job:\d{1,3}ms\/kill-job@transfer +passed/);
+    expect(output).not.toMatch(/mid-job:\d{4}ms/);
+  });
+
+  it('measures a job again that has become faster since', async ({ expect }) => {
+    const files = transferWith(`await sleep(read('runs').length <= 3 ? 1_500 : 300);`);
+    const { output } = await sweep({ files, flags: ['--only', 'kill-job'] });
     expect(output).toMatch(/skipped.*\+ +mid-job:\d{1,3}ms\/kill-job@transfer +passed/s);
+  });
+
+  it('tries a moment twice more that the job has not reached', async ({ expect }) => {
+    // Three runs measure it, and the next two are too short for the first moment of the seed.
+    const files = transferWith(`await sleep([4, 5].includes(read('runs').length) ? 0 : 300);`);
+    const { output } = await sweep({ files, flags: ['--only', 'mid-job/kill@transfer', '--seed', '2'] });
+    expect(output).toMatch(/1\/\d +mid-job:\d{2}ms\/kill@transfer +passed/);
+  });
+
+  it('names work that is marked as done 15 ms before the end of a longer job', async ({ expect }) => {
+    const jobs = transferWith(`if (read('done').includes(order)) return;
+      await sleep(300);
+      write('done', order);
+      await sleep(15);
+      write('charges', order);`);
+    const sell = `export const sell = async (cluster) => void (await cluster.jobs.transfer({ order: crypto.randomUUID() }));`;
+    const files = { ...jobs, 'sell.mjs': sell };
+    // Only a quiet machine keeps the length of a job within 15 ms.
+    const flags = [...impatient, '--only', 'kill-job', '--for', '5m'];
+    const { output } = await sweep({ bug: 'done-too-early', files, flags, stopAt: /Repeat it: / });
+    expect(output).toMatch(/kill-job@transfer: .*Done, but never charged/s);
+  });
+
+  it.for(kindsOfNode)(
+    'with %s, kills a job of no length, and so passes with --strict',
+    async ([, node], { expect }) => {
+      const flags = [...node, '--strict', '--only', 'after-start/kill@transfer'];
+      const { code, output } = await sweep({ files: transferWith(''), flags });
+      expect([code, output]).toEqual([0, expect.stringContaining('Faults that landed: 1 × kill.')]);
+    },
+  );
+
+  it('fails with --strict if no kill of the service has landed', async ({ expect }) => {
+    const { code, errors } = await sweep({ flags: ['--strict', '--only', 'sigterm,after-init'] });
+    expect([code, errors]).toEqual([1, expect.stringContaining('kill,kill-both were skipped')]);
+  });
+
+  it.for(kindsOfNode)('with %s, takes no lane down by twelve kills of a job', async ([, node], { expect }) => {
+    const files = {
+      'sell.mjs': `export const sell = async (cluster) => void (await cluster.jobs.transfer({ order: 'a' }));`,
+    };
+    const only = Array.from({ length: 12 }, (_, at) => `mid-job:${10 + at}ms/kill-job@transfer`).join();
+    const { output } = await sweep({ files, flags: [...node, '--only', only, '--check', 'true'] });
+    expect(output).toContain('13 trials passed, 0 skipped.');
+    // The job is repeated, so only a refusal could fail a request.
+    expect(output).not.toContain('failed request');
+  });
+
+  it('does not count its kills as the crashes of an actor', async ({ expect }) => {
+    const files = {
+      'jobs.mjs': `import { setTimeout as sleep } from 'node:timers/promises';
+        import { actor } from 'muster/jobs';
+        const restart = { maxRestarts: 1, withinMs: 600_000 };
+        export const till = actor({ restart, init: () => ({}), handlers: { sell: () => sleep(300, 'sold') } });`,
+      'sell.mjs': `export const sell = (cluster) => cluster.actors.till('a').sell();`,
+    };
+    const { code, output } = await sweep({ files, flags: [...impatient, '--only', 'kill-job'] });
+    expect([code, output]).toEqual([0, expect.stringMatching(/[3-9] × kill-job/)]);
+  });
+
+  it('only warns of a check that waits for the next load', async ({ expect }) => {
+    const check = `until test "$(tail -1 data/statement)" = end; do sleep 0.1; done`;
+    const flags = [...impatient, '--only', 'after-start/kill-job@transfer', '--check', check];
+    const { code, output } = await sweep({ bug: 'half-a-file', flags });
+    expect([code, output]).toEqual([0, expect.stringContaining('would fail with --strict-check')]);
   });
 
   it('tries further moments until the time of --for is over', async ({ expect }) => {

@@ -24,6 +24,7 @@ export interface TrialReport extends Reported {
   readonly verdict: 'passed' | 'failed' | 'skipped';
   /** Why it was skipped, or how many requests have failed. */
   readonly note: string;
+  /** The fault, if it has landed. */
   readonly fault?: string | undefined;
   /** It was skipped because this service has no such step or fault. */
   readonly cannotApply?: boolean;

@@ -324,7 +324,7 @@ class Sweep {
       violations: verdict === 'failed' ? [...details, repetitionOf(suspects, this.#options)] : requests,
       took: now() - began,
       note: skipped ?? (this.#repaired.has(name) ? repaired : `${isWarning ? 'warning: ' : ''}${lost}`),
-      fault: isPlain ? undefined : trial.fault,
+      fault: isPlain || skipped !== undefined || met === undefined ? undefined : trial.fault,
       cannotApply: verdict === 'skipped' && !isPlain && met === undefined && !isReachable(trial, run.baseline),
       story: storySince(lab, began, run.blow),
     };
