@@ -68,7 +68,7 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
       expect(text).toContain('4 trials passed, 1 skipped.');
       expect(text).toContain('Faults that landed: 3 × kill-job.');
       expect(text).toMatch(
-        /Not tried: charge, which the load does not run.*\(--only\).*the skipped mid-job:99000ms\S+\.$/ms,
+        /Not tried: charge, which the load does not run.*\(--only\).*tried: mid-job:99000ms\S+ \(skipped\)/s,
       );
     }
     expect(page.slice(page.indexOf('<table>'))).not.toContain('add-node');

@@ -10,7 +10,7 @@ export function coverageOf(trials: readonly TrialReport[], untried: readonly str
     if (verdict === 'skipped') skipped.push(scenario);
     else if (fault !== undefined) landed.set(fault, (landed.get(fault) ?? 0) + 1);
   const faults = Array.from(landed, ([fault, count]) => `${count} × ${fault}`);
-  const gaps = skipped.length > 0 ? [...untried, `the skipped ${skipped.join(', ')}`] : untried;
+  const gaps = skipped.length > 0 ? [...untried, `${skipped.join(', ')} (skipped)`] : untried;
   return [`Faults that landed: ${faults.join(', ') || 'none'}.`, ...gaps.map((gap) => `Not tried: ${gap}.`)];
 }
 
