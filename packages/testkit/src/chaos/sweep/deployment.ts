@@ -130,6 +130,8 @@ export class Deployment {
       return database ? [] : 'PostgreSQL, for which a folder stood (--database URL)';
     });
     if (database && !this.#namesDatabase) untried.push('PostgreSQL, since the service names no database');
+    if (this.hasDatabase && !database?.proxies.length)
+      untried.push('cut-off, which needs a database without TLS or a unix socket');
     if (isEmbedded && !isInside) untried.push('the real node of the service, and its store (--node-arg)');
     if (isInside && !isScript && !balancer) untried.push('two copies (--copies 2)');
     if (balancer?.servers.size === 0) untried.push('one address for both copies, which needs a fixed port');
