@@ -84,6 +84,14 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     expect(code).toBe(0);
   });
 
+  it('kills the real node with the service, and loses the state that it has in memory', async ({ expect }) => {
+    // A failing check would be repeated until the timeout.
+    const flags = ['--only', 'before-cast/kill', '--check', 'node check.mjs 2>> lost; true'];
+    const { output, cwd } = await sweep({ bug: 'state-in-memory', flags });
+    expect(output).toMatch(/before-cast\/kill +passed/);
+    expect(readFileSync(join(cwd, 'lost'), 'utf8')).toContain('Points were lost');
+  });
+
   it('kills a script halfway, and skips a moment that the job does not reach', async ({ expect }) => {
     const flags = only('before-last-ack/kill,kill/mid-job:99000ms@transfer');
     const { output, errors } = await sweep({ isScript: true, flags });

@@ -1,10 +1,11 @@
 // The real node of a service under `muster chaos`: where its state is, and two copies of it.
 import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, describe, it, vi } from 'vitest';
+import { root } from '../harness/root.ts';
 import { tillSweeper, type TillSweep } from '../harness/till.ts';
 
 const sweep = tillSweeper();
@@ -76,13 +77,26 @@ describe.concurrent('In a sweep, state', () => {
     expect(errors).toContain('Points were lost');
   });
 
+  it('is shared by the processes of a service that names a database', async ({ expect }) => {
+    const primary = `import cluster from 'node:cluster';
+      if (cluster.isPrimary) for (const _ of [1, 2]) cluster.fork().on('exit', () => process.exit(1));
+      else await import('./worker.mjs');`;
+    const worker = readFileSync(join(root, 'test/fixtures/till/correct/server.mjs'), 'utf8');
+    const { files, ...till } = tillWith(withDatabase, ...oneKill);
+    const { output, errors } = await sweep({
+      ...till,
+      files: { ...files, 'server.mjs': primary, 'worker.mjs': worker },
+    });
+    expect([errors, output]).toEqual(['', expect.stringContaining('Not tried: the real node')]);
+  });
+
   it('of two copies needs a PostgreSQL', async ({ expect }) => {
     const { errors } = await sweep(tillWith(withDatabase, '--copies', '2'));
     expect(errors).toContain('Give the sweep one with --database URL');
   });
 });
 
-describe.concurrent.skipIf(!server)('With --database, muster chaos', () => {
+describe.skipIf(!server)('With --database, muster chaos', { concurrent: true }, () => {
   it('passes two correct copies through their faults, and removes its schema', async ({ expect }) => {
     const url = await newDatabase(server ?? { url: '' });
     const only = 'before-cast/kill,before-cast/cut-off,rolling-restart,before-cast/kill-both';

@@ -71,6 +71,8 @@ export class Deployment {
   #listed: readonly string[] = [];
   #local: LocalNodes | undefined;
   #inside: InsideNodes | undefined;
+  /** Several processes of the service use its database, for which no folder can stand. So they share a node of the sweep. */
+  #sharesState = false;
   #isOpen = false;
   #habits: Habits | undefined;
 
@@ -92,7 +94,7 @@ export class Deployment {
 
   /** Whether it also keeps its real node. */
   get isInside(): boolean {
-    return this.isEmbedded && !this.#options.args?.length;
+    return this.isEmbedded && !this.#options.args?.length && !this.#sharesState;
   }
 
   /** Whether a real node keeps its state in the PostgreSQL of the sweep. */
@@ -132,7 +134,7 @@ export class Deployment {
     if (database && !this.#namesDatabase) untried.push('PostgreSQL, since the service names no database');
     if (this.hasDatabase && !database?.proxies.length)
       untried.push('cut-off, which needs a database without TLS or a unix socket');
-    if (isEmbedded && !isInside) untried.push('the real node of the service, and its store (--node-arg)');
+    if (isEmbedded && !isInside) untried.push('the real node of the service, and its store');
     if (isInside && !isScript && !balancer) untried.push('two copies (--copies 2)');
     if (balancer?.servers.size === 0) untried.push('one address for both copies, which needs a fixed port');
     return untried;
@@ -163,6 +165,11 @@ export class Deployment {
       await this.startService();
     } catch (error) {
       const wanted = this.#wantedNodes();
+      if (this.#lacksDatabase) {
+        this.#sharesState = true;
+        await this.stop();
+        return this.open();
+      }
       if (wanted === undefined) throw error;
       const { NODE_OPTIONS, NODE_COMPILE_CACHE } = this.lab.env;
       this.#local = { ...wanted, env: { ...wanted.env, NODE_OPTIONS, NODE_COMPILE_CACHE } };
@@ -283,6 +290,7 @@ export class Deployment {
     const look = (): boolean => {
       this.#options.signal?.throwIfAborted();
       if (this.#wantedNodes() !== undefined) throw new ChaosError('The service has called Cluster.local too late.');
+      if (this.#lacksDatabase) throw new ChaosError('Several processes share the database. Use --database URL.');
       const ended = [...this.#mustLive].find(({ ending }) => ending !== undefined);
       if (ended === undefined) return holds();
       // It may turn out to be a script.
@@ -316,6 +324,7 @@ export class Deployment {
     this.#mustLive.clear();
     this.balancer?.close();
     this.#inside?.close();
+    this.#inside = undefined;
     // Each trial has had its verdict, and nobody waits for the jobs that still run.
     for (const copy of this.copies.splice(0)) await copy.kill({ guardian: true });
     for (const node of this.lab.nodes.values()) node.signal('SIGINT');
@@ -335,6 +344,11 @@ export class Deployment {
 
   get #namesDatabase(): boolean {
     return this.#local?.servers?.includes('postgres') === true;
+  }
+
+  get #lacksDatabase(): boolean {
+    if (!this.#namesDatabase || this.database) return false;
+    return new Set(this.#inside?.of(this.service).map(({ pid }) => pid)).size > 1;
   }
 
   get #preload(): string {

@@ -70,8 +70,9 @@ export class InsideNodes {
 
   #add(child: ChildProcess, copy: number): NodeProcess {
     const { nodes, agents, env } = this.#lab;
+    let id = `n${copy + 1}`;
     // A service may have several clusters.
-    const id = `n${copy + 1}${'+'.repeat(this.of(this.#copies[copy]).length)}`;
+    while (this.of(this.#copies[copy]).some((other) => other.id === id)) id += '+';
     const node = new NodeProcess({ id, env, jobs: '', secretFile: '', dataDir: '' }, () => child);
     nodes.set(id, node);
     agents.push(node);
