@@ -19,7 +19,10 @@ const common = {
   'vite.config.js': `
     import { muster } from 'muster/vite';
     export default { plugins: [muster()], logLevel: 'silent', resolve: { alias: { $lib: import.meta.dirname + '/lib' } } };`,
-  'lib/word.ts': "export const word: string = 'Hello';",
+  'lib/word.txt': 'Hello',
+  'lib/word.ts': `
+    import { readFileSync } from 'node:fs';
+    export const word: string = readFileSync(new URL('word.txt', import.meta.url), 'utf8');`,
   'jobs.ts': `
     import { word } from '$lib/word';
     export const greet = async () => word;`,
@@ -105,7 +108,7 @@ describe('A build', () => {
     const prerender = { name: 'prerender', async writeBundle() { const service = await import('./dist/service.js'); ${during} } };
     await build({ build: { ssr: 'service.ts' }, plugins: [prerender] }).catch(({ message }) => console.log(message));`;
 
-  it('ships two jobs modules with their packages, so that only its output is needed', async () => {
+  it('ships two jobs modules with their packages and files, so that only its output is needed', async () => {
     const app = appWith({
       'build.js': building(),
       'node_modules/old/package.json': '{ "dependencies": { "version": "1" } }',
@@ -155,6 +158,27 @@ describe('A build', () => {
     });
     expect(await run('build.js', app)).toBe('0\nrow 1\nHello 1\n');
     expect(existsSync(join(app, '.muster'))).toBe(false);
+  });
+
+  it('answers a statement as its first call', async () => {
+    const app = appWith({
+      'build.js': building(
+        'for await (const row of service.rows()) console.log(row.sum); await service.cluster.close();',
+      ),
+      'sales.csv': 'price\n1\n2\n',
+      'jobs.ts': `
+        import { declareTables } from 'muster/sql';
+        export const tables = declareTables({ files: { sales: 'sales.csv' } });`,
+      'service.ts': `
+        import { query, sql } from 'muster/sql';
+        import { cluster } from './cluster';
+        export { cluster };
+        export const rows = () => query(cluster, sql\`SELECT sum(price)::int AS sum FROM sales\`);`,
+    });
+    const driver = join(modules, '@duckdb');
+    symlinkSync(join(root, 'node_modules/@duckdb'), driver);
+    // The other tests would ship it.
+    expect(await run('build.js', app).finally(() => rmSync(driver))).toBe('3\n');
   });
 
   it('fails if the jobs module is missing', async () => {

@@ -1,11 +1,12 @@
 import { badOptions, ClusterError, messageOf, orUndefined } from '@muster/base';
 import type * as Esbuild from 'esbuild';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { join, relative, resolve, sep } from 'node:path';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 import type { Packages } from './packages.ts';
-import { findPackage, manifestOf } from './packages.ts';
+import { findPackage, foldersAbove, manifestOf } from './packages.ts';
 import type { Plan } from './plan.ts';
+import { relativeUrl } from './plan.ts';
 
 interface Bundle {
   readonly code: string;
@@ -13,37 +14,51 @@ interface Bundle {
   readonly inputs: readonly string[];
 }
 
-/** For the CommonJS files in a bundle. */
-const banner = "const require = process.getBuiltinModule('node:module').createRequire(import.meta.filename);";
+interface Target {
+  readonly outfile: string;
+  /** Gets the installed packages that the bundle imports. */
+  readonly packages: Packages;
+  /** The URL at which the bundle will find a file or folder that a source names. */
+  readonly urlOf: (asset: string) => string;
+}
+
+const fixed = {
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+  sourcemap: 'inline',
+  sourcesContent: false,
+  // For the CommonJS files in a bundle.
+  banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.filename);" },
+  write: false,
+  metafile: true,
+  logLevel: 'silent',
+} as const;
 
 /**
- * Joins the project's own files into one module, which is meant for `outfile`. Adds the installed packages that it imports to `packages`.
+ * Joins the project's own files into one module. It does not write that.
  * @throws ClusterError `bad_options` without the module or esbuild; `unavailable` if the module does not compile
  */
-export async function bundle(plan: Plan, outfile: string, packages: Packages): Promise<Bundle> {
+export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): Promise<Bundle> {
   const { source, root, aliases } = plan;
   if (!existsSync(source))
     throw badOptions(`The jobs module ${source} does not exist. Correct the URL in Cluster.start.`);
   const esbuild = orUndefined(() => createRequire(join(root, 'package.json'))('esbuild') as typeof Esbuild);
   if (esbuild === undefined)
     throw badOptions(`Muster's plugin needs esbuild. Run "npm install -D esbuild" in ${root}.`);
+  const setup = (build: Esbuild.PluginBuild): void => {
+    build.onResolve({ filter: /^[\w@]/ }, external(plan, packages));
+    build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => withAssets(path, urlOf));
+  };
   try {
     const { outputFiles, metafile } = await esbuild.build({
+      ...fixed,
       entryPoints: [source],
       absWorkingDir: root,
       outfile,
       alias: aliases,
-      bundle: true,
-      platform: 'node',
-      format: 'esm',
-      target: 'node20',
-      sourcemap: 'inline',
-      sourcesContent: false,
-      banner: { js: banner },
-      write: false,
-      metafile: true,
-      logLevel: 'silent',
-      plugins: [{ name: 'muster', setup: (build) => build.onResolve({ filter: /^[\w@]/ }, external(plan, packages)) }],
+      plugins: [{ name: 'muster', setup }],
     });
     return {
       code: outputFiles[0]?.text ?? '',
@@ -57,6 +72,16 @@ export async function bundle(plan: Plan, outfile: string, packages: Packages): P
       cause,
     });
   }
+}
+
+/** Corrects the URLs in a source file for the bundle's place. A folder above that file, such as the project, is no asset. */
+function withAssets(file: string, urlOf: Target['urlOf']): Esbuild.OnLoadResult {
+  const contents = readFileSync(file, 'utf8').replaceAll(new RegExp(relativeUrl, 'g'), (whole, path: string) => {
+    const asset = resolve(dirname(file), path);
+    if (!existsSync(asset) || foldersAbove(file).includes(asset)) return whole;
+    return `new URL(${JSON.stringify(urlOf(asset) + (path.endsWith('/') ? '/' : ''))}, import.meta.url)`;
+  });
+  return { contents, loader: 'default' };
 }
 
 /** Installed packages stay outside, since they may have addons and files. Those of a workspace may be TypeScript, and are bundled. */

@@ -2,6 +2,7 @@ import { messageOf, orUndefined, pause, systemClock } from '@muster/base';
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, realpathSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { stateOf } from '../managed/sources.ts';
 import type { Reloader } from '../managed/watcher.ts';
 import { bundle } from './bundle.ts';
@@ -26,11 +27,9 @@ export class DevelopmentBundle {
   /** Resolves with whether the code has changed. */
   async update(): Promise<boolean> {
     const packages: Packages = new Map();
-    const { code, inputs } = await bundle(this.#plan, this.file, packages);
-    for (const [name, folder] of packages) {
-      const link = join(dirname(this.file), 'node_modules', name);
-      if (orUndefined(() => realpathSync(link)) !== folder) replace(link, (to) => symlinkSync(folder, to, 'junction'));
-    }
+    const urlOf = (asset: string): string => pathToFileURL(asset).href;
+    const { code, inputs } = await bundle(this.#plan, { outfile: this.file, packages, urlOf });
+    for (const [name, folder] of packages) link(join(dirname(this.file), 'node_modules', name), folder);
     if (orUndefined(() => readFileSync(this.file, 'utf8')) !== code)
       replace(this.file, (to) => writeFileSync(to, code));
     const hasChanged = code !== this.#code;
@@ -62,6 +61,10 @@ export class DevelopmentBundle {
     }
     return false;
   }
+}
+
+function link(path: string, folder: string): void {
+  if (orUndefined(() => realpathSync(path)) !== folder) replace(path, (to) => symlinkSync(folder, to, 'junction'));
 }
 
 /** In one step, since the workers of a build or a test runner share these files. */

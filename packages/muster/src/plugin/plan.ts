@@ -43,15 +43,19 @@ export const jobsFolder = 'muster-jobs';
 /** This variable is set while a framework runs the service's modules in order to build it. */
 export const buildVariable = 'MUSTER_BUILDING';
 
-const url = String.raw`new URL\(\s*["'\x60]([^"'\x60]+)["'\x60],\s*import\.meta\.url,?\s*\)`;
-const calls = new RegExp(String.raw`(\bCluster\s*\.start\s*(?:<[^=]*?>)?\(\s*)(?:${url}|(\w+)(?=\s*[,)]))`, 'g');
+/** Matches `new URL('./path', import.meta.url)`, and captures the path. */
+export const relativeUrl: string = String.raw`new URL\(\s*["'\x60]([^"'\x60]+)["'\x60],\s*import\.meta\.url,?\s*\)`;
+const calls = new RegExp(
+  String.raw`(\bCluster\s*\.start\s*(?:<[^=]*?>)?\(\s*)(?:${relativeUrl}|(\w+)(?=\s*[,)]))`,
+  'g',
+);
 
 /** Lines stay where they are, so source maps hold. Undefined: the file has no such call. */
 export function markCalls(code: string, file: string, project: Project): string | undefined {
   if (!/\.[cm]?[jt]sx?$/.test(file) || file.includes('node_modules') || !code.includes('Cluster')) return undefined;
   let count = 0;
   const marked = code.replace(calls, (whole, head: string, direct?: string, variable?: string) => {
-    const path = direct ?? new RegExp(String.raw`\bconst ${variable}\s*=\s*${url}\s*[;\n]`).exec(code)?.[1];
+    const path = direct ?? new RegExp(String.raw`\bconst ${variable}\s*=\s*${relativeUrl}\s*[;\n]`).exec(code)?.[1];
     if (path === undefined) return whole;
     count += 1;
     const plan: Plan = { ...project, source: moduleOf(resolve(dirname(file), path)), call: `${file} ${count}` };
@@ -71,5 +75,9 @@ export function plansIn(code: string): Plan[] {
 
 /** The name of a bundle. Projects of one repository may share an output. */
 export function nameOf({ source }: Plan): string {
-  return `jobs-${createHash('sha256').update(source).digest('hex').slice(0, 8)}`;
+  return `jobs-${digest(source)}`;
+}
+
+export function digest(path: string): string {
+  return createHash('sha256').update(path).digest('hex').slice(0, 8);
 }

@@ -1,9 +1,9 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { bundle } from './bundle.ts';
 import type { Packages } from './packages.ts';
 import { copyPackages, findPackage } from './packages.ts';
-import { jobsFolder, nameOf, plansIn } from './plan.ts';
+import { digest, jobsFolder, nameOf, plansIn } from './plan.ts';
 
 /** Completes the output of a project, so that its jobs run wherever it is copied. */
 export async function ship(root: string, output: string): Promise<void> {
@@ -17,8 +17,12 @@ export async function shipJobs(server: string, output: string): Promise<boolean>
     .flatMap(({ parentPath, name }) => plansIn(readFileSync(join(parentPath, name), 'utf8')));
   const folder = join(output, jobsFolder);
   const packages: Packages = new Map();
+  const urlOf = (asset: string): string => {
+    cpSync(asset, join(folder, digest(asset), basename(asset)), { recursive: true, dereference: true });
+    return `./${digest(asset)}/${encodeURIComponent(basename(asset))}`;
+  };
   for (const [file, plan] of new Map(plans.map((one) => [join(folder, `${nameOf(one)}.mjs`), one]))) {
-    const { code } = await bundle(plan, file, packages);
+    const { code } = await bundle(plan, { outfile: file, packages, urlOf });
     mkdirSync(folder, { recursive: true });
     writeFileSync(file, code);
   }
