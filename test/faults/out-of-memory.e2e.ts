@@ -103,6 +103,18 @@ describe.skipIf(lacksCgroups)('In a container of 512 MiB', { timeout: 120_000 },
     expect(output).toBe('1 false');
   });
 
+  it('an executor keeps little garbage, although its own cgroup hides the limit from Node', async () => {
+    const output = await runIn512MiB(
+      `import { getHeapSpaceStatistics } from 'node:v8';
+      export function churn() {
+        const kept = Array.from({ length: 1_000_000 }, (_, n) => ({ n }));
+        return kept.length && getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space').space_size;
+      }`,
+      'console.log((await cluster.jobs.churn()) / 2 ** 20);',
+    );
+    expect(Number.parseFloat(output)).toBeLessThanOrEqual(8);
+  });
+
   it('actors call a burst of parents whose children are parents, and all keep their state', async () => {
     const output = await runIn512MiB(
       `import { actor } from 'muster/jobs';

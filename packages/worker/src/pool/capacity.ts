@@ -34,4 +34,13 @@ export function capacityOf({ cpus, memory, pids }: Resources): Capacity {
   return { executors, shared: processors, starts: Math.max(2, processors), memory, helpers };
 }
 
+/**
+ * For an executor that cannot see its small container. V8 would size its young objects for the whole machine, and keep 32 MiB of garbage.
+ * The limit of the old ones stays, since a job may need it.
+ */
+export function youngSpaceFlags(memory: number, nodeOptions: string = ''): string[] {
+  const mebibytes = Math.ceil(memory / 2 ** 28);
+  return mebibytes > 8 || /semi.space/.test(nodeOptions) ? [] : [`--max-semi-space-size=${mebibytes}`];
+}
+
 export const capacity: Capacity = capacityOf(resources());

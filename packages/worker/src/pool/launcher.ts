@@ -22,6 +22,7 @@ import type { ExecutorListener, ExecutorSource } from './pool-slot.ts';
 import { OwnModules } from './own-modules.ts';
 import { writePortGuard } from './port-guard.ts';
 import { SocketPairs } from './socket-pairs.ts';
+import { capacity, youngSpaceFlags } from './capacity.ts';
 import { currentDirectory, executorModule, spawnExecutor } from './spawn.ts';
 
 export interface LaunchOptions extends ReuseOptions {
@@ -154,6 +155,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     await this.#inTurn(() => mkdir(cwd, { recursive: true }));
     const mark = `${this.#life.mark}-${id}`;
     const main = this.#modules.pathOf(executorModule);
+    const young = this.#groups.hidesMemoryLimit ? youngSpaceFlags(capacity.memory, process.env['NODE_OPTIONS']) : [];
     const spawned = await spawnExecutor({
       pair: await this.#pairs?.open(),
       main,
@@ -165,7 +167,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       // The node waits for the first executor, which would only lose time by filling it.
       compiled: id === 1 ? undefined : compiled,
       env: { names, secrets },
-      execArgv,
+      execArgv: [...young, ...execArgv],
       make,
       ofService: service?.variables,
       guard: this.#guard,

@@ -37,6 +37,11 @@ export class Groups {
     return new Groups(parents, basename(scratch).replace(/^executors/, 'muster'));
   }
 
+  /** Node takes its container's memory from its own group, and that of an executor has no limit. */
+  get hidesMemoryLimit(): boolean {
+    return this.#memory !== undefined;
+  }
+
   /** Creates groups for a process that has started no others yet. */
   async create(id: number, pid: number): Promise<ExecutorGroups> {
     const name = `${this.#prefix}-${id}`;

@@ -83,6 +83,7 @@ export class Instance implements OwnRunning {
   readonly #time: ProcessTime;
   /** The jobs of the module with which it has started. */
   readonly #jobs: Executors['jobs'];
+  /** Ends the wait for its start. Undefined once it is ready. */
   #up: (() => void) | undefined;
   #over!: (error?: ClusterError) => void;
   #isOver = false;
@@ -143,6 +144,7 @@ export class Instance implements OwnRunning {
         if (!isShared) executors.retire(ownerOf(options, false));
         if (failed === undefined) resolve();
         else reject(failed);
+        this.#up?.();
       };
     });
     this.ended.catch(() => undefined); // Its supervisor handles the error.
@@ -299,9 +301,11 @@ export class Instance implements OwnRunning {
     const task: Task = { id, job: kind, ref: name, args, shard };
     const up = new Promise<void>((resolve) => (this.#up = resolve));
     this.executor.run(task, this.#events());
-    await Promise.race([up, this.ended]);
+    await up;
     // If it was ready and has already ended, it did start.
-    if (this.#up !== undefined) throw new ClusterError('closed', 'It ended before it was ready.');
+    if (this.#up === undefined) return;
+    await this.ended;
+    throw new ClusterError('closed', 'It ended before it was ready.');
   }
 
   /** Its own work has started or ended. */
