@@ -49,15 +49,18 @@ const ways = [
   { seed: '3', cluster: 'connect' },
 ] as const;
 
-/** The till with another body of the job `transfer`. The book `runs` has a line for each of its runs. */
+/** The till with another body of the job `transfer`. */
 function transferWith(body: string): Record<string, string> {
   const jobs = `import { setTimeout as sleep } from 'node:timers/promises';
     import { job } from 'muster/jobs';
     import { read, write } from './books.mjs';
     export * from './correct/jobs.mjs';
-    export const transfer = job({ idempotent: true, async run({ order }) { write('runs', order); ${body} } });`;
+    export const transfer = job({ idempotent: true, async run({ order }) { ${body} } });`;
   return { 'jobs.mjs': jobs };
 }
+
+/** A fault that only tells a job that the sweep has measured it. */
+const faster = ['--fault', 'faster=echo yes > data/faulted'];
 
 const sweep = tillSweeper();
 /** A failing check is repeated for so long. */
@@ -149,16 +152,19 @@ describe.concurrent('muster chaos', () => {
   });
 
   it('measures a job again that has become faster since', async ({ expect }) => {
-    const files = transferWith(`await sleep(read('runs').length <= 3 ? 1_500 : 300);`);
-    const { output } = await sweep({ files, flags: ['--only', 'kill-job'] });
+    const files = transferWith(`await sleep(read('faulted').length === 0 ? 1_500 : 300);`);
+    const { output } = await sweep({ files, flags: ['--only', 'before-cast/faster,kill-job', ...faster] });
     expect(output).toMatch(/skipped.*\+ +mid-job:\d{1,3}ms\/kill-job@transfer +passed/s);
   });
 
   it('tries a moment twice more that the job has not reached', async ({ expect }) => {
-    // Three runs measure it, and the next two are too short for the first moment of the seed.
-    const files = transferWith(`await sleep([4, 5].includes(read('runs').length) ? 0 : 300);`);
-    const { output } = await sweep({ files, flags: ['--only', 'mid-job/kill@transfer', '--seed', '2'] });
-    expect(output).toMatch(/1\/\d +mid-job:\d{2}ms\/kill@transfer +passed/);
+    // The first trial has two runs, and the next two are too short.
+    const files = transferWith(`if (read('faulted').length > 0) write('later', order);
+      await sleep([3, 4].includes(read('later').length) ? 0 : 600);`);
+    const flags = ['--only', 'before-cast/faster,kill/mid-job:400ms@transfer', ...faster];
+    const { output, cwd } = await sweep({ files, flags });
+    expect(output).toMatch(/mid-job:400ms\/kill@transfer +passed/);
+    expect(readFileSync(join(cwd, 'data/later'), 'utf8').match(/\n/g)).toHaveLength(6);
   });
 
   it('names work that is marked as done 15 ms before the end of a longer job', async ({ expect }) => {

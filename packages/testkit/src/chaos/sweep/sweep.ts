@@ -333,9 +333,10 @@ class Sweep {
   async #attempt(trial: Trial | PlainTrial, nth: number, isFollowed: boolean): Promise<TrialRun> {
     const { signal } = this.#options;
     const run = new TrialRun(this.#deployment, this.#options, this.#baseline);
+    run.isLast = nth === attempts;
     // A script that has done its work may find none the next time.
     if (this.#deployment.isScript) await this.#deployment.reset();
-    await this.#perform(run, trial, nth === attempts, isFollowed).catch((error: unknown) => {
+    await this.#perform(run, trial, isFollowed).catch((error: unknown) => {
       if (!signal?.aborted) run.findings.push(messageOf(error));
       else if (run.doubt !== undefined) run.findings.push(`Interrupted before the check had passed. ${run.doubt}`);
     });
@@ -346,9 +347,9 @@ class Sweep {
     return run;
   }
 
-  async #perform(run: TrialRun, trial: Trial | PlainTrial, isLast: boolean, isFollowed: boolean): Promise<void> {
+  async #perform(run: TrialRun, trial: Trial | PlainTrial, isFollowed: boolean): Promise<void> {
     if (trial === 'no-fault') return run.calm();
-    if (trial === 'leaks') return run.watchGrowth(undefined, isLast);
+    if (trial === 'leaks') return run.watchGrowth();
     if (trial === 'local-nodes') return run.killWithLocalNodes();
     const growsAnyway =
       this.#options.skip?.includes('leaks') || this.#with('failed').some(({ scenario }) => scenario === 'leaks');
@@ -359,7 +360,7 @@ class Sweep {
     const { jobs, queued } = this.#baseline;
     const candidates = jobs.length > 0 ? jobs : [queued[0]];
     for (const job of needsLongJob ? candidates : [trial.job]) {
-      await (mayLeak ? run.watchGrowth({ ...trial, job }, isLast) : run.run({ ...trial, job }, isFollowed));
+      await (mayLeak ? run.watchGrowth({ ...trial, job }) : run.run({ ...trial, job }, isFollowed));
       if (run.met !== undefined) return;
     }
   }

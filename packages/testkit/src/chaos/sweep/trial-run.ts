@@ -38,8 +38,6 @@ const times = {
   listRead: 5_500,
   /** For a job that may not come at all, from a queue or its inbox. */
   queue: 5_000,
-  /** After which no further load begins only to measure the jobs. */
-  warmUp: 5_000,
   /** For which a queue may wait for a lost node, by default. */
   queueLease: 20_000,
   /** The same for a lost copy of a service. */
@@ -56,6 +54,8 @@ export interface Baseline extends Workload {
   readonly endless: readonly string[];
   /** Requests and queued jobs that fail on purpose. */
   readonly failing: readonly string[];
+  /** Jobs whose first run took much longer than a warm one. */
+  readonly slowAtFirst?: readonly string[];
 }
 
 /** One attempt at a trial: it runs the load up to a step, causes the fault, and collects what is wrong afterwards. */
@@ -81,6 +81,8 @@ export class TrialRun {
   met: CastJob | undefined;
   blow: number = now();
   baseline: Baseline;
+  /** Whether no further attempt follows. */
+  isLast = false;
   readonly #deployment: Deployment;
   readonly #options: ScriptOptions;
   #load!: Task;
@@ -118,24 +120,41 @@ export class TrialRun {
     if (await this.#judge()) await this.#check();
   }
 
-  /** Runs the load twice more, and keeps the shortest times. A cold cache or a busy machine only makes a job longer. */
+  /** Repeats the load until each job has had two warm runs, and measures them. Some jobs always get a new process. */
   async measureWarm(): Promise<void> {
     const deployment = this.#deployment;
-    for (let left = 2, end = now() + times.warmUp; left > 0 && now() < end; left -= 1) {
+    const { queued, endless, lengths: first } = this.baseline;
+    const isWarm = (name: string): boolean => {
+      const pids = runsSince(deployment, 0).flatMap(({ job, pid }) => (job === name ? pid : []));
+      return pids.length >= new Set(pids).size + 2;
+    };
+    const end = now() + deployment.timeout;
+    for (let left = deployment.isScript ? 1 : 5; left > 0 && now() < end; left -= 1) {
       if (deployment.isScript) await deployment.reset();
       await this.#serve();
-      const { queued, endless, lengths, span } = this.baseline;
       await deployment.happens(() => queued.every((job) => this.#hasBegun(job)), times.queue);
       await settle(deployment, deployment.timeout, endless);
-      const warm = workloadOf(runsSince(deployment, this.#load.begun), []);
-      const least = Array.from(lengths, ([job, ms]) => [job, Math.min(ms, warm.lengths.get(job) ?? ms)] as const);
-      this.baseline = { ...this.baseline, lengths: new Map(least), span: Math.min(span, warm.span) };
+      this.#measure();
+      if ([...first.keys()].every(isWarm)) break;
     }
+    const slowAtFirst = [...this.baseline.lengths].flatMap(([job, ms]) =>
+      Number(first.get(job)) > 1.5 * ms ? job : [],
+    );
+    this.baseline = { ...this.baseline, slowAtFirst };
+  }
+
+  /** Keeps the shortest times, since a cold cache or a busy machine only makes a job longer. */
+  #measure(): void {
+    const { lengths, span } = this.baseline;
+    const latest = workloadOf(runsSince(this.#deployment, this.#load.begun), []);
+    const least = Array.from(lengths, ([job, ms]) => [job, Math.min(ms, latest.lengths.get(job) ?? ms)] as const);
+    this.baseline = { ...this.baseline, lengths: new Map(least), span: Math.min(span, latest.span) };
   }
 
   /** Runs a trial, or else the load alone, and suspects a leak if there are more objects or files afterwards. */
-  async watchGrowth(trial: Trial | undefined, isPatient: boolean): Promise<void> {
+  async watchGrowth(trial?: Trial): Promise<void> {
     const deployment = this.#deployment;
+    const isPatient = this.isLast;
     const before = await deployment.stock();
     await (trial ? this.run(trial) : this.#serve());
     if (trial === undefined) this.#countRequests('none', this.blow);
@@ -191,9 +210,7 @@ export class TrialRun {
       traffic.release();
       await deployment.finish('load', this.#load);
       if (step !== 'mid-job') return;
-      // The first run may have been slow, as with cold caches.
-      const { lengths, span } = workloadOf(runsSince(deployment, this.#load.begun), []);
-      this.baseline = { ...this.baseline, lengths: new Map([...this.baseline.lengths, ...lengths]), span };
+      this.#measure();
       return this.#check();
     }
     const [casts, { begun }] = [traffic.jobs.size, this.#load];
@@ -248,7 +265,8 @@ export class TrialRun {
     if (step === 'mid-job') {
       const isDue = (run: JobRun | undefined): boolean => run !== undefined && now() >= run.from + ms;
       const met = await this.#serveUntilRun(job, (runs) => {
-        if (job !== undefined) return runs.find((run) => run.job === job && run.to === Infinity && isDue(run));
+        if (job !== undefined)
+          return runs.find((run) => run.job === job && run.to === Infinity && isDue(run) && !this.#isCold(run));
         return isDue(runs[0]) && !this.#load.isOver ? runs.at(-1) : undefined;
       });
       traffic.halt();
@@ -532,6 +550,12 @@ export class TrialRun {
       this.doubt = await deployment.finish('check', task);
       if (this.doubt === undefined || now() > deadline) return this.doubt === undefined;
     }
+  }
+
+  /** Whether the moments of the warm job would all fall into the start-up of this run. It warms its process for the next attempt. */
+  #isCold({ job, pid, ref }: JobRun): boolean {
+    if (this.isLast || !this.baseline.slowAtFirst?.includes(job)) return false;
+    return runsSince(this.#deployment, 0).find((run) => run.job === job && run.pid === pid)?.ref === ref;
   }
 
   #hasBegun(job: string): boolean {
