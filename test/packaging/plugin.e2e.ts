@@ -92,6 +92,15 @@ describe('Under the development server', () => {
     expect(said).toBe('again true\nother options false closed\nclosed false\ntest false\n');
   });
 
+  it('jobs get the variables of .env files, also after a change', async () => {
+    const program = `
+      console.log(await (await load()).jobs.greet());
+      writeFileSync('.env.development', 'WORD=Goodbye');
+      console.log(await (await load()).jobs.greet());`;
+    const word = "import { env } from '$env/dynamic/private'; export const word = env.WORD;";
+    expect(await develop(program, { '.env': 'WORD=Hello', 'lib/word.ts': word })).toBe('Hello\nGoodbye\n');
+  });
+
   it('a start says which alias is unknown, and waits for the correction', async () => {
     const program = `
       process.once('warning', () => writeFileSync('lib/word.ts', "export const word = 'Mended';"));

@@ -66,7 +66,7 @@ export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): 
     };
   } catch (cause) {
     const advice = messageOf(cause).includes('Could not resolve')
-      ? '\nInstall that package, or add that alias to "paths" in tsconfig.json. Jobs cannot import virtual modules such as $env or #imports.'
+      ? '\nInstall that package, or add that alias to "paths" in tsconfig.json. Jobs cannot import virtual modules such as $env/static or #imports.'
       : '';
     throw new ClusterError('unavailable', `The jobs module ${source} does not compile. ${messageOf(cause)}${advice}`, {
       cause,

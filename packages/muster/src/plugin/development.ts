@@ -1,6 +1,7 @@
-import { messageOf, orUndefined, pause, systemClock } from '@muster/base';
+import { messageOf, orUndefined, pause, serviceEnvironment, systemClock } from '@muster/base';
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, realpathSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { stateOf } from '../managed/sources.ts';
@@ -61,6 +62,15 @@ export class DevelopmentBundle {
     }
     return false;
   }
+}
+
+/** What the framework's own modules get from `.env` files. */
+export function variablesOf({ root, viteEnv }: Plan): NodeJS.ProcessEnv {
+  if (viteEnv === undefined) return {};
+  const vite = createRequire(join(root, 'package.json'))('vite') as { loadEnv(...given: string[]): NodeJS.ProcessEnv };
+  // It also returns the variables of this process.
+  const all = Object.entries(vite.loadEnv(viteEnv.mode, viteEnv.folder, ''));
+  return Object.fromEntries(all.filter(([name]) => !(name in serviceEnvironment())));
 }
 
 function link(path: string, folder: string): void {

@@ -17,6 +17,8 @@ export interface Project {
   readonly isDevelopment: boolean;
   /** Where the bundles are shipped, relative to the output. */
   readonly folder: string;
+  /** Vite reads `.env` files for this mode, but keeps them out of `process.env`. */
+  readonly viteEnv?: { readonly mode: string; readonly folder: string };
 }
 
 export interface Plan extends Project {

@@ -9,6 +9,8 @@ import { ship } from './ship.ts';
 interface ViteConfig {
   readonly root: string;
   readonly command: string;
+  readonly mode: string;
+  readonly envDir: string | false;
   readonly build: { readonly ssr: unknown; readonly outDir: string };
   readonly resolve: { readonly alias: readonly { readonly find: unknown; readonly replacement: string }[] };
   readonly plugins: readonly { readonly api?: { readonly options?: { readonly kit?: Kit } } }[];
@@ -61,9 +63,15 @@ export function muster(): { readonly name: string } {
   return { name: 'muster', ...hooks };
 }
 
-function projectOf({ root, command, resolve: { alias } }: ViteConfig): Project {
+function projectOf({ root, command, mode, envDir, resolve: { alias } }: ViteConfig): Project {
   const aliases = aliasesOf(alias.map(({ find, replacement }) => [find, replacement]));
-  return { root, aliases, isDevelopment: command === 'serve', folder: jobsFolder };
+  return {
+    root,
+    aliases: { ...aliases, '$env/dynamic/private': 'data:text/javascript,export const env = process.env' },
+    isDevelopment: command === 'serve',
+    folder: jobsFolder,
+    ...(envDir && { viteEnv: { mode, folder: envDir } }),
+  };
 }
 
 /** Only the adapter knows its output folder, which is the first that it clears. */

@@ -6,7 +6,7 @@ interface Request {
   readonly call: string;
   /** The load of the module that calls. */
   readonly load: object;
-  readonly options: StartOptions;
+  readonly options: StartOptions & { readonly variables?: object };
   /** Whether a new load takes the place of the earlier ones, as in development. */
   readonly replaces: boolean;
 }

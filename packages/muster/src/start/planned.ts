@@ -10,7 +10,7 @@ import { isTest } from '../managed/default-folder.ts';
 import type { Framework } from '../managed/embed.ts';
 import { embed } from '../managed/embed.ts';
 import type { Reloader } from '../managed/watcher.ts';
-import { DevelopmentBundle } from '../plugin/development.ts';
+import { DevelopmentBundle, variablesOf } from '../plugin/development.ts';
 import { foldersAbove } from '../plugin/packages.ts';
 import type { Marked, Plan } from '../plugin/plan.ts';
 import { buildVariable, nameOf, plansIn } from '../plugin/plan.ts';
@@ -27,16 +27,18 @@ process.on('muster:close', () => open.close());
 export async function startPlanned({ musterPlan, load }: Marked, options: StartOptions): Promise<Cluster> {
   const [plan] = plansIn(musterPlan) as [Plan];
   const bundle = new DevelopmentBundle(plan);
+  const file = shipped(plan);
+  const variables = file === undefined ? variablesOf(plan) : {};
   const start = async (framework: Framework, more?: StartOptions): Promise<Cluster> => {
-    const file = shipped(plan);
     if (file === undefined) await bundle.update();
-    return embed(startSettings(file ?? bundle.file, { ...options, ...more }), framework);
+    const settings = startSettings(file ?? bundle.file, { ...options, ...more });
+    return embed({ ...settings, variables: { ...variables, ...settings.variables } }, framework);
   };
   if (process.env[buildVariable])
     return deferredCluster(options, () => start({ follow: ignore, runsQueues: false }, { temporary: true }));
   if (isTest()) return start({ follow: ignore });
   const { call, isDevelopment } = plan;
-  return open.get({ call, load, options, replaces: isDevelopment }, (ended) => {
+  return open.get({ call, load, options: { ...options, variables }, replaces: isDevelopment }, (ended) => {
     const follow = (reloader: Reloader): void => {
       reloader.end.addEventListener('abort', ended);
       if (isDevelopment) void bundle.follow(reloader);
