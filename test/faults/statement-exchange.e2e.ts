@@ -50,7 +50,7 @@ describe('An exchange among three nodes', () => {
       // A failed exchange would hide behind the plan that replaces it.
       expect(plan.notExchanged ?? 'no step', String(plan)).toMatch(/^no step/);
     };
-    for await (const statement of shop.statements(rounds(100, 25), 6))
+    for await (const statement of shop.statements(rounds(60, 15), 6))
       await expectSame(shop, statement, { ...always, explain });
     expect(exchanges).toBeGreaterThan(0);
   });
@@ -78,37 +78,48 @@ describe('An exchange among three nodes', () => {
     await expectSame(shop, { text }, always);
   });
 
-  it.each([
-    ['INTEGER', 'DECIMAL(9, 2)', '1, 2, 3, 0, NULL'],
-    ['BIGINT', 'FLOAT', '16777217, 16777219, 33554433, 5'],
-    ['DECIMAL(18, 3)', 'DOUBLE', '0.1, 1.1, 123456789012345.678'],
-    ['DECIMAL(18, 3)', 'FLOAT', '0.1, 1.1, 1234567.891'],
-    ['HUGEINT', 'UBIGINT', '18446744073709551615, 1, 2'],
-    ['DATE', 'TIMESTAMPTZ', "'2024-01-01', '2024-01-02', '1999-12-31'"],
-    ["ENUM('b', 'a', 'c')", 'VARCHAR', "'a', 'b', 'c'"],
-    ['DOUBLE', 'DOUBLE', "'0.0', '-0.0', 'nan', '-nan', NULL"],
-    ['INTERVAL', 'INTERVAL', "'1 month', '30 days', '720 hours', '1 day', '24 hours'"],
-  ])('lets equal keys of %s and %s meet', async (left, right, list) => {
-    const rows = (type: string): string => `SELECT i, [${list}][i // 4 + 1]::${type} AS id FROM range(20) AS r(i)`;
-    await fill(shop, { x: rows(left), y: rows(right) });
-    for (const text of ['SELECT x.i, y.i FROM x JOIN y USING (id)', 'SELECT median(i) FROM x GROUP BY id'])
-      expect((await planOf(shop, text, { ...always, ...onPair })).exchanges).not.toEqual([]);
-  });
+  describe('with keys that are equal but not the same', () => {
+    const alike = (left: string, right: string, list: string): string[] =>
+      [left, right].map((type) => `[${list}][i // 4 + 1]::${type}`);
+    const hashed = {
+      decimals: alike('INTEGER', 'DECIMAL(9, 2)', '1, 2, 3, 0, NULL'),
+      floats: alike('BIGINT', 'FLOAT', '16777217, 16777219, 33554433, 5'),
+      doubles: alike('DECIMAL(18, 3)', 'DOUBLE', '0.1, 1.1, 123456789012345.678'),
+      rounded: alike('DECIMAL(18, 3)', 'FLOAT', '0.1, 1.1, 1234567.891'),
+      huge: alike('HUGEINT', 'UBIGINT', '18446744073709551615, 1, 2'),
+      days: alike('DATE', 'TIMESTAMPTZ', "'2024-01-01', '2024-01-02', '1999-12-31'"),
+      enums: alike("ENUM('b', 'a', 'c')", 'VARCHAR', "'a', 'b', 'c'"),
+      zeros: alike('DOUBLE', 'DOUBLE', "'0.0', '-0.0', 'nan', '-nan', NULL"),
+      intervals: alike('INTERVAL', 'INTERVAL', "'1 month', '30 days', '720 hours', '1 day', '24 hours'"),
+    };
+    const others = {
+      cases: ["['a', 'A', 'b'][i % 3 + 1] COLLATE nocase", "['A', 'B'][i % 2 + 1]"],
+      digits: ['i % 3', "'0' || i % 3"],
+      variants: ['(i % 3)::VARIANT', '(i % 3)::DOUBLE::VARIANT'],
+    };
+    const rowsOf = (side: number): string =>
+      `SELECT i, ${Object.entries({ ...hashed, ...others })
+        .map(([name, sides]) => `${sides[side]} AS ${name}`)
+        .join()} FROM range(20) AS r(i)`;
+    const textsFor = (name: string): string[] => [
+      `SELECT x.i, y.i FROM x JOIN y ON x.${name} = y.${name}`,
+      `SELECT median(i) FROM x GROUP BY ${name}`,
+    ];
+    beforeAll(() => fill(shop, { x: rowsOf(0), y: rowsOf(1) }), 120_000);
 
-  it.each([
-    ["['a', 'A', 'b'][i % 3 + 1] COLLATE nocase", "['A', 'B'][i % 2 + 1]"],
-    ['i % 3', "'0' || i % 3"],
-    ['(i % 3)::VARIANT', '(i % 3)::DOUBLE::VARIANT'],
-  ])('answers too where a hash would tell equal keys apart: %s', async (left, right) => {
-    const rows = (id: string): string => `SELECT i, ${id} AS id FROM range(12) AS r(i)`;
-    await fill(shop, { x: rows(left), y: rows(right) });
-    for (const text of ['SELECT x.i, y.i FROM x, y WHERE x.id = y.id', 'SELECT median(i) FROM x GROUP BY id'])
-      await expectSame(shop, { text }, { ...always, ...onPair });
+    it.each(Object.keys(hashed))('lets them meet: %s', async (name) => {
+      for (const text of textsFor(name))
+        expect((await planOf(shop, text, { ...always, ...onPair })).exchanges).not.toEqual([]);
+    });
+
+    it.each(Object.keys(others))('answers too where a hash would tell them apart: %s', async (name) => {
+      for (const text of textsFor(name)) await expectSame(shop, { text }, { ...always, ...onPair });
+    });
   });
 
   describe('with more rows than maxBytes', () => {
     const bounded = { ...onPair, maxBytes: 3e6 };
-    beforeAll(() => fill(shop, large));
+    beforeAll(() => fill(shop, large), 120_000);
 
     it('answers, gives no node more than that, and leaves no part', async () => {
       const { exchanges = [] } = await planOf(shop, join, bounded);

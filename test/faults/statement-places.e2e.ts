@@ -276,13 +276,22 @@ describe('A statement on a cluster that changes', () => {
         await site.lab.node('new', { jobs, env: site.env }),
       ];
       const ids = Array.from({ length: 2 * availableParallelism() + 2 }, (_, id) => id);
-      const cluster = await site.load(ids.map((id) => ({ id, nodes: [id % 2 ? 'old' : 'new'] })));
+      const cluster = await site.load(
+        ids.map((id) => ({ id, nodes: [id % 2 ? 'old' : 'new'] })),
+        'CREATE TABLE large AS SELECT hash(i) AS n FROM range(50_000) AS r(i)',
+      );
       for (const node of ['old', 'new']) {
         const stream = (job: string, request: unknown) => cluster.stream(job, request, { node });
         const rows = query({ stream, nodes: () => cluster.nodes(), shards: cluster.shards }, sql`FROM sales`, {
           explain: true,
         });
         expect([await rows.toArray(), rows.plan?.way]).toEqual([ids.map((n) => ({ n })), 'shards']);
+        // The new node keeps these rows, and the old one sends them.
+        const distinct = query(
+          { stream, nodes: () => cluster.nodes(), shards: cluster.shards },
+          sql`SELECT count(DISTINCT n) AS n FROM large`,
+        );
+        expect(await distinct.toArray()).toEqual([{ n: 50_000n }]);
       }
     },
   );

@@ -22,6 +22,13 @@ interface KeptFile {
   readonly counter: number;
 }
 
+interface Keeping extends Pick<KeptFile, 'session' | 'counter'> {
+  readonly folder: string;
+  readonly at: Omit<ObjectKey, 'id' | 'size'>;
+  /** For all files together. */
+  readonly budget: number;
+}
+
 export class KeptFiles {
   /** When a file was last kept or read. */
   usedAt: number = -Infinity;
@@ -39,24 +46,20 @@ export class KeptFiles {
     return this.#files.size;
   }
 
-  /** Moves a file into `folder`, at once, so that no kill comes between. @throws StoreError `full` if all together would exceed `budget` */
-  keep(
-    from: string,
-    folder: string,
-    owner: Pick<KeptFile, 'session' | 'counter'>,
-    budget: number,
-  ): Pick<ObjectKey, 'id' | 'size'> {
+  /** Moves a file at once, so that no kill comes between, and returns its key. @throws StoreError `full` or `bad_key`, and leaves it then */
+  keep(from: string, { folder, at, budget, ...owner }: Keeping): string {
     const { size } = statSync(from);
     if (this.#bytes + size > budget)
       throw new StoreError('full', { detail: `${size} bytes more than ${this.#bytes} exceed the budget of ${budget}` });
     const name = Buffer.from(this.#entropy.bytes(16)).toString('base64url').slice(digits);
+    const key = formatObjectKey({ ...at, id: idOf(name, 0), size });
     const path = join(folder, Buffer.from(name).toString('hex'));
     mkdirSync(folder, { recursive: true });
     renameSync(from, path);
     this.#files.set(name, { path, size, ...owner });
     this.#bytes += size;
     this.usedAt = this.#clock.now();
-    return { id: idOf(name, 0), size };
+    return key;
   }
 
   /** Undefined: it is no piece of a file that can be read. */

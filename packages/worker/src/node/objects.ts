@@ -203,8 +203,8 @@ export class Objects implements HandOver {
     if (!session.supports('kept-files'))
       throw new ClusterError('version_mismatch', 'The service runs an older version, which would not remove the file.');
     const folder = join(dirname(executor.scratch), 'kept');
-    const kept = this.#files.keep(path, folder, { session: nameOf(session), counter }, order.budget);
-    return formatObjectKey({ node: identity.id, incarnation: identity.incarnation, address, ...kept });
+    const at = { node: identity.id, incarnation: identity.incarnation, address };
+    return this.#files.keep(path, { folder, at, budget: order.budget, session: nameOf(session), counter });
   }
 
   /** Keys name the node that holds the object, so objects cannot move. The node stays until they are dropped, or have been read. */

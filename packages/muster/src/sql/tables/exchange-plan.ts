@@ -54,25 +54,27 @@ export async function* stepsFor(
   const { session } = replanning;
   const { inputs, last } = renamed(plan, round) ?? {};
   if (inputs === undefined || last === undefined) return;
-  const sizeOf = (keys: Keys): number =>
-    inputs.reduce((sum, { view }, at) => sum + (keys.has(view) ? (sizes[at] ?? 0) : 0), 0);
-  const largest = Math.max(...sizes);
-  const proposals = (await proposalsIn(last.text, inputs, session)).sort((a, b) => sizeOf(b) - sizeOf(a));
-  const spelled = new Map(
-    proposals.map((keys) => [JSON.stringify([...keys].sort(([a], [b]) => (a < b ? -1 : 1))), keys]),
-  );
-  const worthwhile = [...spelled.values()].filter((keys) => sizeOf(keys) >= largest / 2).slice(0, maxProposals);
-  // Independent parts of a statement, such as those of a UNION, each have their own.
-  const together = proposals.reduce<Keys[]>(
-    (taken, keys) =>
-      taken.some((other) => [...keys.keys()].some((view) => other.has(view))) ? taken : [...taken, keys],
-    [],
-  );
-  for (const choice of [...(together.length > 1 ? [together] : []), ...worthwhile.map((keys) => [keys])]) {
+  const bytes = new Map(inputs.map(({ view }, at) => [view, sizes[at] ?? 0]));
+  for (const choice of choicesOf(await proposalsIn(last.text, inputs, session), bytes)) {
     const keys = await keysOf(inputs, choice, session);
     const next = await replan(inputs, keys, last, replanning);
     if (next !== undefined) yield { inputs, keys, plan: next };
   }
+}
+
+/** Each choice has proposals without a common table. One that divides only small tables is not worth trying. */
+function choicesOf(proposals: readonly Keys[], bytes: ReadonlyMap<string, number>): Keys[][] {
+  const sizeOf = (keys: Keys): number => [...keys.keys()].reduce((sum, view) => sum + (bytes.get(view) ?? 0), 0);
+  const spelled = (keys: Keys): string => JSON.stringify([...bytes.keys()].map((view) => keys.get(view)));
+  const sorted = [...new Map(proposals.map((keys) => [spelled(keys), keys])).values()].sort(
+    (a, b) => sizeOf(b) - sizeOf(a),
+  );
+  const alone = sorted.filter((keys) => sizeOf(keys) >= Math.max(...bytes.values()) / 2).slice(0, maxProposals);
+  // Independent parts of a statement, such as those of a UNION, each have their own.
+  const together: Keys[] = [];
+  for (const keys of sorted)
+    if (![...keys.keys()].some((view) => together.some((other) => other.has(view)))) together.push(keys);
+  return [...(together.length > 1 ? [together] : []), ...alone.map((keys) => [keys])];
 }
 
 /** The planner makes up the same names each time. Undefined: the statement has one of the new names itself. */

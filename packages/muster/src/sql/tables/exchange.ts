@@ -19,7 +19,7 @@ import { isSelect, quoted } from './tree.ts';
 
 /** Fewer bytes are not worth two more rounds of jobs. */
 const paysFrom = 2 ** 24;
-const bucketBytes = 2 ** 22;
+const bucketBytes = 2 ** 23;
 /** DuckDB writes to no more files at once. */
 const maxBuckets = 100;
 const maxRounds = 3;

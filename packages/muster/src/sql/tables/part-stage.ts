@@ -8,6 +8,7 @@ import { Engine, type Session } from './engine.ts';
 import { check } from './guard.ts';
 import { isFaultOfStatement, type Made, type PartsRequest, type Task } from './messages.ts';
 import { bucketColumn, fetchAll, inputName, keep, readParts } from './parts.ts';
+import { meaningful } from './shard-data.ts';
 import { literal } from './tree.ts';
 
 /** These files are read once. DuckDB holds a row group in memory for each bucket, so those are small. */
@@ -19,7 +20,9 @@ export async function* runTasks(
   { version, settings, tasks, maxBytes }: PartsRequest,
   ctx: JobContext,
 ): AsyncGenerator<Made, void> {
-  const engine = await Engine.of(ctx, { ...declaration.settings, ...settings }, { isSealed: true });
+  // Any caller can send these, and other settings would open the seal.
+  const meaning = Object.fromEntries(Object.entries(settings).filter(([name]) => meaningful.includes(name)));
+  const engine = await Engine.of(ctx, { ...declaration.settings, ...meaning }, { isSealed: true });
   if (engine.api.version() !== version)
     throw new ClusterError(
       'version_mismatch',

@@ -16,7 +16,7 @@ import { postgresDialect, sqliteDialect } from './foreign-dialects.ts';
 import { type Found, inspect, type Tables } from './storage.ts';
 import { folded, literal, quoted } from './tree.ts';
 
-const meaningful = [
+export const meaningful = [
   'TimeZone',
   'Calendar',
   'default_collation',
