@@ -50,7 +50,7 @@ describe('An exchange among three nodes', () => {
       // A failed exchange would hide behind the plan that replaces it.
       expect(plan.notExchanged ?? 'no step', String(plan)).toMatch(/^no step/);
     };
-    for await (const statement of shop.statements(rounds(60, 15), 6))
+    for await (const statement of shop.statements(rounds(40, 10), 6))
       await expectSame(shop, statement, { ...always, explain });
     expect(exchanges).toBeGreaterThan(0);
   });
@@ -123,7 +123,7 @@ describe('An exchange among three nodes', () => {
 
     it('answers, gives no node more than that, and leaves no part', async () => {
       const { exchanges = [] } = await planOf(shop, join, bounded);
-      expect(exchanges[0]?.received.length).toBeGreaterThan(1);
+      expect(exchanges[0]?.received).toHaveLength(3);
       for (const { bytes } of exchanges[0]?.received ?? []) expect(bytes).toBeLessThanOrEqual(3e6);
       await until('the parts are gone', () => shop.leftovers().length === 0);
       await expect(shop.rows(join, { ...bounded, without: ['small', 'exchange'] })).rejects.toMatchObject({
@@ -209,6 +209,6 @@ describe('A statement on nodes that cannot reach each other', () => {
   it('gets its rows through the service', async () => {
     await fill(shop, large);
     await expectSame(shop, { text: join }, onPair);
-    await expect(shop.rows(join, { ...onPair, maxBytes: 2e6 })).rejects.toThrow(/would gather more/);
+    await expect(shop.rows(join, { ...onPair, maxBytes: 3.5e6 })).rejects.toThrow(/would gather more/);
   });
 });

@@ -70,10 +70,19 @@ export async function exchange(first: Stage, situation: Omit<Situation, 'session
   return await new Exchange(first, { ...situation, session }).run();
 }
 
+/** Each job fetches the tables that are whole once. */
+function receivedBy(shares: ReadonlyMap<string, number[][]>, inputs: readonly Kept[][][]): Exchanged['received'] {
+  const partsOf = (buckets: readonly number[]): Kept[] => [
+    ...new Set(buckets.flatMap((bucket) => inputs[bucket]?.flat() ?? [])),
+  ];
+  return Array.from(shares, ([node, jobs]) => ({ node, bytes: bytesOf(jobs.flatMap(partsOf)) }));
+}
+
 class Exchange {
   readonly #situation: Situation;
   readonly #maxBytes: number;
-  /** Those that have kept parts are known to be up, and new enough. */
+  /** Those that have kept parts are known to be up, and new enough. They step in if one of the others fails. */
+  readonly #holders: readonly string[];
   readonly #nodes: readonly string[];
   readonly #first: Stage;
 
@@ -82,7 +91,9 @@ class Exchange {
     this.#first = first;
     this.#situation = situation;
     this.#maxBytes = situation.shards.maxBytes;
-    this.#nodes = [...new Set(parts.flatMap((part) => ('key' in part ? part.node : [])))].sort();
+    this.#holders = [...new Set(parts.flatMap((part) => ('key' in part ? part.node : [])))].sort();
+    const up = situation.request.placement?.loads?.map(([node]) => node) ?? [];
+    this.#nodes = [...new Set([...this.#holders, ...up])];
   }
 
   async run(): Promise<Outcome> {
@@ -101,28 +112,35 @@ class Exchange {
 
   #pays(stage: Stage, earlier: Stage | undefined): boolean {
     const size = sizeOf(stage);
-    if (this.#situation.request.alwaysExchanges) return this.#nodes.length > 0;
-    if (this.#nodes.length < 2) return false;
-    return size > this.#maxBytes || (size >= paysFrom && (earlier === undefined || size < sizeOf(earlier) / 2));
+    if (this.#situation.request.alwaysExchanges) return true;
+    if (size > this.#maxBytes) return this.#nodes.length > 1;
+    return this.#holders.length > 1 && size >= paysFrom && (earlier === undefined || size < sizeOf(earlier) / 2);
   }
 
   async #next(stage: Stage, round: number): Promise<Stage> {
     const { nodeCount } = this.#situation;
     const each = Math.max(2, Math.ceil(sizeOf(stage) / bucketBytes / nodeCount));
     const buckets = Math.min(nodeCount * each, nodeCount * Math.floor(maxBuckets / nodeCount) || maxBuckets);
-    let refusal: unknown;
+    let failure: unknown;
     for await (const step of stepsFor(stage.plan, sizesOf(stage), round, this.#situation)) {
       const inputs = await this.#split(stage, step, buckets);
-      const shares = this.#share(inputs);
-      const received = [...shares].map(([node, jobs]) => ({
-        node,
-        bytes: bytesOf(jobs.flatMap((job) => [...new Set(job.flatMap((bucket) => inputs[bucket]?.flat() ?? []))])),
-      }));
       const columns = await this.#columnsOf(step);
-      if (received.some(({ bytes }) => bytes > this.#maxBytes)) refusal ??= this.#refusal(columns, inputs);
-      else return stageOf(step.plan, await this.#combine(step, inputs, shares), stage, { columns, buckets, received });
+      for (const nodes of this.#nodes.length > this.#holders.length ? [this.#nodes, this.#holders] : [this.#holders]) {
+        const shares = this.#share(inputs, nodes);
+        const received = receivedBy(shares, inputs);
+        if (received.some(({ bytes }) => bytes > this.#maxBytes)) {
+          failure ??= this.#refusal(columns, inputs);
+          break;
+        }
+        try {
+          return stageOf(step.plan, await this.#combine(step, inputs, shares), stage, { columns, buckets, received });
+        } catch (error) {
+          if (nodes === this.#holders) throw error;
+          failure = error;
+        }
+      }
     }
-    throw refusal ?? new Error('no step that is left can be done in buckets');
+    throw failure ?? new Error('no step that is left can be done in buckets');
   }
 
   /** Returns the parts of each bucket, for each input. */
@@ -152,10 +170,10 @@ class Exchange {
   }
 
   /** The buckets of each job, by node. */
-  #share(inputs: readonly Kept[][][]): Map<string, number[][]> {
+  #share(inputs: readonly Kept[][][], nodes: readonly string[]): Map<string, number[][]> {
     const sizeOfBucket = (bucket: number): number => bytesOf(inputs[bucket]?.flat() ?? []);
-    const shares = spreadOver(this.#nodes.length, [...inputs.keys()], sizeOfBucket);
-    return new Map(this.#nodes.map((node, at) => [node, this.#jobsOf(node, shares[at] ?? [], sizeOfBucket)]));
+    const shares = spreadOver(nodes.length, [...inputs.keys()], sizeOfBucket);
+    return new Map(nodes.map((node, at) => [node, this.#jobsOf(node, shares[at] ?? [], sizeOfBucket)]));
   }
 
   async #combine(
