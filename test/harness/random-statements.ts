@@ -193,6 +193,9 @@ export class RandomStatement {
       return `SELECT ${distinct}${star || `${key} AS k, ${n} AS n, ${of('s')} AS s, ${of('d')} AS d`} ${rest}`;
     }
     const filter = (): string => dice.maybe(5, () => ` FILTER (${this.#condition(aliases, 0)})`);
+    // Rows that tie have the same n, and a row whose n is null may win.
+    const winner = (table: string): string =>
+      `${dice.pick('arg_max', 'arg_min', 'max_by', 'arg_min_null')}(${table}n, coalesce(${table}n, 2.5) * 100 + ${table}k)`;
     const integer = (): string =>
       dice.pick(
         'count(*)',
@@ -202,9 +205,21 @@ export class RandomStatement {
         `sum(DISTINCT ${of('n')})`,
         `max(${of('k')})`,
         `count_if(${of('n')} > 1)`,
+        dice.pick(
+          `approx_count_distinct(${of('s')})`,
+          `any_value(${of('n')} * 0)`,
+          `bit_xor(${of('k')})`,
+          winner(aliases.length === 1 ? '' : `${dice.pick(...aliases)}.`),
+        ),
       ) + filter();
     // Doubles stay out of subqueries, where their last digits could decide a comparison.
-    const decimal = `${dice.pick('sum', 'min', ...(isOutermost ? ['avg', 'avg', 'median'] : []))}(${of('d')})${filter()}`;
+    const plain = `${dice.pick('sum', 'min', ...(isOutermost ? ['avg', 'avg', 'median'] : []))}(${of('d')})${filter()}`;
+    const spread = dice.pick(
+      `${dice.pick('stddev', 'var_pop', 'sem')}(${dice.pick('', 'DISTINCT ')}${of('d')})`,
+      `${dice.pick('covar_samp', 'regr_sxy', 'regr_avgx')}(${of('d')}, ${of('n')})`,
+    );
+    // The odd summand keeps it from lying halfway between two roundings.
+    const decimal = dice.below(4) === 0 ? `round(${spread}${filter()} + 0.00000123, 4)::DECIMAL(18, 4)` : plain;
     const text = of('s');
     const [k, s, groups] = dice.pick(
       [`min(${key})`, `max(${text})`, ''],

@@ -14,7 +14,7 @@ import { columns, Dice, randomRows, RandomStatement, tableNames } from './random
 import type { Worker } from './worker.ts';
 
 export type Options = NonNullable<Parameters<typeof query>[2]>;
-type Hidden = { without?: string[]; alwaysExchanges?: boolean };
+type Hidden = { without?: string[]; alwaysExchanges?: boolean; small?: string[] };
 export type Asked = { text: string; values?: unknown[]; isOrdered?: boolean };
 
 export const jobs = fileURLToPath(new URL('../fixtures/statement-jobs.mjs', import.meta.url));
@@ -38,20 +38,22 @@ export class Shop {
   readonly folder = join(this.lab.dir, 'files');
   readonly map;
   readonly #names: string[];
+  readonly #module: string;
   cluster!: Cluster;
   nodes!: Worker[];
   one!: DuckDBConnection;
   #server: TestServer | undefined;
 
-  constructor(names: string[]) {
+  constructor(names: string[], module = jobs) {
+    this.#module = module;
     this.#names = names;
     this.map = ring({ shards: 4, replicas: Math.min(2, names.length), nodes: names });
   }
 
-  async open(kind: string, args: string[] = []): Promise<void> {
+  async open(kind: string, args: string[] = [], more: Record<string, string> = {}): Promise<void> {
     this.#server = kind === 'postgres' ? await startPostgres() : undefined;
-    const env = { DATABASE: kind, DATABASE_URL: this.#server?.url ?? '', FILES: this.folder };
-    this.nodes = await this.lab.nodes(this.#names, { jobs, env, args });
+    const env = { DATABASE: kind, DATABASE_URL: this.#server?.url ?? '', FILES: this.folder, ...more };
+    this.nodes = await this.lab.nodes(this.#names, { jobs: this.#module, env, args });
     this.cluster = await this.lab.cluster(
       this.nodes.map(({ address }) => address),
       { shards: this.map },
@@ -98,9 +100,9 @@ export class Shop {
   }
 
   /** `without` names rewrites, which only the request itself can turn off. With any list, the statement does not run in one executor. */
-  ask({ text, values = [] }: Asked, { without, alwaysExchanges, ...options }: Options & Hidden = {}) {
+  ask({ text, values = [] }: Asked, { without, alwaysExchanges, small, ...options }: Options & Hidden = {}) {
     const stream = (job: string, request: unknown, more: object) =>
-      this.cluster.stream(job, { ...(request as object), without, alwaysExchanges }, more);
+      this.cluster.stream(job, { ...(request as object), without, alwaysExchanges, small }, more);
     const { cluster } = this;
     const parts = Object.assign(text.split(/\$\d+/), { raw: [] });
     return query(

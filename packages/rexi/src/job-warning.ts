@@ -8,6 +8,8 @@ export interface JobWarning {
   readonly code: `MUSTER_${string}`;
   /** It is about this job, and holds only if the request has several shards, which the job cannot know. */
   readonly overShards?: true;
+  /** It holds only if the request orders its groups by this element of their key. */
+  readonly ordersKey?: number;
 }
 
 /** The fields for `ctx.log` that make its message a warning. */

@@ -1,5 +1,5 @@
 import { warn } from '@muster/base';
-import type { JobWarning } from '@muster/rexi';
+import type { JobWarning, Selection } from '@muster/rexi';
 import type { Seams } from './connect-options.ts';
 
 /** Jobs choose the texts, so there is a limit. */
@@ -7,17 +7,31 @@ const maxWarnings = 1_000;
 
 export type WarnOfJob = (
   warning: JobWarning & { readonly message: string },
-  request: { readonly job: string; readonly parts: readonly { readonly shard: unknown }[] },
+  request: {
+    readonly job: string;
+    readonly parts: readonly { readonly shard: unknown }[];
+    readonly selection?: Selection | undefined;
+  },
 ) => void;
 
 /** Passes each warning of jobs on once. */
 export function jobWarnings(report: Seams['warn'] = (text, code) => warn(text, { code })): WarnOfJob {
   const warned = new Set<string>();
-  return ({ message, code, overShards }, { job, parts }) => {
+  return ({ message, code, overShards, ordersKey }, { job, parts, selection = {} }) => {
     const text = overShards ? `The job "${job}" ran on several shards. ${message}` : message;
     if (warned.has(text) || warned.size >= maxWarnings) return;
     if (overShards && parts.every(({ shard }) => shard === parts[0]?.shard)) return;
+    if (ordersKey !== undefined && !ordersBy(selection, ordersKey)) return;
     warned.add(text);
     report(text, code);
   };
+}
+
+/** A limit without an order takes the first keys. */
+function ordersBy({ where = [], orderBy = [], limit = Infinity }: Selection, index: number): boolean {
+  return (
+    orderBy.some((by) => (typeof by === 'object' ? by.field : by) === index) ||
+    where.some(([field, relation]) => field === index && /^[<>]/.test(relation)) ||
+    (orderBy.length === 0 && limit !== Infinity)
+  );
 }

@@ -46,7 +46,14 @@ export function groups(coordinator: Coordinator, job: string, args: unknown, opt
   const parts = placement.of(options).map((part) => ({ ...part, value: valueWith(part, told, codec) }));
   // The caller gets one plan for all steps.
   const ofSteps: GroupStreamOptions = explain === undefined ? options : { ...options, explain: true };
-  const spec = specOf(coordinator, job, args, ofSteps, { parts, race, stream: true, single: false, limit: Infinity });
+  const spec = specOf(coordinator, job, args, ofSteps, {
+    parts,
+    race,
+    stream: true,
+    single: false,
+    limit: Infinity,
+    selection,
+  });
   if (spec.escorts === undefined) {
     const request = new GroupsRequest(coordinator, spec, selection, explain);
     return Object.defineProperty(new RowReader(request), 'plan', { get: () => request.plan });

@@ -1,5 +1,6 @@
 import { isObject } from '@muster/base';
 import { defaultMaxGroups, Groups } from '@muster/rexi';
+import type { Selection } from '@muster/rexi';
 import { checkFold, checkRequest } from '../contract/check-options.ts';
 import type { FoldOptions, GroupsOptions, ScatterOptions } from '../contract/options.ts';
 import type { PartBuffer } from '../request/request-spec.ts';
@@ -15,6 +16,7 @@ interface ReductionPlan {
   readonly reducer: Reducer<unknown>;
   /** Groups are added when their part is complete. Folded rows are added as they arrive. */
   readonly partBuffer?: PartBuffer<unknown>;
+  readonly selection?: Selection;
   readonly partOptions: { readonly groupLevel?: number | undefined };
   readonly scatterOptions: ScatterOptions<unknown>;
 }
@@ -30,8 +32,10 @@ export function reductionOf(job: string, options: FoldOptions<unknown, unknown> 
   const { groupLevel, maxGroups, combine, where = [], orderBy = [], limit = Infinity, ...scatterOptions } = options;
   const held = { ...(maxGroups && { maxGroups }), ...(combine && { combine }) };
   const partBuffer = new GroupBuffer(() => new Groups(job, held), maxGroups);
+  const selection = { where, orderBy, limit };
   return {
-    reducer: new Groups(job, held, { where, orderBy, limit }),
+    reducer: new Groups(job, held, selection),
+    selection,
     partBuffer,
     // A level that is present but undefined asks for blocks. Released nodes would show a new field in `ctx.shard`.
     partOptions: { groupLevel },

@@ -45,13 +45,29 @@ function scatterOver<Row>(
   job: string,
   args: unknown,
   options: ScatterOptions<Row> & Partial<ByKey>,
-  { parts, partBuffer, startAfter }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer' | 'startAfter'>,
+  {
+    parts,
+    partBuffer,
+    startAfter,
+    selection,
+  }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer' | 'startAfter' | 'selection'>,
 ): RowStream<Row> {
   const { merge: mergeBy, race, partial, limit = Infinity, skip } = options;
   const readingCodec = coordinator.readingCodec.large();
   const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
   const order = (): RowOrder<Row> | undefined => mergeBy && new RowOrder(mergeBy, job, copy);
-  const overrides = { parts, single: false, merge: order(), race, partial, limit, skip, startAfter, partBuffer };
+  const overrides = {
+    parts,
+    single: false,
+    merge: order(),
+    race,
+    partial,
+    limit,
+    skip,
+    startAfter,
+    partBuffer,
+    selection,
+  };
   const inlineUpTo = inlineUpToOf(options.result);
   if (inlineUpTo !== undefined) {
     const request = startRequest(coordinator, job, args, options, { ...overrides, inlineUpTo, stream: false });
@@ -94,11 +110,11 @@ export async function reduce(
   args: unknown,
   options: FoldOptions<unknown, unknown> | GroupsOptions,
 ): Promise<unknown> {
-  const { reducer, partBuffer, partOptions, scatterOptions } = reductionOf(job, options);
+  const { reducer, partBuffer, selection, partOptions, scatterOptions } = reductionOf(job, options);
   if (options.explain === true) throw explainNeedsStream(job);
   const { placement, codec } = coordinator;
   const parts = placement.of(options).map((part) => ({ ...part, value: valueWith(part, partOptions, codec) }));
-  const rows = scatterOver(coordinator, job, args, scatterOptions, { parts, partBuffer });
+  const rows = scatterOver(coordinator, job, args, scatterOptions, { parts, partBuffer, selection });
   for await (const batch of rows.batches()) {
     let added = 0;
     try {

@@ -1,6 +1,7 @@
 import type { Carrier, Trace } from '@muster/base';
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import { isOwnName, maxCounter, withConversion } from '@muster/rexi';
+import type { Selection } from '@muster/rexi';
 import { Escort, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
@@ -124,6 +125,8 @@ export interface RequestSpec<T> {
   readonly onProgress?: ((value: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
   readonly onLog?: ((line: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
   /** Receives the log lines that are warnings, in place of `onLog`. */
+  /** Of a request for groups. It decides which warnings of the jobs hold. */
+  readonly selection?: Selection | undefined;
   readonly onWarning?: Coordinator['warnOfJob'] | undefined;
 }
 
@@ -268,6 +271,7 @@ export function specOf<T>(
       merge: overrides.merge,
       replyFormat: overrides.replyFormat,
       partBuffer: overrides.partBuffer,
+      selection: overrides.selection,
       settles: overrides.settles,
       hedge: overrides.hedge,
       times: overrides.times,

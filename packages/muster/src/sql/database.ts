@@ -150,7 +150,7 @@ export class Database {
     async function* batches(): AsyncGenerator<Row[]> {
       yield* transaction.connection.read(query);
     }
-    yield* partials(ctx, { batches }, await groupingOf(transaction, query, grouping, ctx.groupLevel));
+    yield* partials(ctx, { batches }, await groupingOf(transaction, query, grouping, ctx));
   }
 
   /** The options for `job`. The node checks their values when it loads the module. */

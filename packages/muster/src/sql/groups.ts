@@ -1,6 +1,8 @@
 import { badOptions, isObject, shown } from '@muster/base';
+import { warningFields } from '@muster/rexi';
 import type { Grouping, GroupKey, Measure } from '@muster/rexi/reduction';
 import { max, min, sum } from '@muster/rexi/reduction';
+import type { JobContext } from '@muster/worker/jobs';
 import { checkCollation, columnOf } from './columns.ts';
 import type { Transaction } from './connections.ts';
 import type { Column, Row } from './driver.ts';
@@ -32,11 +34,17 @@ export async function groupingOf<Of extends Measures>(
   transaction: Transaction,
   query: Sql,
   { by = [], of }: SqlGrouping<Of>,
-  level: number = Infinity,
+  ctx: JobContext,
 ): Promise<Grouping<Row, GroupKey, Results<Of>>> {
+  const level = ctx.groupLevel ?? Infinity;
   const columns = await transaction.connection.describe(query);
   const keys = by.map((name) => columnOf(columns, name, 'equality'));
-  for (const key of keys) await checkCollation(transaction, query, key, 'equality');
+  for (const [at, key] of keys.entries())
+    if (!(await checkCollation(transaction, query, key, 'equality')))
+      ctx.log(
+        `Groups are ordered and compared by the code points of "${key.name}", and not by its collation. Sort them yourself, or select it with COLLATE ${transaction.driver.binary} if that is intended.`,
+        warningFields({ code: 'MUSTER_SQL_COLLATION', ordersKey: at }),
+      );
 
   async function measureOf(name: string, how: unknown): Promise<unknown> {
     if (isObject(how)) return how;

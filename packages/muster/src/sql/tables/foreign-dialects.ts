@@ -64,10 +64,14 @@ const sqliteTypes: readonly (readonly [declared: RegExp, type: string])[] = [
 
 export const sqliteDialect: Dialect = async (connection, table) => {
   const { rows } = await connection.run(sql`SELECT name, upper(type) AS declared,
-    NOT ("notnull" OR (upper(type) = 'INTEGER' AND pk = 1 AND sum(pk) OVER () = 1)) AS nullable
+    NOT ("notnull" OR (upper(type) = 'INTEGER' AND pk = 1 AND sum(pk) OVER () = 1)) AS nullable,
+    (SELECT encoding FROM pragma_encoding) AS encoding
     FROM pragma_table_xinfo(${table}) WHERE hidden <> 1 ORDER BY cid`);
   const columns: ForeignColumn[] = [];
-  for (const { name, declared, nullable } of rows as { name: string; declared: string; nullable: bigint }[]) {
+  for (const { name, declared, nullable, encoding } of rows as Record<
+    'name' | 'declared' | 'nullable' | 'encoding',
+    string
+  >[]) {
     const [, digits, scale = '0'] = /^(?:DECIMAL|NUMERIC) ?\( ?(\d+)(?: ?, ?(\d+))? ?\)$/.exec(declared) ?? [];
     const known =
       Number(digits) <= 38
@@ -79,11 +83,19 @@ export const sqliteDialect: Dialect = async (connection, table) => {
       string,
       ForeignColumn['operandOf']
     >;
+    // Decimals are stored as floats, and times as texts of many forms.
+    const isNumber = known === 'BIGINT' || known === 'DOUBLE';
+    const isText = known === 'VARCHAR' && encoding === 'UTF-8';
+    const compared = isNumber || isText ? sql`${identifier(name)} COLLATE BINARY` : undefined;
     columns.push({
       name,
       type,
-      isNullable: nullable !== 0n,
+      isNullable: Number(nullable) !== 0,
       selected: sql`+${identifier(name)}`,
+      compared,
+      aggregates: compared && { min: sql`min(${compared})`, max: sql`max(${compared})`, sum: sql`sum(${compared})` },
+      // Texts and blobs sort after numbers.
+      misfit: sql`max(+${identifier(name)})`,
       ...(type === 'BLOB' && { decoded: (cell: string) => `unhex(${cell})` }),
       ...(type === 'TIMESTAMP' && { decoded: inUtc }),
       ...(type === 'BOOLEAN' && { unusual: sql`${identifier(name)} NOT IN (0, 1)` }),
@@ -150,19 +162,46 @@ interface PostgresColumn {
   readonly nullable: boolean;
   /** Of an enum, as JSON. */
   readonly labels: string | null;
+  /** Whether the bytes of texts sort as their code points do. */
+  readonly utf8: boolean;
 }
 
 export const postgresDialect: Dialect = async (connection, table) => {
   const { rows } =
     await connection.run(sql`SELECT a.attname::text AS name, item.typname::text AS base, item.oid <> own.oid AS list,
       greatest(a.atttypmod, named.typtypmod) AS modifier, NOT a.attnotnull AS nullable,
+      getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') AS utf8,
       (SELECT json_agg(enumlabel ORDER BY enumsortorder)::text FROM pg_enum WHERE enumtypid = item.oid) AS labels
     FROM pg_attribute a JOIN pg_type named ON named.oid = a.atttypid
       JOIN pg_type own ON own.oid = coalesce(nullif(named.typbasetype, 0), named.oid)
       JOIN pg_type item ON item.oid = CASE own.typcategory WHEN 'A' THEN own.typelem ELSE own.oid END
     WHERE a.attrelid = to_regclass(quote_ident(${table})) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`);
-  return (rows as unknown as PostgresColumn[]).map((column) => postgresColumn(table, column));
+  return (rows as unknown as PostgresColumn[]).map((column) => {
+    const found = postgresColumn(table, column);
+    return { ...found, ...postgresOperations(found.type, column) };
+  });
 };
+
+/** What PostgreSQL does with a column as DuckDB would. */
+function postgresOperations(type: string, { name, base, list, utf8 }: PostgresColumn): Partial<ForeignColumn> {
+  const isText = /^(text|varchar)$/.test(base) && utf8;
+  if (list || !(isText || /^(int[248]|float8|numeric|date|timestamp(tz)?|uuid|bool)$/.test(base))) return {};
+  const value = isText ? sql`${identifier(name)} COLLATE "C"` : identifier(name);
+  if (/^(uuid|bool)$/.test(base)) return { compared: value };
+  const compared = type === wideDecimal ? sql`round(${value}, 9)` : value;
+  return {
+    compared,
+    aggregates: {
+      min: sql`min(${compared})::text`,
+      max: sql`max(${compared})::text`,
+      sum: sql`sum(${compared})::text`,
+    },
+    misfit:
+      type === wideDecimal
+        ? sql`(max(${value}) FILTER (WHERE abs(${value}) < 0.001 AND ${value} <> ${compared}))::text`
+        : undefined,
+  };
+}
 
 function postgresColumn(
   table: string,

@@ -2,11 +2,13 @@
 import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import { ClusterError, LruCache, messageOf } from '@muster/base';
+import { warningFields } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
 import { numbered } from '../statement.ts';
 import { type Asked, bind, parse } from './binding.ts';
 import { withTime } from './clock.ts';
 import type { Declaration } from './declaration.ts';
+import { reasonOf } from './declined.ts';
 import { Engine, type Session } from './engine.ts';
 import { exchange, sizesOf, type Stage, stageOf } from './exchange.ts';
 import { mayExchange } from './exchange-plan.ts';
@@ -24,10 +26,12 @@ import {
   Stale,
   type Typed,
 } from './messages.ts';
-import { readParts, rowsOf } from './parts.ts';
-import { type Plan, Planner } from './plan.ts';
+import { bytesOf, readParts, rowsOf } from './parts.ts';
+import { isTrusted, type Plan, Planner, tentative } from './plan.ts';
 import { batchesOf } from './results.ts';
 import { digestOf } from './schema.ts';
+import { largeBytes, planWithSmall, smallAmong, withSent } from './small-tables.ts';
+import { maxSentBytes } from './storage.ts';
 import { quoted } from './tree.ts';
 
 type Planned = Plan & { readonly columns: readonly Typed[]; readonly mayExchange: boolean };
@@ -49,35 +53,46 @@ export async function* lastStage(
 }
 
 async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, void> {
-  const { declaration, request, parsed, ctx } = asked;
+  const { declaration, parsed, ctx } = asked;
+  let { request } = asked;
   const shards = new Shards(declaration, request, ctx);
   const key = JSON.stringify([declaration.id, parsed.tables]);
   /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
   let fault: ClusterError | undefined;
+  const failures: Plan['declined'][number][] = [];
   for (let tries = 1; ; tries += 1) {
     const kept = tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
     const described = await shards.describe(parsed.tables, kept).catch((error: unknown) => {
-      if (tries >= maxTries + shards.losses || !(error instanceof Stale)) throw error;
+      if (tries >= maxTries + shards.losses + failures.length || !(error instanceof Stale)) throw error;
     });
     if (!described) continue;
     if (kept === undefined) descriptions.set(key, described, serialize(described).length);
     const engine = await Engine.of(ctx, { ...declaration.settings, ...described[0]?.settings }, { isSealed: true });
     using session = await engine.connect(ctx.signal);
+    if (!isTrusted(session)) warnOfVersion(session, ctx);
     let plan: Planned | undefined;
     let ready: Ready;
     try {
-      const situation = { ...asked, described, engine, session, isPlain: fault !== undefined };
+      const small = request.small ?? smallAmong(parsed.tables, described, declaration, shards.maxBytes);
+      const situation = { ...asked, request, small, described, engine, session, isPlain: fault !== undefined };
       plan = await planOf(situation);
       ready = await bringRows(plan, situation, shards, kept === undefined);
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (error instanceof PartsLost) shards.losses += 1;
+      if (error instanceof ClusterError && error.code === 'limit') descriptions.delete(key);
+      if (plan?.isTentative && (error as ClusterError).code !== 'unavailable') {
+        failures.push({ rewrite: 'a first plan', reason: messageOf(error) });
+        request = { ...request, without: [...(request.without ?? []), ...tentative] };
+        continue;
+      }
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
       const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
-      if (tries >= maxTries + shards.losses || !(mayBeOutdated || isFault))
+      if (tries >= maxTries + shards.losses + failures.length || !(mayBeOutdated || isFault))
         throw error instanceof ClusterError && error.code === 'limit'
           ? (fault ?? error)
           : withAdvice(error, parsed.tables, described);
+      if (isFault) failures.push({ rewrite: 'all', reason: error.message });
       if (isFault) fault = error;
       continue;
     }
@@ -90,7 +105,9 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, 
     ]);
     // Views cost a statement each, but leave the user's own text as it is.
     if (plan.isPlain) for (const [name, rows] of views) await session.run(`CREATE TEMP VIEW ${name} AS ${rows}`);
-    const ctes = plan.isPlain ? '' : views.map(([name, rows]) => `${name} AS NOT MATERIALIZED (${rows})`).join(', ');
+    const ctes = plan.isPlain
+      ? ''
+      : views.map(([name, rows], at) => `${name} AS ${mannerOf(stage, at)} (${rows})`).join(', ');
     const text =
       ctes === ''
         ? last.text
@@ -99,14 +116,41 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, 
             (own, recursive = '') => `WITH${recursive} ${ctes}${own ? ',' : ''} `,
           );
     const { queries, exchanges } = stage;
+    // The next statement learns whether the sizes of its tables have changed.
+    if (parsed.tables.length > 1 && bytesOf(queries.flatMap((each) => each.shards)) >= largeBytes)
+      descriptions.delete(key);
+    const declined = [...failures, ...plan.declined];
     const explanation = request.explain
-      ? { way: 'shards' as const, reason, queries, exchanges, notExchanged, last: { node: ctx.node, sql: last.text } }
+      ? {
+          way: 'shards' as const,
+          reason,
+          queries,
+          exchanges,
+          notExchanged,
+          declined,
+          last: { node: ctx.node, sql: last.text },
+        }
       : undefined;
     return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, ctx);
   }
 }
 
+/**
+ * From twelve tables on, DuckDB orders joins greedily. Its estimates for small Parquet files then make cross products seem cheap, and
+ * 44 tables of ten rows give billions. It does not err so with rows that it has read first.
+ */
+const mannerOf = (stage: Stage, at: number): string =>
+  stage.fetched.length >= 12 && (sizesOf(stage)[at] as number) < largeBytes ? 'MATERIALIZED' : 'NOT MATERIALIZED';
+
+function warnOfVersion({ api }: Session, ctx: JobContext): void {
+  ctx.log(
+    `${ctx.node} has DuckDB ${api.version()}, but statements can be split only with 2.0. So shards send all rows of the columns that are used. Install @duckdb/node-api 2.0.`,
+    warningFields({ code: 'MUSTER_SQL_VERSION' }),
+  );
+}
+
 interface Situation extends Asked {
+  readonly small: readonly string[];
   readonly described: readonly Description[];
   readonly engine: Engine;
   /** It will run the last stage. */
@@ -125,7 +169,17 @@ interface Ready {
 async function bringRows(plan: Planned, situation: Situation, shards: Shards, isFresh: boolean): Promise<Ready> {
   const { declaration, request, parsed, described, engine } = situation;
   const nodeCount = request.placement?.nodeCount ?? described.length;
-  const fragments = plan.fetches.map(({ fragment }) => fragment);
+  const { sent = [] } = plan;
+  const small = await shards.gather(
+    parsed.tables,
+    described,
+    isFresh,
+    sent.map(({ fragment }) => fragment),
+  );
+  if (small.some(({ parts }) => bytesOf(parts) > 2 * maxSentBytes))
+    throw new ClusterError('limit', 'A table that seemed small is too large to be sent to the shards.');
+  const smallFiles = await shards.fetch(small);
+  const fragments = plan.fetches.map((fetch) => withSent(fetch, sent, smallFiles));
   const first = stageOf(
     plan,
     await shards.gather(parsed.tables, described, isFresh, fragments, plan.mayExchange ? nodeCount : 1),
@@ -141,7 +195,7 @@ async function bringRows(plan: Planned, situation: Situation, shards: Shards, is
     throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, shards.maxBytes, failure);
   }
   return {
-    stage,
+    stage: { ...stage, queries: [...stageOf({ ...plan, fetches: sent }, small).queries, ...stage.queries] },
     files: await shards.fetch(stage.fetched),
     notExchanged: failure === undefined ? undefined : messageOf(failure),
   };
@@ -156,6 +210,7 @@ async function planOf(situation: Situation): Promise<Planned> {
     request.values,
     request.without,
     isPlain,
+    situation.small,
     described.map(digestOf),
   ]);
   const key = createHash('sha256').update(all).digest('base64');
@@ -180,6 +235,7 @@ async function makePlan(situation: Situation): Promise<Planned> {
     );
   }
   const statement = { text, values, ...check(tree, [...declaration.tables.keys()]) };
+  const isForeign = declaration.connections?.driver.dialect !== 'duckdb';
   const planning = {
     session,
     binder,
@@ -188,8 +244,17 @@ async function makePlan(situation: Situation): Promise<Planned> {
     tables,
     shards: described,
     without,
+    foreign: isForeign ? parsed.tables.filter((table) => !declaration.files.has(table)) : [],
   };
-  const rewritten = isPlain || without.includes('all') ? undefined : await new Planner(planning).rewritten(columns);
-  const plan = rewritten ?? (await new Planner(planning).plain());
+  const planner = new Planner(planning);
+  const rewritten = isPlain || without.includes('all') ? undefined : await planner.rewritten(columns);
+  let plan = rewritten ?? (await planner.plain());
+  const sharded = [...tables.values()].filter(({ isSharded }) => isSharded);
+  try {
+    if (!plan.isPlain && plan.fetches.length > 1 && sharded.length > 1 && !without.includes('small'))
+      plan = await planWithSmall(plan, situation.small, planning, columns, declaration);
+  } catch (error) {
+    plan = { ...plan, declined: [...plan.declined, { rewrite: 'small table', reason: reasonOf(error) }] };
+  }
   return { ...plan, columns, mayExchange: !without.includes('exchange') && (await mayExchange(plan, session)) };
 }

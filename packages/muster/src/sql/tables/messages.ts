@@ -13,7 +13,8 @@ import type { FileKind, ReaderOptions } from './file-options.ts';
 
 export type ShardId = number | string;
 
-export type Rewrite = 'all' | 'filters' | 'groups' | 'top' | 'joins' | 'keys' | 'exchange';
+export type Rewrite =
+  'all' | 'filters' | 'groups' | 'top' | 'joins' | 'keys' | 'exchange' | 'small' | 'aggregates' | 'database';
 
 /** SQL with the values of $1, $2, … */
 export interface Bound {
@@ -53,6 +54,8 @@ export interface LastRequest {
   readonly without?: readonly Rewrite[];
   /** For tests too: however few the rows and the nodes are. */
   readonly alwaysExchanges?: boolean;
+  /** For tests too: these tables count as small, and the others as large. */
+  readonly small?: readonly string[];
 }
 
 export interface ListedFile {
@@ -164,6 +167,23 @@ export interface Fragment extends Bound {
   /** Undefined: all. */
   readonly shards: readonly ShardId[] | undefined;
   readonly reads: readonly Read[];
+  /** The Parquet files of small tables. Version 0.5 refuses a text that reads them. */
+  readonly inputs?: readonly (readonly Uint8Array[])[];
+  /** Another way to the same rows, which version 0.5 ignores. */
+  readonly delegation?: Delegation;
+}
+
+/** What SQLite or PostgreSQL can do with the only table of a fragment. The text reads the result as its input. */
+export interface Delegation extends Bound {
+  /** The columns of that result. Without `first`, it is grouped by those without an aggregate. */
+  readonly items: readonly { readonly aggregate?: string | undefined; readonly column?: string }[];
+  readonly first?: { readonly count: number; readonly orders: readonly Order[] } | undefined;
+}
+
+export interface Order {
+  readonly column: string;
+  readonly isDescending: boolean;
+  readonly hasNullsFirst: boolean;
 }
 
 /** What one use of a table needs of it. A shard may provide more, since the fragment applies its conditions itself. */
@@ -171,6 +191,8 @@ export interface Read {
   readonly table: string;
   readonly columns: readonly Typed[];
   readonly conditions: readonly Condition[];
+  /** Of files that all nodes see, it needs all, and not the shard's share. */
+  readonly isWhole?: boolean;
 }
 
 export interface Condition {
@@ -220,6 +242,8 @@ export interface Description {
   readonly settings: Readonly<Record<string, string>>;
   /** In the order of the request. */
   readonly tables: readonly TableFacts[];
+  /** Roughly the bytes of each, if there are several. They are no part of the digest. */
+  readonly sizes?: readonly number[];
 }
 
 /** What one shard has sent for one query. */
@@ -230,6 +254,8 @@ export interface Sent {
   readonly bytes: number;
   /** How long the query took there. */
   readonly ms: number;
+  /** Why its SQLite or PostgreSQL has not made the groups, or chosen the first rows, itself. */
+  readonly declined?: string;
 }
 
 export interface Host {
@@ -282,6 +308,12 @@ export interface Explanation {
   readonly exchanges?: readonly Exchanged[];
   /** Why rows that were worth an exchange went to the last stage. */
   readonly notExchanged?: string | undefined;
+  /** The rewrites that would have let less travel, each with the reason against it, and the part of the statement. */
+  readonly declined?: readonly {
+    readonly rewrite: string;
+    readonly reason: string;
+    readonly sql?: string | undefined;
+  }[];
   /** `threads`: how many one executor could use. */
   readonly last: { readonly node: string; readonly sql: string; readonly threads?: number };
 }

@@ -3,10 +3,17 @@ import { statSync } from 'node:fs';
 import { Slots } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Kept, Part, Typed } from './messages.ts';
-import type { Fetch } from './plan.ts';
 import { noRows, projection } from './schema.ts';
 import { gathered } from './splits.ts';
-import { literal } from './tree.ts';
+import { literal, quoted } from './tree.ts';
+
+/** The name under which a query reads the rows of a fragment. */
+export interface View {
+  readonly view: string;
+  readonly columns: readonly Typed[];
+  /** The names of those columns that the shards send. */
+  readonly sent: readonly string[];
+}
 
 type Context = JobContext & { orderFile(order: object): Promise<string> };
 
@@ -24,11 +31,15 @@ export const readParts = (files: readonly string[]): string =>
   `read_parquet([${files.map(literal).join(', ')}], hive_partitioning = false)`;
 
 /** The rows of a fetch with their names and types. Without `from`, there are none. */
-export function rowsOf({ columns, sent }: Fetch, from: string | undefined): string {
+export function rowsOf({ columns, sent }: View, from: string | undefined): string {
   const valueOf = ({ name }: Typed): string | undefined =>
     sent.includes(name) ? gathered(sent.indexOf(name)) : undefined;
   return from === undefined ? noRows(columns) : `${projection(columns, valueOf)} FROM ${from}`;
 }
+
+/** A query in which the view of a fetch has the rows of `from`. */
+export const withRows = (text: string, fetch: View, from: string | undefined): string =>
+  `WITH ${quoted(fetch.view)} AS NOT MATERIALIZED (${rowsOf(fetch, from)}) FROM (${text}\n)`;
 
 /** Hands a temporary file to the node. @throws if the node has no room for it, or the service is too old to remove it */
 export async function keep(ctx: JobContext, path: string, budget: number): Promise<Kept> {

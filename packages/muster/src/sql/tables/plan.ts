@@ -2,24 +2,33 @@
 // A rewrite is kept only if both of its halves bind, and give the types that the original gives.
 import { placeOf } from '@muster/rexi';
 import type { Binder } from './binder.ts';
+import { need, reasonOf } from './declined.ts';
 import type { Session } from './engine.ts';
+import { asOneShard, firstRowsIn, groupsIn } from './foreign-plan.ts';
 import type { Functions } from './functions.ts';
 import type { Checked } from './guard.ts';
-import type { Bound, Description, Fragment, Rewrite, ShardId, Typed } from './messages.ts';
+import type {
+  Bound,
+  Delegation,
+  Description,
+  Explanation,
+  Fragment,
+  Read,
+  Rewrite,
+  ShardId,
+  Typed,
+} from './messages.ts';
 import { Names, type Scope, type Source } from './names.ts';
+import { inputName, type View, withRows } from './parts.ts';
 import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';
 import { allGathered, gathered, type Split, splitGroups, splitTop } from './splits.ts';
-import { equated, isGrouped, type Knowledge, spreadOf } from './spread.ts';
+import { equated, isGrouped, type Knowledge, ofQuery, spreadOf } from './spread.ts';
 import type { Cte, Expression, From, Node, Query, Select } from './tree.ts';
 import * as tree from './tree.ts';
 
 /** A fragment, and the view under which the last stage reads its rows. */
-export interface Fetch {
-  readonly view: string;
-  readonly columns: readonly Typed[];
-  /** The names of those columns that the shards send. */
-  readonly sent: readonly string[];
+export interface Fetch extends View {
   /** The query without the casts for its way. */
   readonly sql: string;
   readonly fragment: Fragment;
@@ -29,7 +38,21 @@ export interface Plan {
   readonly fetches: readonly Fetch[];
   readonly last: Bound;
   readonly isPlain: boolean;
+  readonly declined: NonNullable<Explanation['declined']>;
+  /** The small tables that are gathered first, and sent with the fragments. */
+  readonly sent?: readonly Fetch[];
+  /** It may fail where a plan without the `tentative` rewrites does not. */
+  readonly isTentative?: boolean;
 }
+
+/** A shard may be too old for them, a database may overflow, and joined rows or states may be more than `maxBytes`. */
+export const tentative: readonly Rewrite[] = ['small', 'aggregates', 'database'];
+
+export const isTrusted = ({ api }: Session): boolean => api.version().startsWith('v2.0.');
+
+/** How many queries DuckDB binds for one plan. What is left by then is fetched table by table. */
+const maxSteps = 1_000;
+const outOfSteps = `planning has taken ${maxSteps} steps`;
 
 export interface Planning {
   readonly session: Session;
@@ -40,6 +63,8 @@ export interface Planning {
   readonly tables: ReadonlyMap<string, Table>;
   readonly shards: readonly Description[];
   readonly without: readonly Rewrite[];
+  /** The tables that are in SQLite or PostgreSQL. */
+  readonly foreign?: readonly string[];
 }
 
 /** A table that is fetched by itself. */
@@ -63,14 +88,23 @@ export class Planner {
   readonly #knowledge: Knowledge;
   readonly #fetches: Fetch[] = [];
   readonly #scans: Scan[] = [];
+  readonly #declined: Plan['declined'][number][] = [];
   #views = 0;
+  #steps = 0;
+  #isTentative = false;
 
   constructor(planning: Planning) {
     const { session, functions, statement, tables, without } = planning;
     this.#planning = planning;
     this.#session = session;
     this.#names = new Names(tables, statement.ctes);
-    this.#knowledge = { names: this.#names, functions, values: statement.values, joins: !without.includes('joins') };
+    this.#knowledge = {
+      names: this.#names,
+      functions,
+      values: statement.values,
+      joins: !without.includes('joins'),
+      spreads: new Map(),
+    };
   }
 
   async plain(): Promise<Plan> {
@@ -84,14 +118,24 @@ export class Planner {
         await this.#fetchScan({ view: table.name, from: tree.table(table.name), table, filters: [] }, isRead),
       );
     }
-    return { fetches, last: { text: statement.text, values: statement.values }, isPlain: true };
+    return {
+      fetches,
+      last: { text: statement.text, values: statement.values },
+      isPlain: true,
+      declined: this.#declined,
+    };
   }
 
   /** Undefined: only the plain way is certain. `results`: the columns of the statement. */
-  async rewritten(results: readonly Typed[]): Promise<Plan | undefined> {
+  rewritten(results: readonly Typed[]): Promise<Plan | undefined> {
+    return this.#attempt('all', undefined, () => this.#rewrite(results));
+  }
+
+  async #rewrite(results: readonly Typed[]): Promise<Plan> {
     const { statement } = this.#planning;
-    if (!(await this.#isUnderstood())) return undefined;
+    await this.#needUnderstood();
     const last = await this.#query(statement.tree, { filters: new Map() });
+    if (this.#steps >= maxSteps) this.#declined.push({ rewrite: 'the rest', reason: outOfSteps });
     const uses = usesIn(last);
     for (const scan of this.#scans) {
       const use = uses.find(({ from }) => from.table_name === scan.view);
@@ -100,62 +144,129 @@ export class Planner {
     const fetches = this.#fetches.filter(({ view }) => uses.some(({ from }) => from.table_name === view));
     for (const { view, table } of this.#scans) this.#planning.binder.declare(view, table.columns);
     const isComplete = !uses.some(({ from }) => this.#names.tables.has(from.table_name));
-    if (!isComplete || !haveSameTypes(await this.#describe(last), results)) return undefined;
-    return { fetches, last: await this.#session.print(last, statement.values), isPlain: false };
+    need(isComplete && haveSameTypes(await this.#describe(last), results), 'the rewritten statement has other types');
+    const text = await this.#session.print(last, statement.values);
+    return { fetches, last: text, isPlain: false, declined: this.#declined, isTentative: this.#isTentative };
   }
 
   /** The tree is no stable format, and DuckDB does not print every one as it was meant. */
-  async #isUnderstood(): Promise<boolean> {
+  async #needUnderstood(): Promise<void> {
     const { text, values, tree: whole } = this.#planning.statement;
-    const nodes = tree.nodesIn(whole);
+    const unknown = tree.nodesIn(whole).find((node) => !tree.isKnown(node));
     const columns = [...this.#names.tables.values()].flatMap((table) => [table, ...table.columns]);
-    if (!this.#session.api.version().startsWith('v2.0.') || !nodes.every(tree.isKnown)) return false;
-    if ([text, ...columns.map(({ name }) => name)].some((each) => /muster_(\d|with_|rows_)/i.test(each))) return false;
+    need(isTrusted(this.#session), `the planner does not know DuckDB ${this.#session.api.version()}`);
+    need(!unknown, `the planner does not know this form of ${unknown?.class ?? unknown?.type}`);
+    need(
+      ![text, ...columns.map(({ name }) => name)].some((each) => /muster_(\d|with_|rows_|input_)/i.test(each)),
+      'a name begins with muster_',
+    );
     const again = await this.#session
       .print(whole, values)
       .then((printed) => this.#session.parse(printed.text))
       .catch(() => undefined);
     const spelled = (query: unknown): string =>
       JSON.stringify(query, (key, part: unknown) => (/^(identifier|named_param_map)$/.test(key) ? undefined : part));
-    return spelled(again) === spelled(whole);
+    need(spelled(again) === spelled(whole), 'DuckDB does not print the statement as it was meant');
+  }
+
+  /** Returns undefined if `work` declines, and keeps the reason. */
+  async #attempt<Result>(
+    rewrite: string,
+    query: Query | undefined,
+    work: () => Promise<Result>,
+  ): Promise<Result | undefined> {
+    try {
+      return await work();
+    } catch (error) {
+      const reason = reasonOf(error);
+      this.#declined.push({ rewrite, reason, sql: query && (await this.#print(query))?.text });
+      return undefined;
+    }
   }
 
   async #query(query: Query, outer: Outer): Promise<Query> {
     const tables = this.#tablesIn(query);
     if (tables.length === 0) return query;
-    return (await this.#split(query, tables)) ?? this.#descend(query, outer);
+    const last = this.#steps < maxSteps ? await this.#split(query, tables) : undefined;
+    return last ? this.#descend(last, { filters: new Map() }) : this.#descend(query, outer);
   }
 
-  /** Lets the shards run the query, or a half of it. */
+  /** Lets the shards run the query, or a half of it. Returns what is left. */
   async #split(query: Query, tables: readonly Table[]): Promise<Query | undefined> {
-    // This fails for a subquery that needs columns of the query around it.
-    const results = await this.#describe(query);
+    const results = await this.#attempt('subquery', query, async () => {
+      const found = await this.#describe(query);
+      need(found, 'it needs columns of the query around it');
+      return found;
+    });
     if (results === undefined) return undefined;
-    for (const split of this.#splitsOf(query, results, tables)) {
-      const types = split && this.#canTravel(split.shards) ? await this.#describe(split.shards) : undefined;
-      if (split === undefined || types === undefined) continue;
-      const [view, columns] = [this.#nextView(), types.map(({ type }, at) => ({ name: gathered(at), type }))];
-      this.#planning.binder.declare(view, columns);
-      const last = await split.last(tree.table(view), types);
-      if (last === undefined || !haveSameTypes(await this.#describe(last), results)) continue;
-      this.#fetches.push(await this.#fetch(view, columns, columns, split.shards, split.only));
-      return this.#descend(last, { filters: new Map() });
+    for (const [rewrite, make] of this.#splitsOf(query, results, tables)) {
+      const last = await this.#attempt(rewrite, query, async () => {
+        const split = make();
+        need(!split.isTentative || this.#allows('aggregates'), 'the shards send the rows instead');
+        this.#needPortable(split.shards);
+        const { view, columns, last } = await this.#halves(split, results);
+        const fetch = await this.#fetch(view, columns, columns, split.shards, split.only);
+        const delegation = await this.#delegationOf(split.shards, fetch);
+        this.#fetches.push(delegation ? { ...fetch, fragment: { ...fetch.fragment, delegation } } : fetch);
+        this.#isTentative ||= split.isTentative === true || delegation !== undefined;
+        return last;
+      });
+      if (last !== undefined) return last;
     }
     return undefined;
   }
 
   /** The best one first. */
-  *#splitsOf(query: Query, results: readonly Typed[], tables: readonly Table[]): Generator<Split | undefined> {
-    const [knowledge, allows] = [this.#knowledge, (rewrite: Rewrite) => !this.#planning.without.includes(rewrite)];
-    const spread = spreadOf(query, knowledge);
+  *#splitsOf(query: Query, results: readonly Typed[], tables: readonly Table[]): Generator<[string, () => Split]> {
+    const knowledge = this.#knowledge;
     // One shard runs it once. But an entry of WITH that others read too must give them the same rows.
     const isOnOneShard = !tables.some(({ isSharded }) => isSharded) && this.#closed(query) === query;
-    if (allows('filters') && (spread || isOnOneShard))
-      yield { shards: query, only: spread?.only, last: (from) => allGathered(from, results) };
+    const whole = (): Split => ({
+      shards: query,
+      only: isOnOneShard ? undefined : ofQuery(query, knowledge).only,
+      last: (from) => allGathered(from, results),
+    });
+    if (this.#allows('filters')) yield ['whole query', whole];
     if (!tree.isSelect(query)) return;
-    if (allows('top') && query.modifiers.length > 0) yield splitTop(query, results, knowledge);
-    if (allows('groups') && isGrouped(query, knowledge.functions))
-      yield splitGroups(query, results, knowledge, this.#session);
+    if (this.#allows('top') && query.modifiers.length > 0)
+      yield ['first rows', () => splitTop(query, results, knowledge)];
+    if (this.#allows('groups') && isGrouped(query, knowledge.functions))
+      yield ['partial aggregates', () => splitGroups(query, results, knowledge, this.#session)];
+  }
+
+  /** Declares a view for the rows of the first half, and makes the last half. */
+  async #halves(split: Split, results: readonly Typed[]): Promise<{ view: string; columns: Typed[]; last: Query }> {
+    const types = await this.#describe(split.shards);
+    need(types, 'DuckDB does not accept the half for the shards');
+    const view = this.#nextView();
+    const columns = types.map(({ type }, at) => ({ name: gathered(at), type }));
+    this.#planning.binder.declare(view, columns);
+    const last = await split.last(tree.table(view), columns);
+    need(haveSameTypes(await this.#describe(last), results), 'the halves do not give the same types');
+    return { view, columns, last };
+  }
+
+  /** Undefined: SQLite or PostgreSQL can do no more for this query of a shard than to filter. */
+  async #delegationOf(query: Query, { columns: results, fragment }: Fetch): Promise<Delegation | undefined> {
+    const { foreign, functions, shards } = this.#planning;
+    const reads = fragment.reads.filter(({ table }) => foreign?.includes(table));
+    if (reads.length === 0 || !this.#allows('database') || !tree.isSelect(query)) return undefined;
+    if (query.modifiers.length === 0 && !isGrouped(query, functions)) return undefined;
+    return this.#attempt('in the database', query, async () => {
+      const knowledge = asOneShard(query, this.#knowledge);
+      const groups = groupsIn(query, results, knowledge, this.#session);
+      if (groups === undefined) {
+        const first = firstRowsIn(query, results, knowledge, shards[0]?.settings);
+        const { name: view, columns } = knowledge.table;
+        const sent = (reads[0] as Read).columns.map(({ name }) => name);
+        const text = withRows(fragment.text, { view, columns, sent }, inputName(0));
+        return { text, values: fragment.values, items: sent.map((name) => ({ column: tree.folded(name) })), first };
+      }
+      const { view, columns, last } = await this.#halves(groups.split, results);
+      const { text, values } = (await this.#fetch(view, results, results, last)).fragment;
+      const sent = columns.map(({ name }) => name);
+      return { text: withRows(text, { view, columns, sent }, inputName(0)), values, items: groups.items };
+    });
   }
 
   /** Keeps the query for the last stage, and rewrites what it reads. */
@@ -207,7 +318,7 @@ export class Planner {
   /** The conditions that the shards apply to each table. `pushed` are those that the last stage no longer needs. */
   async #filtersOf(query: Select, outer: Outer): Promise<{ pushed: Set<unknown>; filters: Outer['filters'] }> {
     const [pushed, filters] = [new Set<unknown>(), new Map(outer.filters)];
-    const placed = this.#planning.without.includes('filters') ? [] : conditionsOf(query, this.#names, outer.scope);
+    const placed = this.#allows('filters') ? conditionsOf(query, this.#names, outer.scope) : [];
     const add = (source: Source, condition: Expression): unknown =>
       filters.set(source, [...(filters.get(source) ?? []), condition]);
     for (const each of placed) {
@@ -223,28 +334,38 @@ export class Planner {
     return { pushed, filters };
   }
 
-  async #canFilter({ from }: Source, condition: Expression): Promise<boolean> {
+  async #canFilter({ from }: Source, condition: Expression): Promise<boolean | undefined> {
     const nodes = tree.nodesIn(condition);
-    if (!nodes.some(tree.isQuery)) return nodes.every((node) => this.#planning.functions.isPortable(node));
     const probe = tree.select([tree.constant('INTEGER', 1)], from, condition);
-    return (
-      this.#canTravel(probe) &&
-      spreadOf(probe, this.#knowledge) !== undefined &&
-      (await this.#describe(probe)) !== undefined
-    );
+    return this.#attempt('filter', probe, async () => {
+      this.#needSameEverywhere(nodes);
+      if (!nodes.some(tree.isQuery)) return true;
+      need(this.#steps < maxSteps, outOfSteps);
+      this.#needPortable(probe);
+      ofQuery(probe, this.#knowledge);
+      need(await this.#describe(probe), 'it needs columns of another table');
+      return true;
+    });
   }
 
-  /** Computed columns lose their collation on the way, and a shard has its own clock and chance. */
-  #canTravel(query: Query): boolean {
+  #needPortable(query: Query): void {
     const closed = this.#closed(query);
+    const nodes = tree.nodesIn(closed);
     const isCollated = usesIn(closed).some(({ from, reads }) =>
       this.#names.tables.get(from.table_name)?.columns.some((column) => column.collation && reads(column)),
     );
-    const isPortable = (node: Expression): boolean =>
-      node.class !== 'COLLATE' && this.#planning.functions.isPortable(node);
-    return (
-      !isCollated && !this.#planning.shards[0]?.settings['default_collation'] && tree.nodesIn(closed).every(isPortable)
+    need(
+      !isCollated &&
+        !this.#planning.shards[0]?.settings['default_collation'] &&
+        nodes.every((node) => node.class !== 'COLLATE'),
+      'computed columns would lose their collation on the way',
     );
+    this.#needSameEverywhere(nodes);
+  }
+
+  #needSameEverywhere(nodes: readonly Expression[]): void {
+    const call = nodes.find((node) => !this.#planning.functions.isPortable(node));
+    need(!call, `${call?.function_name ?? call?.column_names?.[0]} may differ between shards`);
   }
 
   #fetchScan({ view, from, table, filters }: Scan, isRead: (column: Typed) => boolean): Promise<Fetch> {
@@ -268,14 +389,15 @@ export class Planner {
     );
     const casts = sent.map(({ type }, at) => `${cast(gathered(at), { type: travelling(type) })} AS ${gathered(at)}`);
     const names = sent.length > 0 ? `(${sent.map((_, at) => gathered(at)).join(', ')})` : '';
-    const text = `${unify.length > 0 ? `WITH ${unify.join(', ')} ` : ''}SELECT ${casts.join(', ') || '*'} FROM (${sql}) AS fragment${names}`;
+    const hasStates = tree.nodesIn(query).some((node) => node.export_state);
+    const text = `${unify.length > 0 ? `WITH ${unify.join(', ')} ` : ''}SELECT ${casts.join(', ') || '*'} FROM (${sql}) AS fragment${names}${hasStates ? sameBuild(this.#session) : ''}`;
     const shards = tables.some(({ isSharded }) => isSharded) ? this.#shardsOf(only) : [this.#anyShard()];
     const fragment = { text, values, shards, reads: readsOf(closed, this.#names, all) };
     return { view, columns, sent: sent.map(({ name }) => name), sql, fragment };
   }
 
   #shardsOf(keys: readonly string[] | undefined): ShardId[] | undefined {
-    if (keys === undefined || this.#planning.without.includes('keys')) return undefined;
+    if (keys === undefined || !this.#allows('keys')) return undefined;
     const holders = keys
       .map(placeOf)
       .map((hash) =>
@@ -313,15 +435,27 @@ export class Planner {
 
   /** Undefined: it does not bind. */
   async #describe(query: Query): Promise<readonly Typed[] | undefined> {
-    const { binder, statement } = this.#planning;
-    const printed = await this.#session.print(this.#closed(query), statement.values).catch(() => undefined);
-    return printed && binder.tryDescribe(printed);
+    this.#steps += 1;
+    const printed = await this.#print(this.#closed(query));
+    return printed && this.#planning.binder.tryDescribe(printed);
+  }
+
+  #print(query: Query): Promise<Bound | undefined> {
+    return this.#session.print(query, this.#planning.statement.values).catch(() => undefined);
+  }
+
+  #allows(rewrite: Rewrite): boolean {
+    return !this.#planning.without.includes(rewrite);
   }
 
   #nextView(): string {
     return `muster_rows_${(this.#views += 1)}`;
   }
 }
+
+/** States may differ between builds. A node of version 0.5 refuses these functions, whichever build it has. */
+const sameBuild = ({ api }: Session): string =>
+  ` WHERE CASE version() WHEN ${tree.literal(api.version())} THEN true ELSE error('A shard has DuckDB ' || version()) END`;
 
 const haveSameTypes = (some: readonly Typed[] | undefined, others: readonly Typed[]): boolean =>
   some?.length === others.length && some.every(({ type }, at) => type === others[at]?.type);

@@ -247,13 +247,13 @@ class Statement<Row> implements RowSource<Row> {
   }
 }
 
-function printed({ way, reason, queries, exchanges = [], notExchanged, last }: Explanation): string {
+function printed({ way, reason, queries, exchanges = [], notExchanged, declined = [], last }: Explanation): string {
   if (way === 'one executor') return `one executor on ${last.node}, threads = ${last.threads}: ${last.sql}`;
   const lines = queries.flatMap(({ name, sql, shards }) => [
     `${name}: ${sql}`,
     ...shards.map(
-      ({ shard, node, rows, bytes, ms }) =>
-        `  shard ${shard} on ${node}: ${rows} rows, ${bytes} bytes, ${Math.round(ms)} ms`,
+      ({ shard, node, rows, bytes, ms, declined: why }) =>
+        `  shard ${shard} on ${node}: ${rows} rows, ${bytes} bytes, ${Math.round(ms)} ms${why ? `; not in the database, since ${why}` : ''}`,
     ),
   ]);
   for (const [at, { columns, buckets, received }] of exchanges.entries()) {
@@ -261,7 +261,9 @@ function printed({ way, reason, queries, exchanges = [], notExchanged, last }: E
     lines.push(`exchange ${at + 1} by ${columns.join(', ')} into ${buckets} buckets: ${shares.join(', ')}`);
   }
   if (notExchanged !== undefined) lines.push(`not exchanged: ${notExchanged}`);
-  return [...lines, `last stage on ${last.node}: ${last.sql}`, ...(reason ? [`not in place: ${reason}`] : [])].join(
-    '\n',
-  );
+  lines.push(`last stage on ${last.node}: ${last.sql}`);
+  if (reason) lines.push(`not in place: ${reason}`);
+  for (const { rewrite, reason: why, sql } of declined)
+    lines.push(`declined ${rewrite}: ${why}${sql ? `; in ${sql.replace(/(?<=^.{100}).+/s, '…')}` : ''}`);
+  return lines.join('\n');
 }

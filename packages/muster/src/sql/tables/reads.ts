@@ -1,7 +1,7 @@
 // What a statement needs of each table: which columns, and which conditions concern that table alone.
 import type { Condition, Read, Typed } from './messages.ts';
 import { type Names, resolve, rootOf, type Scope, type Source } from './names.ts';
-import { optionsOf } from './spread.ts';
+import { type Knowledge, optionsOf } from './spread.ts';
 import type { Expression, From, Query, Select } from './tree.ts';
 import {
   conjunctsOf,
@@ -127,8 +127,20 @@ export function readsOf(tree: Query, names: Names, values: readonly unknown[]): 
     if (table === undefined) return [];
     const placed = isSelect(query) ? conditionsOf(query, names).filter((each) => filteredBy(each)?.from === from) : [];
     const conditions = placed.flatMap((each) => simplified(each, values));
-    return [{ table: table.name, columns: table.columns.filter(reads), conditions }];
+    return [{ table: table.name, columns: table.columns.filter(reads), conditions, isWhole: !table.isSharded }];
   });
+}
+
+/** Whether the conditions that `readsOf` finds are all of WHERE. */
+export function hasOnlyConditions(query: Select, { names, values }: Knowledge): boolean {
+  const isList = (node: Select): boolean =>
+    node.from_table.type === 'EMPTY' && !(node.where_clause ?? node.having ?? node.qualify ?? node.modifiers[0]);
+  return (
+    nodesIn(query.where_clause).filter(isSelect).every(isList) &&
+    conditionsOf(query, names).every(
+      (each) => filteredBy(each) && simplified(each, values).length === (each.condition.lower ? 2 : 1),
+    )
+  );
 }
 
 const comparisons = new Map<string | undefined, Condition['operator']>([

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import type * as Api from '@duckdb/node-api';
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { readerOf } from '../duckdb-values.ts';
 import type { Rows } from './messages.ts';
@@ -12,34 +12,35 @@ type Read = (value: unknown) => unknown;
 const maxBatchBytes = 2 ** 19;
 
 /** Values arrive as those of `db.select` do. What that refuses arrives as an object, a Map, or DuckDB's text. */
-function readOf(api: typeof Api, type: Api.DuckDBType): Read {
-  const read = presentReadOf(api, type) as Read;
+function readOf(api: typeof Api, type: Api.DuckDBType, column: string): Read {
+  const read = presentReadOf(api, type, column) as Read;
   return (value) => (value === null ? null : read(value));
 }
 
-function presentReadOf(api: typeof Api, type: Api.DuckDBType): (value: never) => unknown {
+function presentReadOf(api: typeof Api, type: Api.DuckDBType, column: string): (value: never) => unknown {
   const { DuckDBTypeId: ids } = api;
+  const inner = (of: Api.DuckDBType): Read => readOf(api, of, column);
   if (type.typeId === ids.LIST || type.typeId === ids.ARRAY) {
-    const read = readOf(api, type.valueType);
+    const read = inner(type.valueType);
     return ({ items }: Api.DuckDBListValue) => items.map(read);
   }
   if (type.typeId === ids.MAP) {
-    const [readKey, read] = [readOf(api, type.keyType), readOf(api, type.valueType)];
-    return ({ entries }: Api.DuckDBMapValue) => new Map(entries.map(({ key, value }) => [readKey(key), read(value)]));
+    const readKey = inner(type.keyType);
+    const read = inner(type.valueType);
+    return ({ entries }: Api.DuckDBMapValue) =>
+      new Map(entries.map(({ key, value }) => [checkedKey(readKey(key), column), read(value)]));
   }
   if (type.typeId === ids.STRUCT) {
-    const fields = type.entryNames.map(
-      (name, at) => [name, readOf(api, type.entryTypes[at] as Api.DuckDBType)] as const,
-    );
+    const fields = type.entryNames.map((name, at) => [name, inner(type.entryTypes[at] as Api.DuckDBType)] as const);
     if (type.entryNames[0] === '')
       return ({ items }: Api.DuckDBListValue) => fields.map(([, read], at) => read(items[at]));
     return ({ entries }: Api.DuckDBStructValue) =>
       Object.fromEntries(fields.map(([name, read]) => [name, read(entries[name])]));
   }
   if (type.typeId === ids.UNION)
-    return ({ tag, value }: Api.DuckDBUnionValue) => readOf(api, type.memberTypeForTag(tag))(value);
+    return ({ tag, value }: Api.DuckDBUnionValue) => inner(type.memberTypeForTag(tag))(value);
   if (type.typeId === ids.VARIANT)
-    return ({ value, type: held }: Api.DuckDBVariantValue) => (held ? readOf(api, held)(value) : value);
+    return ({ value, type: held }: Api.DuckDBVariantValue) => (held ? inner(held)(value) : value);
   if (type.typeId === ids.BIGNUM) return (value) => value;
   try {
     const [, read] = readerOf(api, '', type);
@@ -47,6 +48,15 @@ function presentReadOf(api: typeof Api, type: Api.DuckDBType): (value: never) =>
   } catch {
     return String;
   }
+}
+
+/** Only such keys of a Map can travel. */
+function checkedKey(key: unknown, column: string): unknown {
+  const isWide = typeof key === 'bigint' && key !== BigInt.asIntN(64, key) && key !== BigInt.asUintN(64, key);
+  if (!isWide && (typeof key !== 'object' || key === null)) return key;
+  throw badOptions(
+    `The column "${column}" has a map whose keys are lists, structs, blobs or huge integers; select map_entries(…) of it, or cast it to text.`,
+  );
 }
 
 /** ISO 8601 has no plain form for years before 1 and after 9999. */
@@ -62,7 +72,7 @@ async function* piecesOf(
   api: typeof Api,
   result: Api.DuckDBResult,
 ): AsyncGenerator<readonly [rows: unknown[][], bytes: Buffer]> {
-  const reads = result.columnTypes().map((type) => readOf(api, type));
+  const reads = result.columnTypes().map((type, at) => readOf(api, type, result.columnName(at)));
   for await (const chunk of result) {
     const rows = Array.from({ length: chunk.rowCount }, (): unknown[] => []);
     for (const [at, read] of reads.entries()) {

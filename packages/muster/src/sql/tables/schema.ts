@@ -29,7 +29,8 @@ export interface Table {
 const digests = new WeakMap<Description, string>();
 
 export function digestOf(description: Description): string {
-  const plain = (_: string, value: unknown): unknown => (typeof value === 'bigint' ? String(value) : value);
+  const plain = (key: string, value: unknown): unknown =>
+    key === 'sizes' ? undefined : typeof value === 'bigint' ? String(value) : value;
   const digest =
     digests.get(description) ?? createHash('sha256').update(JSON.stringify(description, plain)).digest('base64');
   digests.set(description, digest);

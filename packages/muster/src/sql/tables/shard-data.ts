@@ -6,14 +6,15 @@ import { badOptions, ClusterError } from '@muster/base';
 import { placeOf } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Transaction } from '../connections.ts';
-import { sql } from '../statement.ts';
+import { identifier, sql } from '../statement.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, Session } from './engine.ts';
+import { sum } from './file-list.ts';
 import { FileTables } from './file-tables.ts';
 import { ForeignTables } from './foreign-tables.ts';
 import type { Description, KnownFiles, ShardId, TableFacts, Typed } from './messages.ts';
 import { postgresDialect, sqliteDialect } from './foreign-dialects.ts';
-import { type Found, inspect, type Tables } from './storage.ts';
+import { type Found, inspect, maxSentBytes, type Tables } from './storage.ts';
 import { folded, literal, quoted } from './tree.ts';
 
 export const meaningful = [
@@ -77,9 +78,7 @@ export class ShardData implements AsyncDisposable {
       transaction?.driver.dialect ?? 'duckdb'
     ];
     this.#database =
-      transaction && dialect
-        ? new ForeignTables(dialect, transaction.connection, session, ctx.signal)
-        : ownTables(session);
+      transaction && dialect ? new ForeignTables(dialect, transaction, session, ctx.signal) : ownTables(session);
   }
 
   static async open(declaration: Declaration, ctx: JobContext, known?: readonly KnownFiles[]): Promise<ShardData> {
@@ -149,6 +148,19 @@ export class ShardData implements AsyncDisposable {
       return (await this.session.rows<Description['settings']>(`SELECT ${list.join(', ')}`))[0] ?? {};
     });
     return { shard: this.id, range: this.#range, settings, tables };
+  }
+
+  /** Roughly the bytes of a table that was described. Rows are counted only until it is certainly not small. */
+  async sizeOf(table: string, { columns }: TableFacts): Promise<number> {
+    if (this.#declaration.tables.get(table) === undefined) return 0;
+    if (this.#declaration.files.has(table)) return sum(this.files.filesOf(table).map(({ size }) => size));
+    const rowBytes = 8 * columns.length;
+    const some = sql`SELECT 1 FROM ${identifier(table)} LIMIT ${Math.ceil((2 * maxSentBytes) / rowBytes)}`;
+    // A view may fail for rows that the statement does not need.
+    const result = await this.#transaction?.connection
+      .run(sql`SELECT count(*) AS n FROM (${some}) AS t`)
+      .catch(() => undefined);
+    return Number(result?.rows[0]?.['n']) * rowBytes;
   }
 }
 

@@ -1,16 +1,26 @@
 // Runs fragments on one replica, and sends their rows as the bytes of Parquet files. So no value passes through JavaScript.
-import { createReadStream, readFileSync, statSync } from 'node:fs';
+import { createReadStream, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { badOptions, LruCache, messageOf } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
+import { reasonOf } from './declined.ts';
 import { Engine } from './engine.ts';
 import { check } from './guard.ts';
-import type { DescribeRequest, Description, Fragment, FragmentsRequest, Sent, ShardReply } from './messages.ts';
+import type {
+  Bound,
+  DescribeRequest,
+  Description,
+  Fragment,
+  FragmentsRequest,
+  Sent,
+  ShardReply,
+  TableFacts,
+} from './messages.ts';
 import { isFaultOfStatement, overBudget, Stale } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
-import { keep } from './parts.ts';
+import { inputName, keep, readParts } from './parts.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { ShardData } from './shard-data.ts';
 import { literal, nodesIn, quoted } from './tree.ts';
@@ -26,7 +36,13 @@ export async function describeShard(
   ctx: JobContext,
 ): Promise<Description> {
   await using data = await ShardData.open(declaration, ctx, files);
-  return await data.describe(tables);
+  const description = await data.describe(tables);
+  // A last stage of version 0.5 would count sizes in its digests.
+  if (tables.length < 2 || files === undefined) return description;
+  const sizes = [];
+  for (const [at, table] of tables.entries())
+    sizes.push(await data.sizeOf(table, description.tables[at] as TableFacts));
+  return { ...description, sizes };
 }
 
 export async function* answerForGroup(
@@ -106,9 +122,13 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     files.push(undefined);
     if (fragment.shards?.includes(id) === false) continue;
     const began = performance.now();
-    await checkFragment(declaration, fragment, ctx);
-    const write = async () =>
-      copy(data, await withTables(data, fragment, [index, known.length]), fileOf(ctx, at), budget);
+    await checkQuery(declaration, fragment.text, fragment.inputs?.length ?? 0, ctx);
+    if (fragment.delegation) await checkQuery(declaration, fragment.delegation.text, 1, ctx);
+    const write = async () => {
+      const { text, values, ...remarks } = await queryOf(data, fragment, [index, known.length], ctx);
+      const size = await copy(data, { text, values }, fileOf(ctx, at), budget);
+      return size && { ...size, ...remarks };
+    };
     let size = await write();
     while (data.files.hasGrown()) {
       data.files.takeSnapshot();
@@ -121,28 +141,68 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
   return { is: 'written', shard: id, files };
 }
 
-async function withTables(data: ShardData, fragment: Fragment, share: readonly [number, number]): Promise<Fragment> {
-  const provided = [];
+/** The query that a shard runs for a fragment. */
+async function queryOf(
+  data: ShardData,
+  fragment: Fragment,
+  share: readonly [number, number],
+  ctx: JobContext,
+): Promise<Bound & Pick<Sent, 'declined'>> {
+  const {
+    delegation,
+    reads: [read],
+  } = fragment;
+  try {
+    const rows = delegation && read && (await data.of(read.table).delegate?.(read, delegation));
+    return rows ? defining(delegation, new Map([[inputName(0), rows]])) : await withTables(data, fragment, share, ctx);
+  } catch (error) {
+    return { declined: reasonOf(error), ...(await withTables(data, fragment, share, ctx)) };
+  }
+}
+
+async function withTables(
+  data: ShardData,
+  fragment: Fragment,
+  share: readonly [number, number],
+  ctx: JobContext,
+): Promise<Bound> {
+  const tables = new Map<string, string>();
   for (const table of new Set(fragment.reads.map((read) => read.table))) {
     const reads = fragment.reads.filter((read) => read.table === table);
-    const query = await data.of(table).provide(table, reads, share);
-    if (query !== undefined) provided.push(`${quoted(table)} AS NOT MATERIALIZED (${query})`);
+    const query = await data.of(table).provide(table, reads, reads[0]?.isWhole ? [0, 1] : share);
+    if (query !== undefined) tables.set(table, query);
   }
-  return provided.length > 0
-    ? { ...fragment, text: `WITH ${provided.join(', ')} FROM (${fragment.text}\n)` }
-    : fragment;
+  for (const [at, parts] of fragment.inputs?.entries() ?? []) {
+    const paths = parts.map((bytes) => {
+      const path = join(ctx.tmpDir, `${crypto.randomUUID()}.parquet`);
+      writeFileSync(path, bytes);
+      return path;
+    });
+    tables.set(inputName(at), `FROM ${readParts(paths)}`);
+  }
+  return defining(fragment, tables);
+}
+
+function defining({ text, values }: Bound, tables: ReadonlyMap<string, string>): Bound {
+  const all = Array.from(tables, ([name, query]) => `${quoted(name)} AS NOT MATERIALIZED (${query})`);
+  return { text: all.length > 0 ? `WITH ${all.join(', ')} FROM (${text}\n)` : text, values };
 }
 
 /** Any caller can send a fragment, and the shard's database may have more than the declared tables. */
-async function checkFragment(declaration: Declaration, { text }: Fragment, ctx: JobContext): Promise<void> {
-  const key = `${declaration.id} ${text}`;
+async function checkQuery(declaration: Declaration, text: string, inputs: number, ctx: JobContext): Promise<void> {
+  const key = `${declaration.id} ${inputs} ${text}`;
   if (allowed.get(key)) return;
   using session = await (await Engine.of(ctx, declaration.settings, { isSealed: false })).connect();
   const [{ tree }, functions] = [
-    check(await session.parse(text), [...declaration.tables.keys()]),
+    check(await session.parse(text), [
+      ...declaration.tables.keys(),
+      ...Array.from({ length: inputs }, (_, at) => inputName(at)),
+    ]),
     await session.functions(),
   ];
-  const call = nodesIn(tree).find((node) => node.function_name !== undefined && !functions.isPortable(node));
+  const call = nodesIn(tree).find(
+    (node) => !/^(version|error|)$/.test(node.function_name ?? '') && !functions.isPortable(node),
+  );
   if (call !== undefined) throw badOptions(`A shard does not run ${call.function_name}() for a statement.`);
   allowed.set(key, true, key.length);
 }
@@ -150,7 +210,7 @@ async function checkFragment(declaration: Declaration, { text }: Fragment, ctx: 
 /** Undefined: it was not finished, since it has outgrown the budget or a table's file has grown. A file without rows counts as empty. */
 async function copy(
   { session, files }: ShardData,
-  { text, values }: Fragment,
+  { text, values }: Bound,
   file: string,
   budget: number,
 ): Promise<{ rows: number; bytes: number } | undefined> {

@@ -1,9 +1,10 @@
-// Splits a SELECT into a half for the shards, and a half that combines their rows. Undefined always means: not certain.
+// Splits a SELECT into a half for the shards, and a half that combines their rows. Where that is not certain, it throws `Declined`.
+import { basicAggregates, partsOf } from './aggregates.ts';
+import { need } from './declined.ts';
 import type { Session } from './engine.ts';
 import type { Typed } from './messages.ts';
 import { type Column, expands, resolve, rootOf, type Scope } from './names.ts';
-import { isInteger } from './schema.ts';
-import { clausesOf, groupsOf, keyTest, type Knowledge, spreadOf } from './spread.ts';
+import { clausesOf, groupsOf, keyTest, type Knowledge, shardedSpreadOf } from './spread.ts';
 import type { Expression, From, Modifier, Query, Select } from './tree.ts';
 import {
   column,
@@ -22,9 +23,13 @@ export interface Split {
   readonly shards: Query;
   /** Only the shards of these keys of the ring have rows. */
   readonly only: readonly string[] | undefined;
+  /** It may send more bytes than the rows have, and needs shards with this build of DuckDB. */
+  readonly isTentative?: boolean;
   /** Makes the other half, which reads the columns `gathered(0)`, `gathered(1)`, … of `from`. */
-  last(from: From, types: readonly Typed[]): Promise<Select | undefined> | Select;
+  last(from: From, columns: readonly Typed[]): Promise<Select> | Select;
 }
+
+const unclear = 'it has a star, unnest or lambda, or a name that may be a column or an alias';
 
 export const gathered = (at: number): string => `muster_${at}`;
 
@@ -76,9 +81,12 @@ const isAll = ({ class: kind, columns, ...rest }: Expression & { readonly expr?:
   kind === 'STAR' && columns === true && !rest.expr;
 
 /** Each shard sends its first LIMIT + OFFSET rows, without duplicates if the query has DISTINCT. */
-export function splitTop(query: Select, results: readonly Typed[], knowledge: Knowledge): Split | undefined {
+export function splitTop(query: Select, results: readonly Typed[], knowledge: Knowledge): Split {
   const [distinct, order, limit] = (['DISTINCT', 'ORDER', 'LIMIT'] as const).map((kind) => modifierOf(query, kind));
-  if (distinct?.distinct_on_targets?.length || ownNodesIn(limit).some(({ subquery }) => subquery)) return undefined;
+  need(
+    !distinct?.distinct_on_targets?.length && !ownNodesIn(limit).some(({ subquery }) => subquery),
+    'it has DISTINCT ON, or a subquery in LIMIT',
+  );
   const scope = knowledge.names.inSelect(query);
   const spelled = spelling(scope);
   const hidden: Expression[] = [];
@@ -97,7 +105,10 @@ export function splitTop(query: Select, results: readonly Typed[], knowledge: Kn
     // A further column would change what is distinct, or what ALL groups by.
     return distinct || query.aggregate_handling !== 'STANDARD_HANDLING' ? [] : [results.length + hidden.push(term) - 1];
   });
-  if (positions.some(({ length }) => length === 0)) return undefined;
+  need(
+    positions.every(({ length }) => length > 0),
+    'a term of ORDER BY is ambiguous, or cannot be a column',
+  );
   const sortedBy = (termOf: (at: number) => Expression): Modifier[] => {
     const orders = order?.orders?.flatMap((each, at) =>
       (positions[at] ?? []).map((found) => ({ ...each, expression: termOf(found) })),
@@ -105,8 +116,7 @@ export function splitTop(query: Select, results: readonly Typed[], knowledge: Kn
     return orders ? [{ ...order, orders }] : [];
   };
   const body = { ...query, select_list: [...query.select_list, ...hidden], modifiers: [] };
-  const spread = spreadOf(body, knowledge);
-  if (!spread?.isSharded) return undefined;
+  const spread = shardedSpreadOf(body, knowledge);
   const count = limit && countOf(limit, knowledge.values);
   const first =
     count === undefined
@@ -132,44 +142,20 @@ function countOf({ limit, offset, limit_type: kind }: Modifier, values: readonly
   return rows >= 0n && skipped >= 0n && rows + skipped < 2n ** 31n ? Number(rows + skipped) : undefined;
 }
 
-/** The aggregates that can be combined, each with the one that combines its results. */
-const combiners = new Map(
-  Object.entries({
-    count: 'sum',
-    count_star: 'sum',
-    count_if: 'sum',
-    sum: 'sum',
-    avg: 'sum',
-    min: 'min',
-    max: 'max',
-    bool_and: 'bool_and',
-    bool_or: 'bool_or',
-    bit_and: 'bit_and',
-    bit_or: 'bit_or',
-  }),
-);
-
-const calling = (node: Expression, name: string): Expression => ({
-  ...node,
-  function_name: name,
-  qualified_name: { path: [name] },
-});
-
 /** Each shard sends its own groups with partial aggregates. The argument of a DISTINCT aggregate becomes a further group column. */
-export function splitGroups(
-  query: Select,
-  results: readonly Typed[],
-  knowledge: Knowledge,
-  session: Session,
-): Split | undefined {
+export function splitGroups(query: Select, results: readonly Typed[], knowledge: Knowledge, session: Session): Split {
   const { names, functions } = knowledge;
   const scope = names.inSelect(query);
   const groups = groupsOf(query, scope, functions);
   const rows = { ...select([], query.from_table, query.where_clause), cte_map: query.cte_map };
   const isPlain = (group: Expression): boolean =>
     ownNodesIn(group).some((node) => isColumn(node) && rootOf(scope, node));
-  if (!groups?.every(isPlain) || results.length !== query.select_list.length) return undefined;
-  if (ownNodesIn([query.select_list, groups]).some(expands) || !spreadOf(rows, knowledge)?.isSharded) return undefined;
+  need(
+    groups && results.length === query.select_list.length && !ownNodesIn([query.select_list, groups]).some(expands),
+    unclear,
+  );
+  need(groups.every(isPlain), 'a term of GROUP BY names no column');
+  shardedSpreadOf(rows, knowledge);
   const [spelled, isKey] = [spelling(scope), keyTest(rows, knowledge, query.group_sets.length > 1 ? [] : groups)];
   // Distinct values of the shard column add up, unless the last stage also combines several groups of one shard.
   const distincts = ownNodesIn(clausesOf(query)).filter((node) => node.distinct && functions.isAggregate(node));
@@ -181,44 +167,40 @@ export function splitGroups(
   const keys = groups.map(send);
   const [groupCount, grouping] = [sent.size, new Set(keys)];
   // DuckDB may tell two uses of one key apart.
-  if (query.group_sets.length > 1 && groupCount < keys.length) return undefined;
+  need(query.group_sets.length <= 1 || groupCount === keys.length, 'its grouping sets have a key twice');
   /** The SQL that combines each aggregate, once the types of the partial ones are known. */
-  const combined: ((types: readonly Typed[]) => string | undefined)[] = [];
-  const doubts: Expression[] = [];
+  const combined: ((columns: readonly Typed[]) => string)[] = [];
+  let isTentative = false;
 
-  function combine(call: Expression): ((types: readonly Typed[]) => string | undefined) | undefined {
+  function combine(call: Expression): (typeof combined)[number] {
     const name = folded(call.function_name ?? '');
-    const [combiner, [argument, second]] = [combiners.get(name), call.arguments ?? []];
-    if (!combiner || second || call.export_state || call.order_bys?.orders?.length || ownNodesIn(call).some(expands))
-      return undefined;
+    const [argument, second] = call.arguments ?? [];
+    const { parts, combine: whole } = partsOf(call);
+    need(!ownNodesIn(call).some(expands), unclear);
+    isTentative ||= !basicAggregates.test(name);
     if (call.distinct && argument && !addsUp) {
+      need(!second, `${name}() has DISTINCT with several arguments`);
       const at = send(argument.expression);
       const filter = call.filter ? send(call.filter) : undefined;
       grouping.add(at).add(filter ?? at);
       return () => `${name}(DISTINCT ${gathered(at)})${filter === undefined ? '' : ` FILTER (${gathered(filter)})`}`;
     }
-    if (name === 'avg') {
-      const [sum, count] = [send(calling(call, 'sum')), send(calling(call, 'count'))];
-      return (types) => averageOf(gathered(sum), gathered(count), types[sum]?.type ?? '');
-    }
-    const total = `${combiner}(${gathered(send(call))})`;
-    return () => (/^count(_star)?$/.test(name) ? `CAST(coalesce(${total}, 0) AS BIGINT)` : total);
+    const places = parts.map(send);
+    return (columns) => whole(...places.map((at) => columns[at] as Typed));
   }
 
   /** `seesAliases`: in this clause, a name may mean an item of the select list. */
   function rewritten<Tree>(tree: Tree, seesAliases: boolean): Tree {
     return replaced(tree, (node) => {
       if (isQuery(node)) return node;
-      if (node.class === 'LAMBDA' || node.class === 'STAR') doubts.push(node);
+      need(node.class !== 'LAMBDA' && node.class !== 'STAR', unclear);
       if (node.class === undefined) return undefined;
       const at = [...sent.keys()].indexOf(spelled(node));
       const isGroup = at >= 0 && at < groupCount;
       if (!isGroup && !functions.isAggregate(node)) return undefined;
-      if (isGroup && seesAliases && isAmbiguous(node, query, scope)) doubts.push(node);
+      need(!(isGroup && seesAliases && isAmbiguous(node, query, scope)), unclear);
       if (isGroup) return column(gathered(at), node.alias);
-      const sql = combine(node);
-      if (sql === undefined) doubts.push(node);
-      return { class: 'COMBINED', alias: node.alias, identifier: String(combined.push(sql ?? (() => undefined)) - 1) };
+      return { class: 'COMBINED', alias: node.alias, identifier: String(combined.push(combine(node)) - 1) };
     });
   }
 
@@ -253,27 +235,17 @@ export function splitGroups(
     group_expressions: Array.from(grouping, (at) => constant('INTEGER', at + 1)),
     group_sets: grouping.size > 0 ? [[...Array(grouping.size).keys()]] : [],
   };
-  const spread = spreadOf(shards, knowledge, { rowsOnly: true });
-  if (doubts.length > 0 || isShadowed || sent.size === 0 || !spread?.isSharded) return undefined;
+  need(!isShadowed && sent.size > 0, unclear);
   return {
     shards,
-    only: spread.only,
-    async last(from, types) {
-      const texts = combined.map((sql) => sql(types));
-      if (texts.includes(undefined)) return undefined;
-      const calls = await session.expressions(texts as string[]);
+    only: shardedSpreadOf(shards, knowledge, { rowsOnly: true }).only,
+    isTentative,
+    async last(from, columns) {
+      const calls = await session.expressions(combined.map((sql) => sql(columns)));
       const filled = replaced(last, (node) =>
         node.class === 'COMBINED' ? { ...calls[Number(node.identifier)], alias: node.alias } : undefined,
       );
       return { ...filled, from_table: from };
     },
   };
-}
-
-/** DuckDB divides the exact sum once. A decimal that became a double first would be rounded twice. */
-function averageOf(sum: string, count: string, type: string): string | undefined {
-  const scale = isInteger(type) || type === 'DOUBLE' ? 0 : Number(/^DECIMAL\(\d+, ?(\d+)\)$/.exec(type)?.[1]);
-  if (Number.isNaN(scale)) return undefined;
-  const digits = scale === 0 ? `sum(${sum})` : `replace(CAST(sum(${sum}) AS VARCHAR), '.', '')`;
-  return `CAST(${digits} AS DOUBLE) / (CAST(nullif(sum(${count}), 0) AS DOUBLE) * 1e${scale})`;
 }

@@ -1,4 +1,5 @@
 // Decides whether each shard can run a query on its own rows.
+import { need, reasonOf } from './declined.ts';
 import type { Functions } from './functions.ts';
 import { type Column, type Names, resolve, rootOf, type Scope } from './names.ts';
 import type { Expression, From, Join, Query, Select } from './tree.ts';
@@ -28,12 +29,7 @@ const whole: Spread = { isSharded: false, keys: [] };
 /** Their results do not depend on the order of the rows, so all shards agree on them. */
 const orderless = /^(count|count_star|count_if|sum|avg|min|max|bool_and|bool_or|median)$/;
 
-/** Thrown where a query needs the rows of several shards in one place. */
-class Gathers extends Error {}
-
-function need(condition: unknown): asserts condition {
-  if (!condition) throw new Gathers();
-}
+const apart = 'it joins sharded tables that do not meet on their shard columns';
 
 export interface Knowledge {
   readonly names: Names;
@@ -41,16 +37,25 @@ export interface Knowledge {
   readonly values: readonly unknown[];
   /** Whether two sharded tables may meet on a shard. */
   readonly joins: boolean;
+  /** Of the queries in FROM so far. If each entry of WITH read the one before it twice, the work would double with each. */
+  readonly spreads: Map<Query, Spread>;
 }
 
-/** Undefined: the shards cannot run this query each by itself. With `rowsOnly`, its grouping, order and limit do not count. */
-export function spreadOf(query: Query, knowledge: Knowledge, { rowsOnly = false } = {}): Spread | undefined {
+/** Undefined: the shards cannot run this query each by itself. */
+export function spreadOf(query: Query, knowledge: Knowledge): Spread | undefined {
   try {
-    return rowsOnly && isSelect(query) ? new Block(query, knowledge).rows : ofQuery(query, knowledge);
+    return ofQuery(query, knowledge);
   } catch (error) {
-    if (error instanceof Gathers) return undefined;
-    throw error;
+    reasonOf(error);
+    return undefined;
   }
+}
+
+/** With `rowsOnly`, the query's grouping, order and limit do not count. @throws Declined unless each shard has some of its rows */
+export function shardedSpreadOf(query: Query, knowledge: Knowledge, { rowsOnly = false } = {}): Spread {
+  const spread = rowsOnly && isSelect(query) ? new Block(query, knowledge).rows : ofQuery(query, knowledge);
+  need(spread.isSharded, 'it reads only whole tables');
+  return spread;
 }
 
 /** Returns a test of whether each value of an expression is on one shard, for each of the groups. The rows of the query must have a spread. */
@@ -63,12 +68,19 @@ export function keyTest(
   return (node) => block.keyOf(node) !== undefined || block.areTogether([...groups, node]);
 }
 
-function ofQuery(query: Query, knowledge: Knowledge, outer?: Block): Spread {
+/** @throws Declined if it needs the rows of several shards in one place */
+export function ofQuery(query: Query, knowledge: Knowledge, outer?: Block): Spread {
   if (isSelect(query)) return new Block(query, knowledge, outer).result();
-  need(query.type === 'SET_OPERATION_NODE' && query.modifiers.length === 0);
+  need(
+    query.type === 'SET_OPERATION_NODE' && query.modifiers.length === 0,
+    'it is recursive, or sorts or cuts the rows of several queries',
+  );
   const parts = (query.children ?? []).map((child) => ofQuery(child, knowledge));
   if (parts.every(({ isSharded }) => !isSharded)) return whole;
-  need(query.setop_type === 'UNION' && query.setop_all && parts.every(({ isSharded }) => isSharded));
+  need(
+    query.setop_type === 'UNION' && query.setop_all && parts.every(({ isSharded }) => isSharded),
+    'it combines queries by more than UNION ALL of sharded rows',
+  );
   return { isSharded: true, keys: [] };
 }
 
@@ -131,7 +143,7 @@ class Block {
     const sharded = this.#from(query.from_table);
     const conditions = conjunctsOf(query.where_clause);
     for (const condition of conditions) this.#learn(condition, this.#scope);
-    need(this.#areOneTeam(sharded));
+    need(this.#areOneTeam(sharded), apart);
     for (const node of ownNodesIn([query.where_clause, clausesOf(query)]))
       if (node.class === 'SUBQUERY') this.#subquery(node, sharded.length > 0, conditions.includes(node));
     const isAnchored = sharded[0] !== undefined && this.#teamOf(sharded[0]).has('outer');
@@ -148,12 +160,18 @@ class Block {
     ];
     // An aggregate of outer columns alone belongs to the outer query.
     for (const columns of this.#outer ? aggregates.map((node) => ownNodesIn(node).filter(isColumn)) : [])
-      need(columns.length === 0 || columns.some((node) => rootOf(this.#scope, node)));
+      need(
+        columns.length === 0 || columns.some((node) => rootOf(this.#scope, node)),
+        'a subquery aggregates columns of the query around it',
+      );
     if (this.rows.isAnchored) return this.rows;
     const distinct = modifierOf(query, 'DISTINCT');
-    need(!modifierOf(query, 'LIMIT') && !distinct?.distinct_on_targets?.length);
+    need(!modifierOf(query, 'LIMIT') && !distinct?.distinct_on_targets?.length, 'it has LIMIT or DISTINCT ON');
     if (!this.rows.isSharded) {
-      need(windows.length === 0 && aggregates.every((node) => orderless.test(folded(node.function_name ?? ''))));
+      need(
+        windows.length === 0 && aggregates.every((node) => orderless.test(folded(node.function_name ?? ''))),
+        'shards may differ in a window or aggregate over a whole table',
+      );
       return whole;
     }
     const isKey = (node: Expression): boolean => this.keyOf(node)?.hasNulls === false;
@@ -161,16 +179,25 @@ class Block {
       const groups = groupsOf(query, this.#scope, functions) ?? [];
       const sets = query.group_sets.length > 0 ? query.group_sets : [[...groups.keys()]];
       const own = groups.filter((_, at) => sets[0]?.includes(at));
-      need(sets.length === 1 && (own.some(isKey) || this.areTogether(own)));
+      need(
+        sets.length === 1 && (own.some(isKey) || this.areTogether(own)),
+        'it is not grouped by a shard column without nulls',
+      );
     }
     const results = names.resultsOf(query)?.map((result) => result.column) ?? [];
     const keys = results.map((result) => result && this.#keys.get(result));
     const together = this.#together
       .map((list) => list.map((each) => results.indexOf(each)))
       .filter((list) => !list.includes(-1));
-    need(!modifierOf(query, 'ORDER'));
-    need(windows.every(({ partitions = [] }) => partitions.some(isKey) || this.areTogether(partitions)));
-    need(!distinct || together.length > 0 || keys.some((key) => key?.hasNulls === false));
+    need(!modifierOf(query, 'ORDER'), 'it has ORDER BY');
+    need(
+      windows.every(({ partitions = [] }) => partitions.some(isKey) || this.areTogether(partitions)),
+      'a window is not partitioned by a shard column without nulls',
+    );
+    need(
+      !distinct || together.length > 0 || keys.some((key) => key?.hasNulls === false),
+      'its DISTINCT has no shard column without nulls',
+    );
     return { ...this.rows, keys, together };
   }
 
@@ -200,9 +227,13 @@ class Block {
   }
 
   #spreadOfSource(from: From): Spread {
-    const { names } = this.#knowledge;
+    const { names, spreads } = this.#knowledge;
     const [table, query] = [names.tables.get(from.table_name ?? ''), names.queryOf(from)];
-    if (query !== undefined) return ofQuery(query, this.#knowledge);
+    if (query !== undefined) {
+      const spread = spreads.get(query) ?? ofQuery(query, this.#knowledge);
+      spreads.set(query, spread);
+      return spread;
+    }
     if (table === undefined) return this.#needWhole(from);
     return {
       isSharded: table.isSharded,
@@ -215,13 +246,19 @@ class Block {
 
   #needWhole(tree: unknown): Spread {
     for (const { subquery } of ownNodesIn(tree))
-      need(!subquery || !ofQuery(subquery.node, this.#knowledge, this).isSharded);
+      need(
+        !subquery || !ofQuery(subquery.node, this.#knowledge, this).isSharded,
+        'a subquery in ON or in the arguments of a source reads a sharded table',
+      );
     return whole;
   }
 
   #join(join: Join): From[] {
     const { names } = this.#knowledge;
-    need(/^(REGULAR|CROSS)$/.test(join.ref_type) && /^(INNER|LEFT|RIGHT|FULL|OUTER|SEMI|ANTI)$/.test(join.join_type));
+    need(
+      /^(REGULAR|CROSS)$/.test(join.ref_type) && /^(INNER|LEFT|RIGHT|FULL|OUTER|SEMI|ANTI)$/.test(join.join_type),
+      `it has a ${join.ref_type} join`,
+    );
     const [left, right] = [this.#from(join.left), this.#from(join.right)];
     this.#needWhole(join.condition);
     const scope = names.inCondition(join);
@@ -237,10 +274,11 @@ class Block {
     const [keepsLeft, keepsRight] = [join.join_type !== 'RIGHT', /RIGHT|FULL|OUTER/.test(join.join_type)];
     need(
       !(keepsLeft && left.length === 0 && right.length > 0) && !(keepsRight && right.length === 0 && left.length > 0),
+      'an outer join keeps the rows of a table that every shard has',
     );
-    need(this.#areOneTeam(left) && this.#areOneTeam(right));
+    need(this.#areOneTeam(left) && this.#areOneTeam(right), apart);
     for (const pair of pairs) this.#equate(pair, false);
-    need(this.#areOneTeam([...left, ...right]));
+    need(this.#areOneTeam([...left, ...right]), apart);
     const getsNulls = ({ source }: Column): boolean =>
       (keepsLeft && right.includes(source?.from as From)) || (keepsRight && left.includes(source?.from as From));
     for (const [each, key] of this.#keys) if (getsNulls(each)) this.#keys.set(each, { ...key, hasNulls: true });
@@ -288,7 +326,8 @@ class Block {
   #subquery(node: Expression, isSharded: boolean, isCondition: boolean): void {
     const inner = ofQuery(node.subquery?.node as Query, this.#knowledge, this);
     if (!inner.isSharded) return;
-    need(isSharded && this.#knowledge.joins);
+    const elsewhere = 'a subquery needs the rows of other shards';
+    need(isSharded && this.#knowledge.joins, elsewhere);
     if (inner.isAnchored) return;
     const [sought, among] = [node.child ? this.keyOf(node.child) : undefined, inner.keys[0]];
     need(
@@ -296,8 +335,9 @@ class Block {
         node.comparison_type === 'COMPARE_EQUAL' &&
         sought &&
         sought.domain === among?.domain,
+      elsewhere,
     );
-    need(isCondition || (!sought.hasNulls && !among.hasNulls));
+    need(isCondition || (!sought.hasNulls && !among.hasNulls), elsewhere);
   }
 }
 

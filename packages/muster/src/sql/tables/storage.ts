@@ -1,9 +1,12 @@
 import type { Session } from './engine.ts';
-import type { Read, TableFacts } from './messages.ts';
+import type { Delegation, Read, TableFacts } from './messages.ts';
 import { folded, quoted } from './tree.ts';
 
 /** What a shard finds out about a table. `sample`: some distinct values of the shard column, as texts. */
 export type Found = Omit<TableFacts, 'followsRing' | 'hashes'> & { readonly sample?: readonly string[] };
+
+/** No larger table is sent to the shards. */
+export const maxSentBytes = 2 ** 22;
 
 /** One kind of storage. */
 export interface Tables {
@@ -14,6 +17,8 @@ export interface Tables {
     reads: readonly Read[],
     share: readonly [index: number, count: number],
   ): Promise<string | undefined>;
+  /** Lets the database do its part, and returns a query for the result. @throws Declined */
+  delegate?(read: Read, delegation: Delegation): Promise<string>;
 }
 
 /** Describes what DuckDB itself can read. The sample has the `most` lowest values in a hundred times as many rows. */

@@ -41,7 +41,7 @@ export interface Expression extends Node {
 }
 
 export interface Modifier extends Node {
-  readonly orders?: readonly { readonly expression: Expression }[];
+  readonly orders?: readonly (Node & { readonly expression: Expression; readonly null_order?: string })[];
   readonly distinct_on_targets?: readonly Expression[];
   readonly limit?: Expression | null;
   readonly offset?: Expression | null;

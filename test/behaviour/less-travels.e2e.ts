@@ -1,0 +1,282 @@
+// What the planner spares without being told, and what it says about the rest.
+import { mkdirSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { rounds } from '@muster/rexi/testing';
+import { lacksPostgres } from '@muster/rigs/postgres';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Dice } from '../harness/random-statements.ts';
+import { expectSame, Shop } from '../harness/shop.ts';
+import { lacksSqlite } from '../harness/sqlite.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/less-jobs.mjs', import.meta.url));
+const onShards = { without: [] };
+
+const warned: string[] = [];
+const hear = ({ message }: Error): unknown => warned.push(message);
+beforeAll(() => void process.on('warning', hear));
+afterAll(() => void process.off('warning', hear));
+
+/** Compares the answer with that of one DuckDB. `rows`: how many the shards have sent. */
+async function planOf(shop: Shop, text: string, options: Parameters<typeof expectSame>[2] = {}) {
+  let plan!: NonNullable<ReturnType<Shop['ask']>['plan']>;
+  await expectSame(
+    shop,
+    { text, isOrdered: text.includes('ORDER BY') },
+    { ...onShards, ...options, explain: (found) => (plan = found) },
+  );
+  const sent = plan.queries.flatMap(({ shards }) => shards);
+  return { plan, text: String(plan), rows: sent.reduce((sum, { rows }) => sum + rows, 0) };
+}
+
+/** `rows`: a query whose column i decides the shard. */
+async function fill(shop: Shop, table: string, rows: string): Promise<void> {
+  await shop.one.run(`CREATE OR REPLACE TABLE ${table} AS ${rows}`);
+  await shop.write((at) => `CREATE OR REPLACE TABLE ${table} AS FROM (${rows}) WHERE i % 3 = ${at}`);
+}
+
+describe('A statement over shards in DuckDB, of which one is empty', () => {
+  const shop = new Shop(['n1'], jobs);
+  const sales = `SELECT i, i % 101 AS shop, (hash(i) % 1000 / 100)::DECIMAL(9, 2) AS price, 1e9 + hash(i, 1) % 1000 / 7 AS large,
+    if(i % 5 = 0, NULL, 'item ' || i) AS item, 0.1::DOUBLE AS same, i::HUGEINT << 80 AS huge FROM range(60_000) AS t(i)`;
+  const shops = `SELECT i, i + 5 AS shop, ['north', 'south', NULL][i % 3 + 1] AS region, i::HUGEINT << 90 AS vast FROM range(100) AS t(i)`;
+  beforeAll(async () => {
+    await shop.open('duckdb');
+    await fill(shop, 'sales', sales);
+    await fill(shop, 'shops', shops);
+    await fill(shop, 'none', 'SELECT 1 AS i, 1 AS shop WHERE false');
+    mkdirSync(shop.folder);
+    for (const half of [0, 1])
+      await shop.one.run(`COPY (FROM sales WHERE i % 2 = ${half}) TO '${shop.folder}/sales-${half}.parquet'`);
+    await shop.one.run(`COPY shops TO '${shop.folder}/shops.csv'`);
+  }, 120_000);
+  afterAll(() => shop.close());
+
+  const byRegion = 'SELECT region, sum(price) FROM sales JOIN shops USING (shop) GROUP BY region';
+
+  it.each([
+    byRegion,
+    'SELECT region, count(*), max(vast)::VARCHAR FROM sales LEFT JOIN shops USING (shop) GROUP BY region',
+    "SELECT count(*) FROM sales WHERE shop NOT IN (SELECT shop FROM shops WHERE region = 'north')",
+    'SELECT count(*) FROM sales, shops',
+    'SELECT count(*), count(none.i) FROM sales LEFT JOIN none USING (shop)',
+  ])('sends a small table to the shards of a large one: %s', async (text) => {
+    expect((await planOf(shop, text)).rows).toBeLessThan(120);
+  });
+
+  it('lets each shard read a small file itself', async () => {
+    const { rows, plan } = await planOf(shop, byRegion, { tables: 'files' });
+    expect([rows, plan.queries.length]).toEqual([3, 1]);
+  });
+
+  it('keeps a small table here if an outer join keeps its rows, or no table is large', async () => {
+    const kept = await planOf(
+      shop,
+      'SELECT region, count(price), count(*) FROM shops LEFT JOIN sales USING (shop) GROUP BY 1',
+    );
+    expect(kept.text).toMatch(/declined small table: .*an outer join keeps the rows/);
+    const tiny = await planOf(shop, 'SELECT count(*) FROM a JOIN c USING (n)');
+    expect(tiny.text).toMatch(/declined small table: no table is known to be small beside a large one/);
+  });
+
+  it('gathers the tables after all if their joined rows are more than maxBytes', async () => {
+    const { text } = await planOf(
+      shop,
+      'SELECT median(x) FROM (SELECT hash(sales.i, shops.i) AS x FROM sales JOIN shops ON shops.i < 20)',
+      { maxBytes: 1e6 },
+    );
+    expect(text).toMatch(/declined a first plan: .*more than 1000000 bytes/);
+  });
+
+  it.each([
+    'var_samp(price), stddev_pop(price) FILTER (i % 7 = 0), sem(price), variance(same), stddev(price) FILTER (i = 3)',
+    'round(stddev(large), 5), round(corr(large, price), 6), round(skewness(price), 8), kurtosis(price), regr_count(price, i)',
+    'arg_max(item, i), arg_min(item, i), arg_min_null(item, i), max_by(price, huge), arg_max(huge, item)::VARCHAR',
+    'arg_max(item, i) FILTER (false), any_value(item) FILTER (i IN (0, 2)), approx_count_distinct(item), mean(price)',
+  ])('computes in parts: %s', async (list) => {
+    expect((await planOf(shop, `SELECT ${list} FROM sales`)).rows).toBe(4);
+    expect((await planOf(shop, `SELECT ${list} FROM sales WHERE i < 0`)).rows).toBe(4);
+    expect((await planOf(shop, `SELECT shop % 2, ${list} FROM sales GROUP BY ROLLUP (shop % 2)`)).rows).toBe(6);
+  });
+
+  it('lets the first of equal rows win, as if they had all travelled', async () => {
+    const text = 'SELECT arg_max(item, same) AS most, any_value(item) AS one FROM sales';
+    expect(await shop.rows(text, onShards)).toEqual(await shop.rows(text, { without: ['all'] }));
+  });
+
+  it.each([
+    ['SELECT first(k ORDER BY k) FROM a', 'partial aggregates: first() has an order'],
+    ['SELECT median(n) FROM a', 'partial aggregates: median() cannot be computed in parts'],
+    ['SELECT s, count(*) FROM a GROUP BY s', 'whole query: it is not grouped by a shard column'],
+    ['SELECT count(*) FROM a JOIN b USING (n)', 'partial aggregates: it joins sharded tables that do not meet'],
+    ['SELECT DISTINCT ON (k) k FROM a ORDER BY k', 'first rows: it has DISTINCT ON'],
+    ['SELECT median(n) FROM a WHERE n < random() + 99', 'filter: random may differ between shards'],
+    ['SELECT (SELECT count(*) FROM b WHERE b.n < a.n) FROM a', 'subquery: it needs columns of the query around it'],
+    ['SELECT count(*) FROM a TABLESAMPLE reservoir(100%)', 'all: the planner does not know this form'],
+  ])('says why it has declined a rewrite of %s', async (text, reason) => {
+    expect((await planOf(shop, text)).text).toContain(`\ndeclined ${reason}`);
+  });
+
+  it(
+    'gives the rows of one DuckDB for random statements, whichever tables are small',
+    { timeout: 3_600_000 },
+    async () => {
+      const choices = [['c'], ['b'], ['b', 'c'], ['a', 'c']];
+      let round = 0;
+      for await (const statement of shop.statements(rounds(60, 12), 11))
+        await expectSame(shop, statement, { ...onShards, small: choices[round++ % 4] ?? [] });
+    },
+  );
+
+  it('joins 44 small tables in any order', { timeout: 600_000 }, async () => {
+    const all = [...Array(44).keys()];
+    const table = (at: number, where: string): string =>
+      `CREATE TABLE t${at} AS SELECT i AS a${at}, (3 * i + ${at}) % 10 AS b${at} FROM range(10) AS t(i) WHERE ${where}`;
+    await shop.write((shard) =>
+      all.map((at) => table(at, at % 2 ? 'true' : `(i > 4)::INT + (i > 7)::INT = ${shard}`)).join(';'),
+    );
+    const dice = new Dice(1);
+    const shuffled = <Item>(items: Item[]): Item[] =>
+      items
+        .map((item) => ({ item, place: dice.below(1e6) }))
+        .sort((x, y) => x.place - y.place)
+        .map(({ item }) => item);
+    for (let round = 0; round < 4; round += 1) {
+      const links = shuffled(all).flatMap((at, place, order) => (place > 0 ? `a${at} = b${order[place - 1]}` : []));
+      const text = `SELECT count(*) AS n FROM ${shuffled(all)
+        .map((at) => `t${at}`)
+        .join()} WHERE a2 = 4 AND ${links.join(' AND ')}`;
+      expect(await shop.rows(text, { tables: 'chain', ...onShards })).toEqual([{ n: 1n }]);
+    }
+  });
+
+  it('plans entries of WITH that each read the one before twice', async () => {
+    const entries = Array.from(
+      { length: 30 },
+      (_, at) => `c${at + 1} AS (SELECT x.k FROM c${at} AS x SEMI JOIN c${at} AS y USING (k))`,
+    );
+    const { rows } = await planOf(shop, `WITH c0 AS (SELECT k FROM a), ${entries.join()} SELECT count(*) FROM c30`);
+    expect(rows).toBe(4);
+  });
+
+  it('stops rewriting after a number of steps, and still answers', { timeout: 600_000 }, async () => {
+    // Each level costs a step.
+    const nested = `${'FROM ('.repeat(50)}SELECT median(n) FROM a${')'.repeat(50)}`;
+    const text = Array.from({ length: 21 }, () => nested).join(' UNION ALL ');
+    const rows = shop.ask({ text }, { explain: true, ...onShards });
+    await rows.toArray();
+    expect(String(rows.plan)).toContain('declined the rest: planning has taken 1000 steps');
+  });
+
+  it.each(['MAP {[1]: 2}', '[MAP {{a: 1}: 2}]', "MAP {'a'::BLOB: 2}"])('refuses %s by its column', async (map) => {
+    await expect(shop.rows(`SELECT 1, ${map} AS pairs`)).rejects.toMatchObject({
+      code: 'bad_options',
+      message: expect.stringMatching(/"pairs" has a map .* map_entries/),
+    });
+  });
+});
+
+describe('A node with a DuckDB that the planner does not know', () => {
+  const shop = new Shop(['n1'], jobs);
+  beforeAll(() => shop.open('duckdb', [], { DUCKDB_VERSION: 'v2.1.0' }), 120_000);
+  afterAll(() => shop.close());
+
+  it('answers the plain way, and warns once', async () => {
+    for (const table of ['a', 'b'])
+      expect((await planOf(shop, `SELECT count(*) FROM ${table}`)).text).toContain(
+        'declined all: the planner does not know DuckDB v2.1.0',
+      );
+    expect(warned.filter((text) => text.includes('has DuckDB v2.1.0'))).toHaveLength(1);
+  });
+});
+
+describe('Shards with another build of DuckDB than the last stage', () => {
+  const shop = new Shop(['n1'], jobs);
+  // Only the last stage believes it: the shards ask DuckDB in SQL.
+  beforeAll(() => shop.open('duckdb', [], { DUCKDB_VERSION: 'v2.0.99' }), 120_000);
+  afterAll(() => shop.close());
+
+  it('send rows in place of states', async () => {
+    const { rows, text } = await planOf(shop, 'SELECT stddev(n) FROM a');
+    expect(text).toMatch(/declined a first plan: .*A shard has DuckDB v2/);
+    expect(rows).toBe(40);
+  });
+});
+
+const databases = [
+  { kind: 'postgres', lacks: lacksPostgres, text: 'text COLLATE "en-US-x-icu"' },
+  { kind: 'sqlite', lacks: lacksSqlite, text: 'text COLLATE NOCASE' },
+];
+
+describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ kind, text: textType }) => {
+  const shop = new Shop(['n1'], jobs);
+  const names = ["'ada'", "'Ada'", "'Émile'", "'Zoe'", 'NULL', "'ada '"];
+  const values = Array.from(
+    { length: 60 },
+    (_, id) => `(${id}, ${names[id % 6]}, ${id % 7 ? (id * 37) % 61 : 'NULL'}, ${id / 8})`,
+  );
+  beforeAll(async () => {
+    await shop.open(kind);
+    const table = (type: string): string =>
+      `CREATE TABLE people (id integer PRIMARY KEY, name ${type}, score bigint, share double precision)`;
+    await shop.one.run(`${table('text')}; INSERT INTO people VALUES ${values.join()}`);
+    await shop.write(
+      (at) =>
+        `${table(textType)}; INSERT INTO people VALUES ${values.filter((_, id) => shop.indexOf(id) === at).join()}`,
+    );
+  }, 120_000);
+  afterAll(() => shop.close());
+
+  it.each([
+    'SELECT name, count(*), count(score), sum(score), avg(share), min(score), max(name) FROM people GROUP BY name',
+    "SELECT count(1), min(name) FROM people WHERE name IN ('ada', 'Zoe') AND score BETWEEN 5 AND 50",
+    "SELECT count(*), sum(score) FROM people WHERE name > 'Zoe' AND score IS NOT NULL",
+    'SELECT count(*), sum(score), max(share) FROM people WHERE id < 0',
+    'SELECT id, sum(score) FROM people GROUP BY id HAVING sum(score) > 50',
+    'SELECT count(DISTINCT name), stddev(DISTINCT score) FROM people',
+    'SELECT DISTINCT name FROM people',
+    'SELECT id FROM people ORDER BY id DESC LIMIT 3',
+    'SELECT * FROM people ORDER BY score DESC, id LIMIT 3 OFFSET 1',
+    'SELECT score + 1 FROM people ORDER BY score NULLS FIRST, id LIMIT 12',
+    "SELECT id, name FROM people WHERE name = 'ada' ORDER BY id LIMIT 2",
+    'SELECT id FROM people ORDER BY name, id LIMIT 2',
+    'SELECT s, count(*) FROM w GROUP BY s',
+  ])('does itself what it can of %s', async (text) => {
+    expect((await planOf(shop, text)).text).not.toMatch(/in the database|a first plan/);
+  });
+
+  it.each([
+    ["SELECT count(*) FROM people WHERE name LIKE 'a%'", 'a filter is no comparison'],
+    ['SELECT sum(score) FILTER (id > 9) FROM people', 'an aggregate has FILTER'],
+    ['SELECT id FROM people ORDER BY -id LIMIT 2', 'it is sorted by an expression'],
+    ["SELECT id FROM people WHERE score > '9' ORDER BY id LIMIT 2", 'may read the values for "score" in another way'],
+  ])('leaves %s to DuckDB', async (text, reason) => {
+    expect((await planOf(shop, text)).text).toContain(reason);
+  });
+
+  it('gives the rows of one DuckDB for random statements with small tables', { timeout: 3_600_000 }, async () => {
+    for await (const statement of shop.statements(rounds(15, 4), 12))
+      await expectSame(shop, statement, { ...onShards, small: ['b', 'c'] });
+  });
+
+  it('reads no row beyond the first ones, sums beyond 64 bits, and refuses what does not fit', async () => {
+    // The last row's price is refused wherever it is read.
+    const [type, misfit] = kind === 'sqlite' ? ['double', "''"] : ['numeric', '1e-12'];
+    const rows = `INSERT INTO sales VALUES (1, 9e18, 1.5), (2, 9e18, 2.5), (3, 1, ${misfit})`;
+    await shop.write((at) => `CREATE TABLE sales (id integer, cents bigint, price ${type}); ${at ? '' : rows}`);
+    expect(await shop.rows('SELECT price::DOUBLE AS price FROM sales ORDER BY id LIMIT 1')).toEqual([{ price: 1.5 }]);
+    expect(await shop.rows('SELECT sum(cents) AS cents FROM sales')).toEqual([{ cents: 18_000_000_000_000_000_001n }]);
+    for (const text of ['SELECT sum(price) FROM sales', 'SELECT min(price) FROM sales'])
+      await expect(shop.rows(text)).rejects.toThrow(/"price" of "sales" counts as/);
+  });
+
+  it.runIf(kind === 'postgres')('warns once if groups are ordered by code point against their collation', async () => {
+    const warnings = (): string[] => warned.filter((text) => text.includes('code points of "name"'));
+    await shop.cluster.reduce('names', 'name', { orderBy: ['n'], limit: 2 });
+    await shop.cluster.reduce('names', 'name COLLATE "C"', { orderBy: [0] });
+    expect(warnings()).toEqual([]);
+    await shop.cluster.groups('names', 'name', { orderBy: [0] }).toArray();
+    expect(warnings()).toHaveLength(1);
+    await shop.cluster.reduce('names', 'name', { orderBy: [0], limit: 2 });
+    expect(warnings()).toHaveLength(1);
+  });
+});
