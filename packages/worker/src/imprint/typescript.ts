@@ -21,13 +21,13 @@ export async function importModule(url: string): Promise<object> {
   try {
     return (await import(url)) as object;
   } catch (error) {
-    const advised = withAdvice(error, url);
-    const required = advised === error ? undefined : requireWithTsNode(url);
-    if (required !== undefined) return required;
     // Loaded only when needed. The files of Muster may be away as well.
-    const aliases = await import('./alias-advice.ts').catch(() => undefined);
+    const advice = await import('./advice.ts').catch(() => undefined);
+    const advised = advice?.typeScriptAdvice(error, url, stripsTypes());
+    const required = advised && requireWithTsNode(url);
+    if (required !== undefined) return required;
     const [config] = above(fileURLToPath(url), 'tsconfig.json');
-    throw aliases?.aliasAdvice(error, config) ?? (isCompiled ? error : advised);
+    throw advice?.aliasAdvice(error, config) ?? (isCompiled ? error : (advised ?? error));
   }
 }
 
@@ -86,23 +86,4 @@ export function above(path: string, name: string): string[] {
 
 function stripsTypes(): boolean {
   return Boolean((process.features as { readonly typescript?: unknown }).typescript);
-}
-
-/** Node only removes types. It knows no `enum`, and finds `a.ts` under no other name. */
-function withAdvice(error: unknown, url: string): unknown {
-  if (!(error instanceof Error)) return error;
-  const { code, url: missing = '' } = error as { readonly code?: unknown; readonly url?: string };
-  const isNamedOtherwise = (): boolean =>
-    missing.startsWith('file:') &&
-    [missing.replace(/js$/, 'ts'), `${missing}.ts`, `${missing}/index.ts`].some((one) => existsSync(new URL(one)));
-  const isOfTypeScript =
-    (code === 'ERR_UNKNOWN_FILE_EXTENSION' && typeScript.test(error.message)) ||
-    code === 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX';
-  const needsTsx = typeScript.test(url)
-    ? isOfTypeScript || isNamedOtherwise() || (error instanceof SyntaxError && !stripsTypes())
-    : false;
-  if (!needsTsx && !isOfTypeScript) return error;
-  const also = needsTsx ? '' : ', and make the module itself a .ts file';
-  const text = `Node ${process.versions.node} cannot run this TypeScript by itself; run "npm install -D tsx" in your project${also}. Node says: ${error.message}`;
-  return new Error(text, { cause: error });
 }
