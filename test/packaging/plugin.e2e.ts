@@ -126,11 +126,19 @@ describe('A build', () => {
       'node_modules/old/node_modules/version/index.js': 'module.exports = 1;',
       'node_modules/version/package.json': '{}',
       'node_modules/version/index.js': 'module.exports = 2;',
+      'node_modules/late/package.json': '{}',
+      'node_modules/late/index.js': 'module.exports = 3;',
+      'other/texts/four.txt': '4',
+      'other/legacy.cjs':
+        "module.exports = require('fs').readFileSync(require('path').join(__dirname, 'texts', 'four.txt'), 'utf8');",
       'other/jobs.ts': `
+        import { createRequire } from 'node:module';
+        import four from './legacy.cjs';
         import old from 'old/deep';
         import version from 'version';
         import 'muster/engine/jobs';
-        export const versions = async () => [old, version];`,
+        class Named { static make = () => new Named(); }
+        export const versions = async () => [old, version, createRequire(import.meta.url)('late'), four, Named.name];`,
       'service.ts': `
         import { Cluster } from 'muster';
         import { cluster } from './cluster';
@@ -143,15 +151,15 @@ describe('A build', () => {
     cpSync(join(app, 'dist'), output, { recursive: true });
     rmSync(app, { recursive: true });
     writeFileSync(join(output, 'main.mjs'), "console.log(...(await (await import('./service.js')).answer()));");
-    expect(await run('main.mjs', output)).toBe('Hello 1 2\n');
+    expect(await run('main.mjs', output)).toBe('Hello 1 2 3 4 Named\n');
   });
 
   it('starts the cluster at its first call, runs no queued job, keeps no state, and ends', async () => {
     const during = `
       const { cluster, work } = service;
       console.log(cluster.nodes().length);
+      console.log((await (await service.rows()).text()).trim(), cluster.nodes().length);
       await work.jobs.greet.add();
-      for await (const row of cluster.jobs.rows.stream()) console.log(row, cluster.nodes().length);
       console.log(await cluster.jobs.greet(), (await work.stats()).waiting);
       await cluster.close();`;
     const app = appWith({
@@ -163,9 +171,13 @@ describe('A build', () => {
       'service.ts': `
         import { cluster } from './cluster';
         export { cluster };
+        import { dashboard } from 'muster/dashboard';
+        import { ndjsonResponse } from 'muster/http';
+        export const page = dashboard({ cluster, may: () => 'observer' });
+        export const rows = () => ndjsonResponse(cluster.jobs.rows.stream());
         export const work = cluster.on('trouble', () => {}).queue('work');`,
     });
-    expect(await run('build.js', app)).toBe('0\nrow 1\nHello 1\n');
+    expect(await run('build.js', app)).toBe('0\n"row" 1\nHello 1\n');
     expect(existsSync(join(app, '.muster'))).toBe(false);
   });
 

@@ -10,7 +10,9 @@ export function observerOf(
   cluster: object,
 ): { readonly observer: Operator; readonly leaving: AbortSignal } | undefined {
   const coordinator = coordinatorOf.get(cluster);
-  if (coordinator === undefined) return undefined;
+  // What stands for a cluster while a framework builds the service has no nodes yet.
+  if (coordinator === undefined)
+    return Reflect.get(cluster, Symbol.for('muster.observer')) as ReturnType<typeof observerOf>;
   const { nodes, secret, secretFile, tls, constants = {} } = coordinator.options;
   if (tls !== undefined || isNodeSource(nodes)) return undefined;
   const addresses = nodes.flatMap((node) => [node].flat().slice(0, 1));

@@ -10,7 +10,7 @@ export interface Rows<Row> extends AsyncIterable<Row> {
 
 /** @throws ClusterError `bad_options` for what cannot be looped over: the promise of a value, say. */
 export function checkRows(rows: unknown): void {
-  if (typeof rows === 'object' && rows !== null && Symbol.asyncIterator in rows) return;
+  if ((rows as Partial<Rows<unknown>> | undefined)?.[Symbol.asyncIterator] !== undefined) return;
   throw badOptions(
     'Rows are what stream(), scatter() or merge() give, or an async generator; a value is answered as it is.',
   );

@@ -29,8 +29,14 @@ const fixed = {
   target: 'node20',
   sourcemap: 'inline',
   sourcesContent: false,
-  // For the CommonJS files in a bundle.
-  banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.filename);" },
+  // Errors have the names of their classes.
+  keepNames: true,
+  // For CommonJS files, and for `withAssets`.
+  define: { __dirname: 'import.meta.dirname', __filename: 'import.meta.filename' },
+  banner: {
+    js: `const require = process.getBuiltinModule('node:module').createRequire(import.meta.filename);
+const __musterPath = (url) => require('node:url').fileURLToPath(new URL(url, import.meta.url));`,
+  },
   write: false,
   metafile: true,
   logLevel: 'silent',
@@ -60,8 +66,10 @@ export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): 
       alias: aliases,
       plugins: [{ name: 'muster', setup }],
     });
+    const code = outputFiles[0]?.text ?? '';
+    addRequired(code, plan, packages);
     return {
-      code: outputFiles[0]?.text ?? '',
+      code,
       inputs: Object.keys(metafile.inputs).map((file) => resolve(root, file)),
     };
   } catch (cause) {
@@ -74,14 +82,28 @@ export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): 
   }
 }
 
-/** Corrects the URLs in a source file for the bundle's place. A folder above that file, such as the project, is no asset. */
+/** The first two arguments of `join(__dirname, 'name')`. */
+const relativePath = /(?<=\()(?:__dirname|import\.meta\.dirname),\s*["']([^/"'][^"']*)["'](?=\s*[,)])/g;
+
+/** Corrects the URLs and paths in a source file for the bundle's place. A folder above that file, such as the project, is no asset. */
 function withAssets(file: string, urlOf: Target['urlOf']): Esbuild.OnLoadResult {
-  const contents = readFileSync(file, 'utf8').replaceAll(new RegExp(relativeUrl, 'g'), (whole, path: string) => {
+  const corrected = (write: (url: string) => string) => (whole: string, path: string) => {
     const asset = resolve(dirname(file), path);
     if (!existsSync(asset) || foldersAbove(file).includes(asset)) return whole;
-    return `new URL(${JSON.stringify(urlOf(asset) + (path.endsWith('/') ? '/' : ''))}, import.meta.url)`;
-  });
-  return { contents, loader: 'default' };
+    return write(JSON.stringify(urlOf(asset) + (path.endsWith('/') ? '/' : '')));
+  };
+  const asUrl = corrected((url) => `new URL(${url}, import.meta.url)`);
+  const asPath = corrected((url) => `__musterPath(${url})`);
+  const contents = readFileSync(file, 'utf8').replaceAll(new RegExp(relativeUrl, 'g'), asUrl);
+  return { contents: contents.replaceAll(relativePath, asPath), loader: 'default' };
+}
+
+/** Packages that a job loads without `import`: by `createRequire`, by `resolve`, or as a transport of pino. */
+function addRequired(code: string, { source }: Plan, packages: Packages): void {
+  for (const [, name = ''] of code.matchAll(/(?:(?:require\d*|resolve|\))\(|target: )"((?:@[\w.-]+\/)?\w[\w.-]*)/g)) {
+    const folder = name === 'muster' || packages.has(name) ? undefined : findPackage(name, dirname(source));
+    if (folder !== undefined) packages.set(name, folder);
+  }
 }
 
 /** Installed packages stay outside, since they may have addons and files. Those of a workspace may be TypeScript, and are bundled. */

@@ -36,7 +36,7 @@ export function withMuster<Config extends object>(config: Config): Config {
   const folder = join(distDir, jobsFolder);
   const loader = fileURLToPath(new URL('./next-loader.js', import.meta.url));
   const loaders = [{ loader, options: { folder, isDevelopment: process.env['NODE_ENV'] === 'development' } }];
-  const condition = { all: [{ not: 'foreign' }, { not: 'browser' }, { content: /Cluster\s*\.start/ }] };
+  const condition = { all: [{ not: 'foreign' }, { not: 'browser' }, { content: /\bCluster\b/ }] };
   const added: NextConfig = {
     serverExternalPackages: [...serverExternalPackages, 'muster'],
     turbopack: { ...turbopack, rules: { ...turbopack?.rules, '*.{js,jsx,mjs,ts,tsx,mts}': { condition, loaders } } },

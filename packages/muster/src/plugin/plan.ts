@@ -5,6 +5,7 @@
 //   3. `Cluster.start` gets a plan, and takes the shipped bundle. In development it bundles the module itself (start/planned.ts).
 //
 // The plugins remember nothing between the steps, so a framework may cache the first one, or run it in another process.
+import { warn } from '@muster/base';
 import { createHash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { moduleOf } from '../managed/jobs-module.ts';
@@ -47,18 +48,21 @@ export const buildVariable = 'MUSTER_BUILDING';
 
 /** Matches `new URL('./path', import.meta.url)`, and captures the path. */
 export const relativeUrl: string = String.raw`new URL\(\s*["'\x60]([^"'\x60]+)["'\x60],\s*import\.meta\.url,?\s*\)`;
-const calls = new RegExp(
-  String.raw`(\bCluster\s*\.start\s*(?:<[^=]*?>)?\(\s*)(?:${relativeUrl}|(\w+)(?=\s*[,)]))`,
-  'g',
-);
+const comments = String.raw`(?:\s|//.*\n|/\*[^]*?\*/)*`;
+const argument = String.raw`(?:${relativeUrl}|(\w+)(?=\s*[,)]))?`;
 
 /** Lines stay where they are, so source maps hold. Undefined: the file has no such call. */
 export function markCalls(code: string, file: string, project: Project): string | undefined {
   if (!/\.[cm]?[jt]sx?$/.test(file) || file.includes('node_modules') || !code.includes('Cluster')) return undefined;
+  const name = /import[^;}]*\bCluster as (\w+)/.exec(code)?.[1] ?? 'Cluster';
+  const calls = new RegExp(String.raw`(\b${name}\s*\.start\s*(?:<[^=]*?>)?\(${comments})${argument}`, 'g');
   let count = 0;
   const marked = code.replace(calls, (whole, head: string, direct?: string, variable?: string) => {
     const path = direct ?? new RegExp(String.raw`\bconst ${variable}\s*=\s*${relativeUrl}\s*[;\n]`).exec(code)?.[1];
-    if (path === undefined) return whole;
+    if (path === undefined) {
+      warn(`The jobs module in ${file} is not built. Write Cluster.start(new URL('./jobs.ts', import.meta.url)).`);
+      return whole;
+    }
     count += 1;
     const plan: Plan = { ...project, source: moduleOf(resolve(dirname(file), path)), call: `${file} ${count}` };
     const text = Buffer.from(JSON.stringify(plan)).toString('base64url');

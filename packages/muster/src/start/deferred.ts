@@ -22,6 +22,8 @@ export function deferredCluster({ shards = [] }: StartOptions, start: () => Prom
     shards: 'shards' in shards ? shards.shards : shards,
     close,
     [Symbol.asyncDispose]: close,
+    // For `dashboard`, which nobody opens during a build.
+    [Symbol.for('muster.observer')]: { observer: { close: async () => undefined } },
   };
   return new Proxy(Object.create(Cluster.prototype) as Cluster, {
     get(_, name) {
