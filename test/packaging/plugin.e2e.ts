@@ -92,6 +92,14 @@ describe('Under the development server', () => {
     expect(said).toBe('again true\nother options false closed\nclosed false\ntest false\n');
   });
 
+  it('a module that names other jobs gets another cluster', async () => {
+    const program = `
+      await load();
+      writeFileSync('cluster.ts', ${JSON.stringify(common['cluster.ts'].replace('jobs.ts', 'other.ts'))});
+      console.log(await (await load()).jobs.greet());`;
+    expect(await develop(program, { 'other.ts': "export const greet = async () => 'Other';" })).toBe('Other\n');
+  });
+
   it('jobs get the variables of .env files, also after a change', async () => {
     const program = `
       console.log(await (await load()).jobs.greet());
@@ -177,7 +185,7 @@ describe('A build', () => {
         export const rows = () => ndjsonResponse(cluster.jobs.rows.stream());
         export const work = cluster.on('trouble', () => {}).queue('work');`,
     });
-    expect(await run('build.js', app)).toBe('0\n"row" 1\nHello 1\n');
+    expect(await run('build.js', app)).toMatch(/^0\n"row" 1\nHello 1\n.*actors and queues are empty.*\n$/);
     expect(existsSync(join(app, '.muster'))).toBe(false);
   });
 

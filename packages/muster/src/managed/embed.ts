@@ -50,7 +50,7 @@ const given: Set<string> = new Set();
 export interface Framework {
   /** Takes the place of Muster's own watcher. */
   readonly follow: (reloader: Reloader) => void;
-  /** False: jobs can be added to queues, and stay there. */
+  /** False, during a build: jobs can be added to queues, and stay there. */
   readonly runsQueues?: boolean;
 }
 
@@ -157,6 +157,8 @@ class EmbeddedNode {
     const { jobs } = pool.executors;
     const hasState = !temporary && statefulKinds(jobs).length > 0;
     this.#warnOfSnapshots(jobs);
+    if (!this.#runsQueues && statefulKinds(jobs).length > 0)
+      this.#warn('during a build, actors and queues are empty; do not prerender a page that shows their state');
     this.#state ??= hasState
       ? await folderState(folder, { jobs, drainMs: constants.drain, lock: pool.lock })
       : temporaryState(own);

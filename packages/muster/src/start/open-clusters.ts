@@ -6,7 +6,8 @@ interface Request {
   readonly call: string;
   /** The load of the module that calls. */
   readonly load: object;
-  readonly options: StartOptions & { readonly variables?: object };
+  /** With all else that makes a cluster differ. */
+  readonly options: StartOptions & { readonly inputs?: unknown };
   /** Whether a new load takes the place of the earlier ones, as in development. */
   readonly replaces: boolean;
 }

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { isTest } from '../managed/default-folder.ts';
 import type { Framework } from '../managed/embed.ts';
 import { embed } from '../managed/embed.ts';
+import { stateOf } from '../managed/sources.ts';
 import type { Reloader } from '../managed/watcher.ts';
 import { DevelopmentBundle, variablesOf } from '../plugin/development.ts';
 import { foldersAbove } from '../plugin/packages.ts';
@@ -19,6 +20,8 @@ import { deferredCluster } from './deferred.ts';
 import { OpenClusters } from './open-clusters.ts';
 import type { StartOptions } from './options.ts';
 
+/** Development servers load the service again when one of these is saved. */
+const envFiles = ['.env', '.env.local', '.env.development', '.env.development.local'];
 const ignore = (): void => undefined;
 const open = new OpenClusters<Cluster>();
 // See plugin/nitro.ts.
@@ -37,8 +40,9 @@ export async function startPlanned({ musterPlan, load }: Marked, options: StartO
   if (process.env[buildVariable])
     return deferredCluster(options, () => start({ follow: ignore, runsQueues: false }, { temporary: true }));
   if (isTest()) return start({ follow: ignore });
-  const { call, isDevelopment } = plan;
-  return open.get({ call, load, options: { ...options, variables }, replaces: isDevelopment }, (ended) => {
+  const { call, source, isDevelopment } = plan;
+  const inputs = [source, isDevelopment && stateOf(envFiles.map((name) => join(plan.root, name)))];
+  return open.get({ call, load, options: { ...options, inputs }, replaces: isDevelopment }, (ended) => {
     const follow = (reloader: Reloader): void => {
       reloader.end.addEventListener('abort', ended);
       if (isDevelopment) void bundle.follow(reloader);
