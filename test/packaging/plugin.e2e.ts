@@ -169,7 +169,7 @@ describe('A build', () => {
       console.log((await (await service.rows()).text()).trim(), cluster.nodes().length);
       await work.jobs.greet.add();
       console.log(await cluster.jobs.greet(), (await work.stats()).waiting);
-      await cluster.close();`;
+      await cluster.shutdown();`;
     const app = appWith({
       'build.js': building(during),
       'jobs.ts': `${common['jobs.ts']}

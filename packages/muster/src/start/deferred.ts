@@ -27,6 +27,8 @@ export function deferredCluster({ shards = [] }: StartOptions, start: () => Prom
   };
   return new Proxy(Object.create(Cluster.prototype) as Cluster, {
     get(_, name) {
+      // A shutdown would wait for the queued jobs, which do not run.
+      if (name === 'shutdown') return () => close().then(() => true);
       const member = (started ?? (name in known ? known : later))[name];
       return started && typeof member === 'function' ? (member as () => unknown).bind(started) : member;
     },
