@@ -68,6 +68,12 @@ describe('An exchange among three nodes', () => {
     expect((await planOf(shop, text, always)).exchanges?.[0]?.columns.join()).toBe(columns);
   });
 
+  it('joins by one column, and then groups by another', async () => {
+    const text =
+      'SELECT a.s, median(a.d + b.d) AS d FROM a FULL JOIN b USING (n) GROUP BY a.s, b.k HAVING count(*) > 1 ORDER BY d';
+    expect((await planOf(shop, text, always)).exchanges?.map(({ columns }) => columns.join())).toEqual(['n', 's,k']);
+  });
+
   it.each([
     'SELECT k, n NOT IN (SELECT n FROM b) FROM a',
     'SELECT count(*) FROM a WHERE n NOT IN (SELECT n FROM b)',

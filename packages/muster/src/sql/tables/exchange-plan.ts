@@ -55,11 +55,14 @@ export async function* stepsFor(
   const { inputs, last } = renamed(plan, round) ?? {};
   if (inputs === undefined || last === undefined) return;
   const bytes = new Map(inputs.map(({ view }, at) => [view, sizes[at] ?? 0]));
-  for (const choice of choicesOf(await proposalsIn(last.text, inputs, session), bytes)) {
-    const keys = await keysOf(inputs, choice, session);
-    const next = await replan(inputs, keys, last, replanning);
-    if (next !== undefined) yield { inputs, keys, plan: next };
-  }
+  const choices = choicesOf(await proposalsIn(last.text, inputs, session), bytes);
+  // A join alone leaves the rest to a further exchange, so it is the last resort.
+  for (const splitsJoins of [false, true])
+    for (const choice of choices) {
+      const keys = await keysOf(inputs, choice, session);
+      const next = await replan(inputs, keys, last, { ...replanning, splitsJoins });
+      if (next !== undefined) yield { inputs, keys, plan: next };
+    }
 }
 
 /** Each choice has proposals without a common table. One that divides only small tables is not worth trying. */
@@ -127,7 +130,7 @@ async function replan(
   inputs: readonly Fetch[],
   keys: Step['keys'],
   last: Bound,
-  { session, settings, results, without }: Replanning,
+  { session, settings, results, without, splitsJoins }: Replanning & { readonly splitsJoins: boolean },
 ): Promise<Plan | undefined> {
   const tables = tablesOf(inputs, keys);
   const statement = { ...last, ...check(await session.parse(last.text), [...tables.keys()]) };
@@ -135,7 +138,16 @@ async function replan(
   for (const { name, columns } of tables.values()) binder.declare(name, columns);
   const shards = [{ shard: 0, range: undefined, settings, tables: [] }];
   const functions = await session.functions();
-  const plan = await new Planner({ session, binder, functions, statement, tables, shards, without }).rewritten(results);
+  const plan = await new Planner({
+    session,
+    binder,
+    functions,
+    statement,
+    tables,
+    shards,
+    without,
+    splitsJoins,
+  }).rewritten(results);
   for (const { sql, fragment } of plan?.fetches ?? [])
     if (fragment.shards === undefined && (await proposalsIn(sql, inputs, session)).length > 0) return plan;
   return undefined;

@@ -22,7 +22,7 @@ import { Names, type Scope, type Source } from './names.ts';
 import { inputName, type View, withRows } from './parts.ts';
 import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';
-import { allGathered, gathered, type Split, splitGroups, splitTop } from './splits.ts';
+import { allGathered, gathered, type Split, splitGroups, splitJoin, splitTop } from './splits.ts';
 import { equated, isGrouped, type Knowledge, ofQuery, spreadOf } from './spread.ts';
 import type { Cte, Expression, From, Node, Query, Select } from './tree.ts';
 import * as tree from './tree.ts';
@@ -63,6 +63,8 @@ export interface Planning {
   readonly tables: ReadonlyMap<string, Table>;
   readonly shards: readonly Description[];
   readonly without: readonly Rewrite[];
+  /** Whether shards may send joined rows that they cannot reduce. */
+  readonly splitsJoins?: boolean;
   /** The tables that are in SQLite or PostgreSQL. */
   readonly foreign?: readonly string[];
 }
@@ -232,6 +234,8 @@ export class Planner {
       yield ['first rows', () => splitTop(query, results, knowledge)];
     if (this.#allows('groups') && isGrouped(query, knowledge.functions))
       yield ['partial aggregates', () => splitGroups(query, results, knowledge, this.#session)];
+    if (this.#planning.splitsJoins && tree.isJoin(query.from_table))
+      yield ['join', () => splitJoin(query, results, knowledge)];
   }
 
   /** Declares a view for the rows of the first half, and makes the last half. */

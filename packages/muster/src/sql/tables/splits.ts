@@ -204,15 +204,7 @@ export function splitGroups(query: Select, results: readonly Typed[], knowledge:
     });
   }
 
-  const modifiers = query.modifiers.map((modifier) => {
-    const term = (node: Expression): Expression => {
-      const position = positionOf(node, query, results);
-      return position === undefined ? (isAll(node) ? node : rewritten(node, true)) : constant('INTEGER', position + 1);
-    };
-    const { orders, distinct_on_targets: targets } = modifier;
-    if (orders) return { ...modifier, orders: orders.map((each) => ({ ...each, expression: term(each.expression) })) };
-    return targets ? { ...modifier, distinct_on_targets: targets.map(term) } : modifier;
-  });
+  const modifiers = withTerms(query, results, (node) => rewritten(node, true));
   const last: Select = {
     ...query,
     modifiers,
@@ -248,4 +240,49 @@ export function splitGroups(query: Select, results: readonly Typed[], knowledge:
       return { ...filled, from_table: from };
     },
   };
+}
+
+/** Each shard sends its joined rows. They may be far more than those of its tables, so only an exchange tries this. */
+export function splitJoin(query: Select, results: readonly Typed[], knowledge: Knowledge): Split {
+  const scope = knowledge.names.inSelect(query);
+  const isPlain = (node: Expression): boolean => !isQuery(node) && !expands(node) && node.class !== 'LAMBDA';
+  need(!scope.isOpen && ownNodesIn(clausesOf(query)).every(isPlain), unclear);
+  const sent = new Map<Column, Expression>();
+  const rewritten = <Tree>(tree: Tree, seesAliases: boolean): Tree =>
+    replaced(tree, (node) => {
+      if (!isColumn(node)) return undefined;
+      const found = resolve(scope, node);
+      const name = folded(node.column_names?.join('.') ?? '');
+      const isAlias =
+        scope.aliases?.includes(name) &&
+        ![...scope.columns.map((each) => each.name), ...scope.sources.map(({ alias }) => alias)].includes(name);
+      if (isAlias) return node;
+      need(found && !(seesAliases && isAmbiguous(node, query, scope)), unclear);
+      return column(gathered([...sent.set(found, { ...node, alias: '' }).keys()].indexOf(found)), node.alias);
+    });
+  const last: Select = {
+    ...query,
+    select_list: rewritten(query.select_list, false).map((item, at) => ({ ...item, alias: results[at]?.name ?? '' })),
+    where_clause: null,
+    group_expressions: rewritten(query.group_expressions, false),
+    having: rewritten(query.having, true),
+    qualify: rewritten(query.qualify, true),
+    modifiers: withTerms(query, results, (node) => rewritten(node, true)),
+  };
+  const shards = { ...select([...sent.values()], query.from_table, query.where_clause), cte_map: query.cte_map };
+  need(sent.size > 0, unclear);
+  return { shards, only: shardedSpreadOf(shards, knowledge).only, last: (from) => ({ ...last, from_table: from }) };
+}
+
+/** The modifiers of a query, in which a term is the position of a result, or what `rewrite` makes of it. */
+function withTerms(query: Select, results: readonly Typed[], rewrite: (node: Expression) => Expression): Modifier[] {
+  const term = (node: Expression): Expression => {
+    const position = positionOf(node, query, results);
+    return position === undefined ? (isAll(node) ? node : rewrite(node)) : constant('INTEGER', position + 1);
+  };
+  return query.modifiers.map((modifier) => {
+    const { orders, distinct_on_targets: targets } = modifier;
+    if (orders) return { ...modifier, orders: orders.map((each) => ({ ...each, expression: term(each.expression) })) };
+    return targets ? { ...modifier, distinct_on_targets: targets.map(term) } : modifier;
+  });
 }
