@@ -32,6 +32,12 @@ function tillWith(code: string, ...flags: string[]): TillSweep {
     export const cluster = await ${code};`;
   return { bug: 'state-in-memory', files: { 'cluster.mjs': text }, flags: ['--timeout', '15000', ...flags] };
 }
+
+/** The server becomes `worker.mjs`, and this program starts it. */
+const behind = (program: string) => ({
+  'server.mjs': program,
+  'worker.mjs': readFileSync(join(root, 'test/fixtures/till/correct/server.mjs'), 'utf8'),
+});
 const withDatabase = `Cluster.start(jobs, { database: 'postgres://${real}/till' })`;
 const oneKill = ['--only', 'before-cast/kill'];
 
@@ -81,11 +87,10 @@ describe.concurrent('In a sweep, state', () => {
     const primary = `import cluster from 'node:cluster';
       if (cluster.isPrimary) for (const _ of [1, 2]) cluster.fork().on('exit', () => process.exit(1));
       else await import('./worker.mjs');`;
-    const worker = readFileSync(join(root, 'test/fixtures/till/correct/server.mjs'), 'utf8');
     const { files, ...till } = tillWith(withDatabase, ...oneKill);
     const { output, errors } = await sweep({
       ...till,
-      files: { ...files, 'server.mjs': primary, 'worker.mjs': worker },
+      files: { ...files, ...behind(primary) },
     });
     expect([errors, output]).toEqual(['', expect.stringContaining('Not tried: the real node')]);
   });
@@ -106,6 +111,14 @@ describe.skipIf(!server)('With --database, muster chaos', { concurrent: true }, 
     expect(output).toContain('1 × kill, 1 × cut-off, 1 × rolling-restart, 1 × kill-both');
     expect(output).not.toMatch(/Not tried: (PostgreSQL|two copies|one address)/);
     expect([await schemasIn(url), connections]).toEqual([[], 0]);
+  });
+
+  it('runs two copies of a service whose command replaces NODE_OPTIONS', async ({ expect }) => {
+    const wrapper = `import { execSync } from 'node:child_process';
+      execSync('NODE_OPTIONS= node worker.mjs', { stdio: 'inherit' });`;
+    const { files, ...till } = tillWith(withDatabase, '--copies', '2', '--database', server?.url ?? '', ...oneKill);
+    const { output, errors } = await sweep({ ...till, files: { ...files, ...behind(wrapper) } });
+    expect([errors, output.includes('one address')]).toEqual(['', false]);
   });
 
   it('keeps state in a schema of its own, which also goes after Ctrl-C', async ({ expect }) => {

@@ -159,7 +159,7 @@ export class Deployment {
     this.traffic = new Traffic();
     for (const [id, proxy] of this.lab.proxies) this.traffic.watch(id, proxy);
     this.list([...this.lab.nodes.keys()]);
-    if (this.isInside) this.#inside = new InsideNodes(this.lab, this.traffic, this.copies, this.#preload);
+    if (this.isInside) this.#inside = new InsideNodes(this.lab, this.traffic, this.copies, this.probe);
     if (this.isInside && copies > 1) this.balancer = new Balancer(this.probe);
     try {
       await this.startService();
@@ -351,10 +351,6 @@ export class Deployment {
     return new Set(this.#inside?.of(this.service).map(({ pid }) => pid)).size > 1;
   }
 
-  get #preload(): string {
-    return `--require ${JSON.stringify(this.probe.file)}`;
-  }
-
   /** So that the load meets both copies at once. */
   #beginTwice(load: Action): Task {
     const both = [this.begin(load), this.begin(load)];
@@ -376,7 +372,7 @@ export class Deployment {
       MUSTER_CHAOS_TAP: this.#inside?.file,
       MUSTER_CHAOS_COPY: this.balancer && String(copy),
       TMPDIR: this.#temporary,
-      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} ${this.#preload}`,
+      NODE_OPTIONS: `${this.lab.env['NODE_OPTIONS'] ?? ''} ${this.probe.flag}`,
       ...this.#compileCache,
     };
     this.service = this.copies[copy] = this.lab.startService([...this.#options.service], { env });

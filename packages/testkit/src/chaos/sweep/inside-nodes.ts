@@ -10,6 +10,7 @@ import { NodeProcess, type Line } from '../lab/node-process.ts';
 import type { ServiceProcess } from '../lab/service-process.ts';
 import { eachLine } from '../process/child.ts';
 import type { TapOptions } from './inside-main.ts';
+import type { Probe } from './probe.ts';
 import type { Traffic } from './traffic.ts';
 
 const main = new URL('./inside-main.js', import.meta.url);
@@ -24,15 +25,16 @@ export class InsideNodes {
   readonly #copies: readonly ServiceProcess[];
   readonly #server: Server = createServer((socket) => this.#accept(socket));
 
-  constructor(lab: ChaosLab, traffic: Traffic, copies: readonly ServiceProcess[], preload: string) {
-    const options: TapOptions = { socket: join(lab.dir, 'tap'), temporary: lab.temporary, preload };
+  constructor(lab: ChaosLab, traffic: Traffic, copies: readonly ServiceProcess[], probe: Probe) {
+    const options: TapOptions = { socket: join(lab.dir, 'tap'), temporary: lab.temporary, preload: probe.flag };
     this.#lab = lab;
     this.#traffic = traffic;
     this.#copies = copies;
     this.#server.listen(options.socket);
     this.file = join(lab.dir, 'tap.cjs');
     const code = `(await import(${JSON.stringify(main)})).openTap(${JSON.stringify(options)})`;
-    writeFileSync(this.file, `module.exports = async () => ${code};`);
+    // The command of a service may replace NODE_OPTIONS.
+    writeFileSync(this.file, `require(${JSON.stringify(probe.file)}); module.exports = async () => ${code};`);
   }
 
   /** Those that have not ended, also while they start. */

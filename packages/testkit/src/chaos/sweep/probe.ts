@@ -42,6 +42,11 @@ export class Probe {
     for (const kind of ['log', 'ports']) writeFileSync(`${file}.${kind}`, '');
   }
 
+  /** For NODE_OPTIONS. */
+  get flag(): string {
+    return `--require ${JSON.stringify(this.file)}`;
+  }
+
   listening(): Listening[] {
     return this.#read<Listening>('ports').filter(({ pid }) => isAlive(pid));
   }
