@@ -1,4 +1,5 @@
 // The real node of a service under `muster chaos`: where its state is, and two copies of it.
+import { prepareInbox } from '@muster/queue';
 import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -78,6 +79,16 @@ describe.concurrent('In a sweep, state', () => {
     expect(connections).toBe(0);
   });
 
+  it('is filled by a reset that starts the cluster itself', async ({ expect }) => {
+    const seed = `import { cluster } from './cluster.mjs';
+      await cluster.actors.points('ada').add();
+      await cluster.close();`;
+    const { files, ...till } = tillWith('Cluster.start(jobs)', '--reset', 'node seed.mjs', '--only', 'no-fault');
+    const { cwd } = await sweep({ ...till, files: { ...files, 'seed.mjs': seed } });
+    expect(readFileSync(join(cwd, 'data/points'), 'utf8')).toMatch(/^2\n/);
+    expect(existsSync(join(cwd, '.muster/state'))).toBe(false);
+  });
+
   it('is lost if each start names a new folder', async ({ expect }) => {
     const { errors } = await sweep(tillWith('Cluster.start(jobs, { dataDir: `real-${process.pid}` })', ...oneKill));
     expect(errors).toContain('Points were lost');
@@ -119,6 +130,22 @@ describe.skipIf(!server)('With --database, muster chaos', { concurrent: true }, 
     const { files, ...till } = tillWith(withDatabase, '--copies', '2', '--database', server?.url ?? '', ...oneKill);
     const { output, errors } = await sweep({ ...till, files: { ...files, ...behind(wrapper) } });
     expect([errors, output.includes('one address')]).toEqual(['', false]);
+  });
+
+  it('runs the jobs that the load adds to an inbox, and leaves the real ones there', async ({ expect }) => {
+    const url = await newDatabase(server ?? { url: '' });
+    await prepareInbox('billing', { url });
+    await sql(
+      { url },
+      `insert into muster.inbox (id, queue, job, options, args) values ('real', 'billing', 'charge', '', '')`,
+    );
+    const flags = ['--only', 'no-fault', '--reset', `echo ${url} > data/database`, '--check', 'test -s data/charges'];
+    const cluster = tillWith(`Cluster.start(jobs, { database: '${url}', env: ['DATA'] })`);
+    const { errors } = await sweep({ ...cluster, bug: 'charges-twice-by-inbox', flags });
+    expect([errors, await sql({ url }, `select id from muster.inbox where queue = 'billing'`)]).toEqual([
+      '',
+      [{ id: 'real' }],
+    ]);
   });
 
   it('keeps state in a schema of its own, which also goes after Ctrl-C', async ({ expect }) => {

@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell reads what a sweep has put into the environment */
-// A service that `muster chaos` has started. The sweep sets these variables:
+// A service or a command that `muster chaos` has started. The sweep sets these variables:
 //
 //   MUSTER_CHAOS_DATA      always: the scratch folder, which stands for the root of all folders with state
 //   MUSTER_CHAOS_DATABASE  the PostgreSQL that the command was given, and how the names of its schemas begin

@@ -1,4 +1,4 @@
-import type { Rule } from '@muster/base';
+import { serviceEnvironment, type Rule } from '@muster/base';
 import { QueueError } from '../errors.ts';
 import type { NewJob } from '../protocol.ts';
 import { packValue } from '../values.ts';
@@ -8,6 +8,11 @@ export const aSchema: Rule = {
   holds: (value) => typeof value === 'string' && /^[a-z0-9_]+$/.test(value),
   is: "the schema of the queue's option inbox",
 };
+
+/** What the tables call a queue. Under `muster chaos` it has another name, so that it takes no real job, and adds none. */
+export function nameInInbox(queue: string): string {
+  return serviceEnvironment()['MUSTER_CHAOS_DATA'] ? `chaos:${queue}` : queue;
+}
 
 /** The tables are missing, or the queue is not in them. */
 const unknown = /^(42P01|3F000|23502)$/;
@@ -27,7 +32,8 @@ export async function insertJob(
   const text = `insert into "${schema}".inbox (queue, id, job, options, args)
     values ((select name from "${schema}".queues where name = $1), $2, $3, $4, $5)`;
   try {
-    await runIn(transaction, text, [queue, id, job, Buffer.from(packValue(options, 'options')), Buffer.from(args)]);
+    const packed = Buffer.from(packValue(options, 'options'));
+    await runIn(transaction, text, [nameInInbox(queue), id, job, packed, Buffer.from(args)]);
     return id;
   } catch (cause) {
     const { state, message } = refusalIn(cause);

@@ -8,6 +8,7 @@ import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
 import type { InboxJob } from '../state/queue-owner.ts';
 import { isStored, kept } from '../state/job.ts';
 import { packValue } from '../values.ts';
+import { nameInInbox } from './insert.ts';
 
 /** Of both tables. It is in a comment, which needs no permission to read. Tables without one have version 1. */
 const version = 1;
@@ -35,7 +36,7 @@ export class InboxRows {
 
   private constructor(connection: PostgresConnection, queue: string) {
     this.#connection = connection;
-    this.#name = textOf(queue);
+    this.#name = textOf(nameInInbox(queue));
   }
 
   /** Creates the tables if they are missing. @throws also ClusterError `bad_options` if `pg` is not installed */

@@ -144,15 +144,14 @@ export class Deployment {
   async open(hasOwnNodes = false): Promise<void> {
     if (this.#isOpen) return;
     const { jobs, nodes = 2, env = {} } = this.isInside ? { env: this.#options.env } : (this.#local ?? this.#options);
-    const { database, copies = 1 } = this.#options;
-    if (database !== undefined) this.database ??= await ScratchDatabase.open(database, copies);
+    const { copies = 1 } = this.#options;
     const own = [...(this.#local?.args ?? []), ...(this.#options.args ?? [])];
     const args = ['--spares', '0', ...settings, ...own, '--peers', `file:${this.#list}`];
     this.lab = await chaosLab({
       jobs: jobs ?? '',
       nodes: jobs && !hasOwnNodes ? nodes : 0,
       args,
-      env: { ...env, MUSTER_CHAOS_KILL: this.killMark },
+      env: { ...env, ...this.#scratch(0), MUSTER_CHAOS_KILL: this.killMark },
       coordinator: false,
     });
     this.#isOpen = true;
@@ -262,7 +261,7 @@ export class Deployment {
 
   begin(action: Action, mayLeave = false): Task {
     const { nodes, secretFile } = this.entrance;
-    const cluster = { MUSTER_NODES: nodes.join(), MUSTER_SECRET_FILE: secretFile };
+    const cluster = { ...this.#scratch(0), MUSTER_NODES: nodes.join(), MUSTER_SECRET_FILE: secretFile };
     const task = new Task(
       action,
       { ...this.#compileCache, ...process.env, ...this.#options.env, ...cluster },
@@ -278,9 +277,14 @@ export class Deployment {
     return task.failure === undefined ? undefined : `The ${what} has failed: ${task.failure}`;
   }
 
-  /** Restores the user's data. */
+  /** Restores the user's data. If no node runs, their state begins empty. */
   async reset(): Promise<void> {
-    const { reset } = this.#options;
+    const { reset, database, copies = 1 } = this.#options;
+    if (database !== undefined) this.database ??= await ScratchDatabase.open(database, copies);
+    if (!this.#isOpen) {
+      rmSync(this.#data, { recursive: true, force: true });
+      await this.database?.empty();
+    }
     const failure = reset && (await this.finish('reset', this.begin(reset, true)));
     if (failure) throw new ChaosError(failure);
   }
@@ -316,7 +320,7 @@ export class Deployment {
     await this.happens(() => false, ms);
   }
 
-  /** Ends all processes. The next `open` begins with new nodes, and without state. */
+  /** Ends all processes. The next `open` begins with new nodes. */
   async stop(): Promise<void> {
     for (const task of this.#tasks.splice(0)) task.stop();
     if (!this.#isOpen) return;
@@ -329,13 +333,13 @@ export class Deployment {
     for (const copy of this.copies.splice(0)) await copy.kill({ guardian: true });
     for (const node of this.lab.nodes.values()) node.signal('SIGINT');
     await this.lab.close().catch(() => undefined);
-    for (const path of [this.#list, this.#data]) rmSync(path, { recursive: true, force: true });
-    await this.database?.empty();
+    rmSync(this.#list, { force: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     try {
       await this.stop();
+      await this.database?.empty();
     } finally {
       await this.database?.close();
       rmSync(this.#dir, { recursive: true, force: true });
@@ -349,6 +353,11 @@ export class Deployment {
   get #lacksDatabase(): boolean {
     if (!this.#namesDatabase || this.database) return false;
     return new Set(this.#inside?.of(this.service).map(({ pid }) => pid)).size > 1;
+  }
+
+  /** Keeps a process from the real state. */
+  #scratch(copy: number): NodeJS.ProcessEnv {
+    return { MUSTER_CHAOS_DATA: this.#data, MUSTER_CHAOS_DATABASE: this.database?.variableOf(copy) };
   }
 
   /** So that the load meets both copies at once. */
@@ -367,8 +376,7 @@ export class Deployment {
       MUSTER_NODES: nodes,
       MUSTER_SECRET_FILE: this.lab.secretFile,
       MUSTER_CHAOS: this.isLocal && nodes === '' ? undefined : this.#dir,
-      MUSTER_CHAOS_DATA: this.#data,
-      MUSTER_CHAOS_DATABASE: this.database?.variableOf(copy),
+      ...this.#scratch(copy),
       MUSTER_CHAOS_TAP: this.#inside?.file,
       MUSTER_CHAOS_COPY: this.balancer && String(copy),
       TMPDIR: this.#temporary,
