@@ -106,9 +106,12 @@ describe.concurrent('In a sweep, state', () => {
     expect([errors, output]).toEqual(['', expect.stringContaining('Not tried: the real node')]);
   });
 
-  it('of two copies needs a PostgreSQL', async ({ expect }) => {
-    const { errors } = await sweep(tillWith(withDatabase, '--copies', '2'));
-    expect(errors).toContain('Give the sweep one with --database URL');
+  it.for([
+    ['the sweep', withDatabase, 'Give the sweep one with --database URL'],
+    ['the service', 'Cluster.start(jobs)', 'Give the service the option database'],
+  ] as const)('of two copies needs a PostgreSQL in %s', async ([, code, says], { expect }) => {
+    const { errors } = await sweep(tillWith(code, '--copies', '2', '--timeout', '60000'));
+    expect(errors).toContain(says);
   });
 });
 

@@ -299,12 +299,8 @@ export class Deployment {
       if (ended === undefined) return holds();
       // It may turn out to be a script.
       if (this.#habits === undefined && ended.ending?.code === 0) return true;
-      const advice =
-        this.listed.length > 0 || this.isLocal
-          ? ''
-          : '\nUnless it uses Cluster.start or Cluster.local, name its jobs module (--jobs).';
       const who = `The service (process ${ended.pid}, ${this.#options.service.join(' ')})`;
-      throw new ChaosError(`${who} ${endOf(ended)}${advice}`);
+      throw new ChaosError(`${who} ${endOf(ended)}${this.#advice}`);
     };
     await until(what, look, ms);
   }
@@ -348,6 +344,14 @@ export class Deployment {
 
   get #namesDatabase(): boolean {
     return this.#local?.servers?.includes('postgres') === true;
+  }
+
+  /** What may explain the end of the service. */
+  get #advice(): string {
+    if (this.balancer && !this.#namesDatabase)
+      return '\nTwo copies can share state only in PostgreSQL. Give the service the option database, and the sweep --database URL.';
+    if (this.listed.length > 0 || this.isLocal) return '';
+    return '\nUnless it uses Cluster.start or Cluster.local, name its jobs module (--jobs).';
   }
 
   get #lacksDatabase(): boolean {
