@@ -74,6 +74,7 @@ export type { Trace } from './trace.ts';
 export { CloseCode } from './close-code.ts';
 export { constants, defaults, graceAtEnd, surelyDeadAfter } from './constants.ts';
 export type { Constants } from './constants.ts';
+export { startDefaults } from './start-defaults.ts';
 
 export { compareRefs, formatRef, incarnationOf, maxCounter, parseRef } from './ref.ts';
 export type { Ref } from './ref.ts';

@@ -32,6 +32,10 @@ export interface RunnerSetup {
   /** Where the node listens, and its other names as `host:port`. */
   readonly address: string;
   readonly advertise: readonly string[];
+  /** With TLS: those of its addresses that its certificate has. */
+  readonly certified?: readonly string[] | undefined;
+  /** See `connect`. */
+  readonly defaults?: 'start' | undefined;
   readonly dataDir: string;
   /** In base64. */
   readonly secret: string;

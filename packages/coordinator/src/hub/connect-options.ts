@@ -8,6 +8,7 @@ import {
   checkOptions,
   isInteger,
   isLoopback,
+  oneOf,
   shown,
 } from '@muster/base';
 import type { Constants, Keyring, TlsOptions, Transport } from '@muster/rexi';
@@ -60,6 +61,11 @@ export interface ConnectOptions {
    * shards: [{ id: 0, nodes: ['a', 'b'] }, { id: 1, nodes: ['b', 'c'] }]
    */
   readonly shards?: ShardMap | readonly Shard[];
+  /**
+   * `'start'`: the defaults of `Cluster.start`. `httpErrors` is on, and a job whose process crashes runs again only if it is `idempotent`,
+   * `resumable` or has replicas, or the request has `retry`. Give the nodes `--defaults start` too. Default: any job then runs on another node.
+   */
+  readonly defaults?: 'start';
   /** The name of this service in the nodes' logs, and in its certificate. Default `coordinator`. */
   readonly id?: string;
   /**
@@ -137,6 +143,7 @@ const connect: Rules<ConnectOptions> = {
   tls: anObject,
   accept: anObject,
   shards: anything,
+  defaults: oneOf('start'),
   id: aText,
   timeout: milliseconds,
   httpErrors: aSwitch,

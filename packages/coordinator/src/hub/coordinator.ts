@@ -1,7 +1,16 @@
 import { CallerContext, ClusterError, systemClock } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import { certificateEnds, constants, Keyring, largeLimits, newIdentity, tooOld, ValueCodec } from '@muster/rexi';
+import {
+  certificateEnds,
+  constants,
+  Keyring,
+  largeLimits,
+  newIdentity,
+  tooOld,
+  ValueCodec,
+  startDefaults,
+} from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, SoleRefs, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
@@ -101,10 +110,11 @@ export class Coordinator {
     const { clock } = seams;
     const source = isNodeSource(options.nodes) ? options.nodes : undefined;
     this.#list = source === undefined ? checkNodes(options.nodes) : [];
-    this.options = options;
+    const defaults = options.defaults && startDefaults;
+    this.options = defaults ? { ...options, httpErrors: options.httpErrors ?? defaults.httpErrors } : options;
     this.seams = seams;
     const { nodeOwner = nodeOwnerIn(seams) } = seams;
-    this.nodeOwner = nodeOwner;
+    this.nodeOwner = defaults ? { ...nodeOwner, retriesCrashes: defaults.retriesCrashes } : nodeOwner;
     this.warnOfJob = jobWarnings(nodeOwner.warn);
     this.callers = nodeOwner.findsCallers && new Callers(clock, () => this.incarnation);
     nodeOwner.findsCallers?.((ref) => this.callers?.of(ref));

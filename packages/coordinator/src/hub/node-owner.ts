@@ -3,7 +3,7 @@ import type { ShardMap } from '../placement/shard-map.ts';
 
 /** What the code that has started the nodes of a coordinator asks of it, and wants to hear. @internal */
 export interface NodeOwner {
-  /** `idempotent` and `retry` each suffice to run a job again on the node where its executor has crashed. Default: no. */
+  /** A job whose executor has crashed runs again if it is `idempotent` or has `retry`, also on a single node. Default: any job does, on other nodes. */
   readonly retriesCrashes?: boolean;
   /** A request that has named its node is sent again when that node is back. Default: yes. */
   readonly repeatsOnNamedNode?: boolean;

@@ -38,6 +38,19 @@ describe('The attempt plan of a part', () => {
     }
   });
 
+  it('with stopsAtCrash, repeats a crashed job only for a replica or as often as the caller says, and one of a lost node as ever', () => {
+    const after = (error: ClusterError, more: object): string[] => {
+      const part = new AttemptPlan({ nodes, race: false, stopsAtCrash: true, ...more });
+      part.begin(false);
+      const first = words(part.failed(0, error));
+      return first[0] === 'rest' ? [...words(part.rested()), ...words(part.failed(1, error))] : first;
+    };
+    expect(after(lost, {})).toEqual(['fail executor_lost']);
+    expect(after(lost, { retry: { executor_lost: 1 } })).toEqual(['cast 1 at n1', 'fail executor_lost']);
+    expect(after(lost, { sharded: true })).toEqual(['cast 1 at n1']);
+    expect(after(new ClusterError('down', 'down'), {})).toEqual(['cast 1 at n1']);
+  });
+
   it('casts no second attempt for a late first one if the part is exclusive', () => {
     const part = new AttemptPlan({ nodes, race: false, exclusive: true });
     expect(words(part.begin(true))).toEqual(['cast 0 at n0']);

@@ -40,6 +40,8 @@ export interface AttemptPlanOptions {
   /** Never run two attempts at once, even if the first one is lost. Default: no. */
   readonly exclusive?: boolean;
   readonly retry?: RetryPolicy | undefined;
+  /** After a crash of its executor, a job without replicas runs only as often as `retry` says. Default: on each other node. */
+  readonly stopsAtCrash?: boolean | undefined;
   /** Those of the owned and borrowed objects that each attempt gets. Default: none. */
   readonly escorts?: readonly { readonly isPassedOn: boolean }[];
   /** Wait in one node's queue instead of asking another node: all nodes may be busy. Default: no. */
@@ -177,6 +179,7 @@ export class AttemptPlan {
   /** Whether this error of the chosen attempt would end the part. */
   wouldEndWith(error: ClusterError): boolean {
     if (this.#isFinal(error) || (this.#handed && !this.#resumable) || this.#hasLostObjects(error)) return true;
+    if (this.#stopsAt(error)) return this.#live.length === 1 && !this.#mayRetry(error);
     if ((this.#mayWait && away.has(error.code)) || this.#mayHaveMoved(error)) return false;
     const isAlone = this.#live.length === 1 && this.#untried.length === 0 && this.#away.length === 0;
     // After progress, every replica may be asked to resume.
@@ -254,11 +257,17 @@ export class AttemptPlan {
 
   #replace(error: ClusterError, ordinal: number): PlanEffect[] {
     if (this.#live.length > 0) return [];
+    if (this.#stopsAt(error)) return this.#retry(error, ordinal) ?? this.#fail(error);
     const next = this.#castNext();
     if (next.length > 0) return next;
     const follows = this.#options.moves === true && hasNotBegun(error);
     if (follows) return this.#retry(error, ordinal) ?? [{ do: 'follow', error }];
     return this.#mayHaveMoved(error) ? [{ do: 'look', error, ordinal }] : this.#lastResort(error, ordinal);
+  }
+
+  #stopsAt({ code }: ClusterError): boolean {
+    const { stopsAtCrash, sharded } = this.#options;
+    return code === 'executor_lost' && stopsAtCrash === true && sharded !== true && !this.#resumable;
   }
 
   /** A job that has thrown is not run again because of a new map. */

@@ -81,6 +81,8 @@ export interface RequestSpec<T> {
   readonly isKeyed?: boolean | undefined;
   /** See `NodeOwner`. */
   readonly retriesCrashes?: boolean | undefined;
+  /** See `AttemptPlanOptions`. */
+  readonly stopsAtCrash?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
   /** A job that may keep its process waits for it, perhaps through actors. So no node may hold it back. */
@@ -221,7 +223,8 @@ export function specOf<T>(
     const escorts = escortsOf(job, packed, overrides.parts);
     const { retriesCrashes, repeatsOnNamedNode } = coordinator.nodeOwner;
     const runsOnce = repeatsOnNamedNode === false && 'node' in options && options.node !== undefined;
-    const repeatsCrash = retriesCrashes === true && incarnation.members.jobs.declares(job, 'idempotent');
+    const isRepeatable = retriesCrashes === true && incarnation.members.jobs.declares(job, 'idempotent');
+    const repeatsCrash = isRepeatable && incarnation.nodes.length === 1;
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
@@ -233,6 +236,7 @@ export function specOf<T>(
       isChild,
       isNested: isChild && args.isNested,
       retriesCrashes,
+      stopsAtCrash: retriesCrashes === true && !isRepeatable,
       ofQueue: isChild && args.ofQueue,
       onCast: isChild ? args.onCast : undefined,
       onProgress,

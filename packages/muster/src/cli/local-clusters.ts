@@ -1,10 +1,11 @@
+import { projectOf } from '@muster/base/files';
 import { orUndefined } from '@muster/base';
 import { ownUser } from '@muster/base/files';
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Announcement } from '../managed/announcement.ts';
-import { announcementFile, projectOf, shardsFile } from '../managed/announcement.ts';
+import { announcementFile, shardsFile } from '../managed/announcement.ts';
 import { markedIn } from '../managed/marks.ts';
 
 /** The running clusters of this user that belong to the project of the working directory. `secret`: the path of a file. */

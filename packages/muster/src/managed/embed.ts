@@ -2,9 +2,10 @@
 // A node inside the service. Its executors start first, since only the jobs module says whether there is state. The code of the node
 // and of the coordinator is loaded meanwhile.
 import { defined, holdProcess, orUndefined, systemClock as clock, systemEntropy as entropy } from '@muster/base';
+import { defaultFolder, holdsState, nodeId } from '@muster/base/files';
 import type { Cluster, NodeOwner } from '@muster/coordinator';
 import type { Constants, Link, Transport } from '@muster/rexi';
-import { constants as tableOf, graceAtEnd } from '@muster/rexi';
+import { constants as tableOf, graceAtEnd, startDefaults } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
 import { existsSync } from 'node:fs';
@@ -25,23 +26,15 @@ import type { Settings } from './settings.ts';
 import { inScratch, toConnectOptions, toNodeOptions } from './settings.ts';
 import { beforeFatalSignal } from './signals.ts';
 import type { State } from './state.ts';
-import {
-  databaseState,
-  defaultFolder,
-  folderState,
-  holdsState,
-  nodeId,
-  statefulKinds,
-  temporaryState,
-} from './state.ts';
+import { databaseState, folderState, statefulKinds, temporaryState } from './state.ts';
 import type { Tap } from './under-chaos.ts';
 import type { Reloader } from './watcher.ts';
 
 type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
 
-/** No other node can take over from a crashed executor, or have another replica of a shard. */
-const ofOneNode: NodeOwner = { retriesCrashes: true, needsShardMap: false };
+/** No other node can have another replica of a shard. */
+const ofOneNode: NodeOwner = { retriesCrashes: startDefaults.retriesCrashes, needsShardMap: false };
 
 /** The warnings that a process gives only once, however many clusters it starts. */
 const given: Set<string> = new Set();

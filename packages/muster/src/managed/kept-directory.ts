@@ -14,8 +14,6 @@ const maxLooks = 100;
 const beyondDrainMs = 20_000;
 /** The default timeout of a shutdown, which comes before that. */
 const shutdownMs = 20_000;
-/** A data directory has this file once its state is in a database. */
-export const movedFile = 'moved-to-database';
 
 /**
  * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.

@@ -1,14 +1,12 @@
 import { badOptions, checkOptions, ClusterError } from '@muster/base';
+import { movedFile, nodeId } from '@muster/base/files';
+import { startDefaults } from '@muster/rexi';
 import type { JobEntry, NodeOptions } from '@muster/worker';
 import { loadServicePool } from '@muster/worker';
-import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
-import { dirname, join, sep } from 'node:path';
-import { projectAroundOutput, sourceProjectOf } from './announcement.ts';
-import { keptDirectory, movedFile, sharedSnapshots } from './kept-directory.ts';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { keptDirectory, sharedSnapshots } from './kept-directory.ts';
 import type { Settings } from './settings.ts';
-
-/** The name of the node, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
-export const nodeId = 'n1';
 
 /** Where a node keeps its state. */
 export interface State {
@@ -18,36 +16,11 @@ export interface State {
   readonly release?: () => Promise<void>;
 }
 
-/** It does not depend on the working directory, and outlasts an installation and a build. */
-export function defaultFolder(module: string): string {
-  const [outsidePackages = ''] = `${dirname(realpathSync(module))}${sep}`.split(`${sep}node_modules${sep}`);
-  const nearest = join(sourceProjectOf(outsidePackages), '.muster');
-  const project = projectAroundOutput(outsidePackages);
-  // State that is in a framework's output stays there.
-  const isInProject = project !== undefined && !existsSync(nearest) && hasRoomForState(project);
-  return join(isInProject ? join(project, '.muster') : nearest, 'state');
-}
-
-/** In an image, the service may own only the output. */
-function hasRoomForState(project: string): boolean {
-  try {
-    accessSync(project, constants.W_OK);
-    return true;
-  } catch {
-    return existsSync(join(project, '.muster'));
-  }
-}
-
 /** The kinds of actors whose state lasts. Queues, runs and catalogs are such actors. */
 export function statefulKinds(jobs: ReadonlyMap<string, JobEntry>): NonNullable<JobEntry['actor']>[] {
   return [...jobs.values()].flatMap(({ actor }) =>
     actor && (actor.rules.durable || actor.rules.snapshotMs > 0) ? actor : [],
   );
-}
-
-export function holdsState(folder: string): boolean {
-  const has = (...path: string[]): boolean => existsSync(join(folder, ...path));
-  return (has(nodeId, 'log-store') || has('snapshots')) && !has(movedFile);
 }
 
 export function temporaryState(dataDir: string): State {
@@ -62,7 +35,7 @@ export async function databaseState(dataDir: string, database: NonNullable<Setti
   await loadClient('option database');
   const { hash } = await import('node:crypto');
   return {
-    options: { dataDir, logs: { ...given, kind: 'postgres' }, snapshotsInLogs: true },
+    options: { dataDir, logs: { ...given, kind: 'postgres' }, snapshotsInLogs: startDefaults.snapshotsInLogs },
     database: hash('sha256', JSON.stringify(given, ['url', 'schema'])),
   };
 }

@@ -11,18 +11,21 @@ function placeOf(address: string): string {
 }
 
 /**
- * The nodes of a runner. A fixed list gets its own node, at the address where that listens. A node answers only to that and to the names that it
+ * The nodes of a runner. A fixed list gets its own node, at the address where that listens, or at those that its certificate has. A node answers only to that address and to the names that it
  * advertises, so these are all under which it can be listed.
  */
 export function nodesOf(
   peers: string | readonly string[],
-  { address, advertise, tls }: Pick<RunnerSetup, 'address' | 'advertise' | 'tls'>,
+  { address, advertise, certified = [], tls }: Pick<RunnerSetup, 'address' | 'advertise' | 'certified' | 'tls'>,
 ): ConnectOptions['nodes'] {
   const listed = typeof peers === 'string' ? nodesFrom(peers, { secure: tls !== undefined }) : peers;
   if (Symbol.asyncIterator in listed) return listed;
   const own = new Set([address, ...advertise].map(placeOf));
   const others = new Map(listed.map((peer) => [placeOf(peer), peer] as const).filter(([place]) => !own.has(place)));
-  return [address, ...others.values()];
+  // Other nodes reach it by its name in the list. Another name may be that of a gateway.
+  const asListed = certified.find((name) => listed.some((peer) => placeOf(peer) === placeOf(name)));
+  const names = new Map(certified.map((name) => [placeOf(name), name]));
+  return [asListed ?? (names.size > 0 ? [...names.values()] : address), ...others.values()];
 }
 
 /**

@@ -1,6 +1,7 @@
 /* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the jobs */
 import { serviceEnvironment } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
+import { startDefaults } from '@muster/rexi';
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { embed } from '../managed/embed.ts';
@@ -11,9 +12,9 @@ import { settingsOf } from '../managed/settings.ts';
 import type { StartOptions } from './options.ts';
 
 const defaults = {
-  directory: '.',
-  httpErrors: true,
-  leftovers: 'keep',
+  directory: startDefaults.directory,
+  httpErrors: startDefaults.httpErrors,
+  leftovers: startDefaults.leftovers,
   plainActors: 'shared',
   // More processes for jobs that only wait would cost much memory. Such jobs should share one.
   maxWaitingPerProcessor: 4,

@@ -1,7 +1,7 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
-import { messageOf, within } from '@muster/base';
+import { hostAndPort, isLoopback, messageOf, orUndefined, within } from '@muster/base';
 import { ownFile } from '@muster/base/files';
-import { expectPassed, withPipeTexts } from '@muster/base/os';
+import { readGiven, withPipeTexts } from '@muster/base/os';
 import type {
   Clock,
   Constants,
@@ -14,10 +14,12 @@ import type {
   Timer,
   ToRunner,
 } from '@muster/rexi';
-import { checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
+import { authorityOf, checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
 import { fork } from 'node:child_process';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import type { X509Certificate } from 'node:crypto';
+import { rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
+import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { hasSnapshots, wakes } from '../actor/define/actor-rules.ts';
@@ -32,7 +34,7 @@ import type { StorageOptions } from '../actor/options.ts';
 import type { CoreOptions, RunnerChild } from '../node/options.ts';
 import { temporaryWarnings, vanishing } from '../node/temporary.ts';
 
-export type RunnerOptions = CoreOptions & StorageOptions;
+export type RunnerOptions = CoreOptions & StorageOptions & Pick<RunnerSetup, 'defaults'>;
 type Table = ReadonlyMap<string, JobEntry>;
 type Seen = Extract<FromRunner, { is: 'seen' }>;
 
@@ -275,8 +277,10 @@ export class QueueRunner {
 
   #spawn(): RunnerProcess {
     const child = this.#options.rules?.startRunner?.() ?? forkRunner();
-    const { id: node, advertise = [], dataDir, peers = [] } = this.#options;
-    const own = { node, address: this.#around.address(), advertise, dataDir: resolve(dataDir), tls: this.#tls };
+    const { id: node, advertise = [], dataDir, peers = [], defaults, tls } = this.#options;
+    const address = this.#around.address();
+    const certified = tls && orUndefined(() => certifiedAddresses(withPipeTexts(tls).cert, address, advertise));
+    const own = { node, address, advertise, certified, defaults, dataDir: resolve(dataDir), tls: this.#tls };
     const { constants, keyring } = this.#around;
     const wakes = this.#options.rules?.wakesActors !== false;
     send(child, { do: 'begin', setup: { ...own, secret: keyring.encoded[0] ?? '', hasGate: true, wakes, constants } });
@@ -384,14 +388,30 @@ function forkRunner(): RunnerChild {
   });
 }
 
+function readCertificate(given: string): X509Certificate {
+  const crypto = process.getBuiltinModule('node:crypto');
+  return new crypto.X509Certificate(given.includes('-----BEGIN ') ? given : readGiven(given));
+}
+
+/** The addresses to which the node answers, as far as its certificate has their names. */
+function certifiedAddresses(cert: string, address: string, advertise: readonly string[]): string[] {
+  const certificate = readCertificate(cert);
+  const isCertified = (name: string): boolean => {
+    const { host } = hostAndPort(name);
+    return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+  };
+  const bound = authorityOf(address);
+  if (isCertified(bound)) return [address];
+  const local = isLoopback(bound) ? [`localhost:${hostAndPort(bound).port}`] : [];
+  return [...local, ...advertise].filter(isCertified).map((name) => `wss://${name}`);
+}
+
 /** The runner takes the name that its certificate has. That of the node will do if it has both roles. @throws ClusterError `bad_options` */
 async function certificateOf({ tls, runnerTls }: RunnerOptions, queue: string): Promise<RunnerSetup['tls']> {
   if (tls === undefined) return undefined;
   const own = withPipeTexts({ ...tls, ...runnerTls });
   try {
-    expectPassed(own.cert);
-    const { X509Certificate } = process.getBuiltinModule('node:crypto');
-    const { subject } = new X509Certificate(own.cert.includes('-----BEGIN ') ? own.cert : await readFile(own.cert));
+    const { subject } = readCertificate(own.cert);
     const id = /^CN=(.+)$/m.exec(subject)?.[1] ?? '';
     await checkTls(own, { id, role: 'coordinator' });
     return { ...own, id };

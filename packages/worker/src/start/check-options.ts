@@ -33,6 +33,8 @@ export function checkOptions(options: NodeOptions): void {
     throw bad('logs', `There is no kind of log store ${JSON.stringify(kind)}; there are ${logKinds.join(', ')}.`);
   if (!/^[A-Za-z0-9._-]{1,64}$/.test(id))
     throw bad('id', `Invalid node id "${id}"; use 1 to 64 characters of A-Z a-z 0-9 . _ -`);
+  if (![undefined, 'start'].includes(options.defaults))
+    throw bad('defaults', `The option defaults must be 'start'; got ${JSON.stringify(options.defaults)}.`);
   Keyring.of(options);
   checkReuse(options.pool ?? {}, 'pool of startNode');
   if (options.limits !== undefined) checkLimits(options.limits, 'The node');
@@ -81,6 +83,7 @@ const names = [
   ...(['id', 'jobs', 'secret', 'listen', 'advertise', 'dial', 'peers', 'tls', 'runnerTls', 'plaintext'] as const),
   ...(['dataDir', 'snapshots', 'logs', 'objectBudget', 'lanes', 'limits', 'inline', 'polling', 'pool'] as const),
   ...([
+    'defaults',
     'secretFile',
     'snapshotsInLogs',
     'labels',

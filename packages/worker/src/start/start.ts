@@ -5,6 +5,7 @@ import { checkTls, shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
 import { checkOptions, listenWarning, prepareFiles, withAbsoluteFiles } from './check-options.ts';
 import { loadLogClient } from '../actor/log-code.ts';
+import { withDefaults } from './defaults.ts';
 import type { NodeOptions } from './extensions.ts';
 import { executorModule } from '../pool/spawn.ts';
 import { rulesOf } from './rules.ts';
@@ -75,7 +76,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     expectNodeForJobs();
     ownFile(executorModule);
   }
-  const options = { ...withAbsoluteFiles(given), rules: rulesOf(given) };
+  const options = { ...withAbsoluteFiles(withDefaults(given)), rules: rulesOf(given) };
   const tree = new NodeTree(options, {
     extend: async (node) => (await import('./extensions.ts')).extend(options, node),
     loadModule: async (module) => (await import('./load-module.ts')).loadModule(module),
@@ -91,6 +92,8 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
   const { identity, executors, listener, constants, extensions } = tree;
   const [[actors, queues], warning] = [extensions, listenWarning(options)];
   if (warning !== undefined) tree.log.write('warn', warning);
+  if (actors.loaded !== undefined && options.hasService !== true)
+    (await import('./former-service.ts')).warnOfService(options, tree, actors.loaded.logs);
   (await import('./extensions.ts')).loadLater(options, tree.agent.jobs, extensions);
   return {
     id: identity.id,

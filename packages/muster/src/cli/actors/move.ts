@@ -1,12 +1,13 @@
 import { ClusterError } from '@muster/base';
 import { badUsage, isPostgresUrl, logsPlace, logStoreAt } from '@muster/base/cli';
+import { movedFile } from '@muster/base/files';
 import { many } from '@muster/base/text';
 import type { LogStore } from '@muster/log';
 import { LogError, openLogs } from '@muster/log';
 import { isStoreFile, readStoreFile } from '@muster/store';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { movedFile, nodesIn, sharedSnapshots } from '../../managed/kept-directory.ts';
+import { nodesIn, sharedSnapshots } from '../../managed/kept-directory.ts';
 import { movePageSecret } from '../../managed/page-secret.ts';
 import type { Action } from './action.ts';
 
@@ -31,8 +32,11 @@ export const move: Action = {
         await movePageSecret(folder, target.store);
         writeFileSync(join(folder, movedFile), '');
       }
+      const nodes = `nodes with --logs ${shownStore(to)}`;
       const next =
-        services.length > 0 ? 'Start the service with that database' : `Start the nodes with --logs ${shownStore(to)}`;
+        services.length > 0
+          ? `Start the service with that database, or ${nodes} --defaults start`
+          : `Start the ${nodes}`;
       terminal.out(`Moved the logs of ${many(count, 'actor')}. ${next}.\n`);
       return 0;
     } catch (cause) {

@@ -8,7 +8,7 @@ import { FirstUse } from './first-use.ts';
 import type { MembershipOptions } from './membership.ts';
 import { Membership } from './membership.ts';
 import type { Claims, Listed, Placed } from './roll.ts';
-import { kindOf, markOf } from './roll.ts';
+import { kindOf, markOf, rollLog } from './roll.ts';
 
 export interface HostingOptions
   extends
@@ -63,7 +63,7 @@ export class Hosting {
     this.#readKinds();
     this.membership = new Membership({
       ...options,
-      open: async () => (await options.logs.store()).open('/copies'),
+      open: async () => (await options.logs.store()).open(rollLog),
       claims: () => this.#claims(),
       changed: (hasMoved) => this.#changed(hasMoved),
       lapsed: (isStruckOff) => this.#lapsed(isStruckOff),

@@ -41,7 +41,9 @@ export interface Member {
 /** The part of an entry that changes while its node runs. */
 export type Claims = Pick<Member, 'kinds' | 'handlers' | 'versions' | 'keeps' | 'waits'>;
 
-/** An entry of the log `/copies`: a node joins or renews, or it has left or was struck off. */
+export const rollLog = '/copies';
+
+/** An entry of that log: a node joins or renews, or it has left or was struck off. */
 export type RollEntry = Member | { readonly gone: string };
 
 export interface Listed extends Omit<Member, 'keeps'> {

@@ -228,6 +228,11 @@ export class ActorLogs {
     return (await this.#check()).store;
   }
 
+  /** For reading only. Nothing is written to it, and it may be the wrong one. */
+  unchecked(): Promise<LogStore> {
+    return this.#open();
+  }
+
   async close(): Promise<void> {
     await (await this.#store?.catch(() => undefined))?.close();
   }

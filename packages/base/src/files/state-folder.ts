@@ -1,0 +1,34 @@
+import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
+import { dirname, join, sep } from 'node:path';
+import { projectAroundOutput, sourceProjectOf } from './project.ts';
+
+/** The name of the node of `Cluster.start`, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
+export const nodeId = 'n1';
+
+/** A data directory has this file once its state is in a database. */
+export const movedFile = 'moved-to-database';
+
+/** It does not depend on the working directory, and outlasts an installation and a build. */
+export function defaultFolder(module: string): string {
+  const [outsidePackages = ''] = `${dirname(realpathSync(module))}${sep}`.split(`${sep}node_modules${sep}`);
+  const nearest = join(sourceProjectOf(outsidePackages), '.muster');
+  const project = projectAroundOutput(outsidePackages);
+  // State that is in a framework's output stays there.
+  const isInProject = project !== undefined && !existsSync(nearest) && hasRoomForState(project);
+  return join(isInProject ? join(project, '.muster') : nearest, 'state');
+}
+
+/** In an image, the service may own only the output. */
+function hasRoomForState(project: string): boolean {
+  try {
+    accessSync(project, constants.W_OK);
+    return true;
+  } catch {
+    return existsSync(join(project, '.muster'));
+  }
+}
+
+export function holdsState(folder: string): boolean {
+  const has = (...path: string[]): boolean => existsSync(join(folder, ...path));
+  return (has(nodeId, 'log-store') || has('snapshots')) && !has(movedFile);
+}

@@ -1,0 +1,76 @@
+// A node may take over from a service of `Cluster.start`. It warns of what that service has left, and of copies that still run.
+import type { Clock } from '@muster/base';
+import { orUndefined, pause, retry } from '@muster/base';
+import { defaultFolder, holdsState, nodeId } from '@muster/base/files';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { RollEntry } from '../actor/agent/copies/roll.ts';
+import { rollLog } from '../actor/agent/copies/roll.ts';
+import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
+import { newestOf, withLog } from '../actor/agent/journal/whole-log.ts';
+import { snapshotLog } from '../actor/agent/snapshots/log-snapshots.ts';
+import { hasSnapshots } from '../actor/define/actor-rules.ts';
+import type { Log } from '../log/log.ts';
+import type { Extension } from '../node/extension.ts';
+import type { NodeTree } from '../node/tree.ts';
+import type { NodeOptions } from './extensions.ts';
+
+/** A copy renews its entry in the roll about twice in this time. */
+const lookMs = 2_000;
+
+export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Extension[]>, logs: ActorLogs): void {
+  const { log } = tree;
+  const kinds = [...tree.executors.jobs.values()].flatMap(({ actor }) => actor?.rules ?? []);
+  const ending = new AbortController();
+  const waits = { clock: tree.agent.jobs.clock, signal: ending.signal };
+  void tree.ended.then(() => ending.abort());
+  warnOfFolder(options, log);
+  if (logs.isShared && !options.snapshotsInLogs && kinds.some(hasSnapshots)) {
+    const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
+    retry(() => warnOfSnapshots(logs, log), patience).catch(() => undefined);
+  }
+  if (options.logs?.kind === 'postgres') void warnOfCopies(logs, log, waits);
+}
+
+function warnOfFolder({ jobs, dataDir }: NodeOptions, log: Log): void {
+  const folder = orUndefined(() => defaultFolder(jobs.startsWith('file:') ? fileURLToPath(jobs) : jobs));
+  if (folder === undefined || !holdsState(folder) || dataDir === join(folder, nodeId)) return;
+  log.write(
+    'warn',
+    `this node does not use the state of Cluster.start in ${folder}; bring it into an empty database with "muster actors move ${folder} $DATABASE_URL" and give that as --logs, or remove it`,
+  );
+}
+
+async function warnOfSnapshots(logs: ActorLogs, log: Log): Promise<void> {
+  const names = (await (await logs.unchecked()).list?.(snapshotLog(''))) ?? [];
+  if (names.length === 0) return;
+  log.write(
+    'warn',
+    'the store of --logs has snapshots of actors, which this node does not use; start it with --snapshots-in-logs or --defaults start, and without --snapshots',
+  );
+}
+
+/** Nodes are not on the roll of the copies, so neither side leaves an actor to the other. */
+async function warnOfCopies(logs: ActorLogs, log: Log, waits: { clock: Clock; signal: AbortSignal }): Promise<void> {
+  const told = new Set<string>();
+  let seen: number | undefined;
+  const look = async (): Promise<void> => {
+    const newest = await withLog(await logs.unchecked(), rollLog, newestOf);
+    const isNew = newest !== undefined && seen !== undefined && newest.position !== seen;
+    seen = newest?.position ?? 0;
+    if (!isNew) return;
+    const entry = JSON.parse(Buffer.from(newest.value).toString()) as RollEntry;
+    if ('gone' in entry || told.has(entry.copy)) return;
+    told.add(entry.copy);
+    log.write(
+      'warn',
+      'a copy of a service runs with Cluster.start on the same database, so a handler can run there and here at once; stop all copies before nodes start',
+      { copyPid: entry.pid },
+    );
+  };
+  while (!waits.signal.aborted) {
+    // The store reports its own outages.
+    await look().catch(() => undefined);
+    await pause(lookMs, waits);
+  }
+}
