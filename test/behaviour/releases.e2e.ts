@@ -105,6 +105,13 @@ beforeAll(async () => {
 });
 
 describe('the release of a node', () => {
+  const digestAt = async (id: string, files: Record<string, string>): Promise<unknown> => {
+    deployed.delete(id);
+    rmSync(join(lab.dir, id, 'muster-release.txt'), { force: true });
+    write(id, files);
+    return /"release": ?"(\w{12})"/.exec(await muster('reload', id, '--json'))?.[1];
+  };
+
   it('is a digest that is equal on all machines, and changes with any code that the module loads', async () => {
     const filesOf = (platform: string, newline: string) => ({
       'jobs.mjs': `import './helper.cjs'; import 'library'; import '@muster/fake';${newline}export const job = async () => 1;`,
@@ -117,17 +124,28 @@ describe('the release of a node', () => {
       'node_modules/@muster/fake/package.json': '{ "name": "@muster/fake" }',
       'node_modules/@muster/fake/index.js': `// ${platform}`,
     });
-    const digestAt = async (id: string, files: Record<string, string>): Promise<unknown> => {
-      deployed.delete(id);
-      rmSync(join(lab.dir, id, 'muster-release.txt'), { force: true });
-      write(id, files);
-      return /"release": ?"(\w{12})"/.exec(await muster('reload', id, '--json'))?.[1];
-    };
     const first = await digestAt('a', filesOf('linux', '\n'));
     expect(await digestAt('b', filesOf('win32', '\r\n'))).toBe(first);
     const second = await digestAt('a', { 'computed.json': '2' });
     const third = await digestAt('a', { 'node_modules/library/index.js': '' });
     expect(new Set([first, second, third, undefined]).size).toBe(4);
+  });
+
+  it('changes with the version of a package that a job imports when it runs, but not of one that only gives types', async () => {
+    const packageAt = (name: string, version: string) => ({
+      [`node_modules/${name}/package.json`]: JSON.stringify({ name, version, main: 'lib/index.js' }),
+      [`node_modules/${name}/lib/package.json`]: '{ "type": "module" }',
+      [`node_modules/${name}/lib/index.js`]: '',
+    });
+    const jobs = `import 'early';
+      /** @type {import('types').Rate} */
+      // await import('types')
+      export const job = () => Promise.all([import('rates'), import('early'), import('missing'), import('node:fs')]);`;
+    const all = (version: string) => ({ ...packageAt('types', version), ...packageAt('early', version) });
+    const first = await digestAt('a', { 'jobs.mjs': jobs, ...packageAt('rates', '1.0.0'), ...all('1.0.0') });
+    expect(await digestAt('a', all('2.0.0'))).toBe(first);
+    const second = await digestAt('a', packageAt('rates', '2.0.0'));
+    expect(new Set([first, second, undefined]).size).toBe(3);
   });
 
   it('differs with its code, even if its name has stayed the same', async () => {
@@ -326,4 +344,27 @@ it('The commands of the guide release jobs under systemd, with their files, and 
   expect(await service.call('read', 0, { release: 'v2' })).toBe('v2 v2');
   await promisify(execFile)('sh', ['-ec', rollback], { env });
   expect(await service.call('read', 0, { release: first })).toBe('v1 v1');
+});
+
+it('Old code reads the files of its own release after the link has changed, also after a failed reload, until its folder is gone', async () => {
+  const current = join(lab.dir, 'linked/current');
+  const read = "import fs from 'node:fs'; export const read = async () => fs.readFileSync('data', 'utf8');";
+  write('linked/v1', { data: 'v1', 'jobs.mjs': `${read} export const exit = () => process.exit(1);` });
+  write('linked/v2', { data: 'v2', 'jobs.mjs': "throw new Error('broken on purpose');" });
+  symlinkSync('v1', current);
+  const args = ['--directory', current, '--executors', '1'];
+  const { address } = await lab.node('linked', { jobs: join(current, 'jobs.mjs'), args });
+  const service = await lab.cluster([address]);
+  const readInNewProcess = async (): Promise<unknown> => {
+    await expect(service.call('exit', 0)).rejects.toMatchObject({ code: 'executor_lost' });
+    return service.call('read', 0);
+  };
+  rmSync(current);
+  symlinkSync('v2', current);
+  expect(await readInNewProcess()).toBe('v1');
+  const reloaded = await codeAndText('reload', 'linked', '--nodes', address, '--secret', lab.secretFile);
+  expect(reloaded).toContain('broken on purpose');
+  expect(await readInNewProcess()).toBe('v1');
+  rmSync(join(lab.dir, 'linked/v1'), { recursive: true });
+  expect(await readInNewProcess()).toBe('v2');
 });

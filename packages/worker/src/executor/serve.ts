@@ -4,6 +4,8 @@ import type { Reader } from '@muster/rexi';
 import { formatsWritten, largeMemory, onJobWaits, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore, releaseNameOf } from '../imprint/load.ts';
+import type { TakeOptions } from '../imprint/take.ts';
+import { enterRelease, releaseFolderOf } from '../imprint/release-folder.ts';
 import type { LoadedJob, LoadModule } from '../job/load.ts';
 import { outsideWaits } from './tasks/outside-waits.ts';
 import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from './job-contexts.ts';
@@ -187,7 +189,7 @@ function giveUp(message: FromExecutor, code: number): void {
   process.exit(code);
 }
 
-async function load(init: Init, watching: Promise<void>, loadModule: LoadModule): Promise<void> {
+async function load(init: Init, watching: Promise<void>, loadModule: LoadModule, workIn?: string): Promise<void> {
   const { jobs, node, dataDir, imprint, anew, keepsLeftovers } = init;
   try {
     // The watchdog must run before user code, which may block this thread.
@@ -196,6 +198,8 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
     leftovers.follow([socket, process.stdout, process.stderr]);
     // Without symbolic links, so that the loaded module stays the same when a link changes.
     const entry = anew ? resolved(jobs) : jobs;
+    const folder = anew ? releaseFolderOf(jobs, workIn) : undefined;
+    enterRelease(folder);
     // For `Cluster.local` and `startNode`, which refuse a module that starts itself.
     Object.defineProperty(globalThis, Symbol.for('muster.moduleOutsideJobs'), {
       get: () => ((currentHolder() ?? runtime?.running) === undefined ? entry : undefined),
@@ -211,7 +215,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule)
     stopTracking();
     const isOfJob = (): boolean => (currentHolder() ?? runtime?.untracked) !== undefined;
     (process as NodeJS.EventEmitter).emit('muster:loaded', isOfJob); // See port-guard.ts.
-    const kept = anew ? await keep(imprint, entry, release) : { release, unkept: '' };
+    const kept = anew ? await keep({ dir: imprint, entry, named: release, folder }) : { release, unkept: '' };
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
     let blocking: BlockingRequests | undefined;
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
@@ -258,13 +262,13 @@ function refuseFinishing(jobs: Iterable<LoadedJob>): void {
 }
 
 /** Copies the loaded files for later executors. */
-async function keep(dir: string, entry: string, named?: string): Promise<Pick<Loaded, 'release' | 'unkept'>> {
+async function keep(options: Omit<TakeOptions, 'since'>): Promise<Pick<Loaded, 'release' | 'unkept'>> {
   try {
     // Loaded only when needed: one of many executors does this.
     const { takeImprint } = await import('../imprint/take.ts');
-    return { release: await takeImprint({ dir, entry, since: performance.timeOrigin, named }), unkept: '' };
+    return { release: await takeImprint({ ...options, since: performance.timeOrigin }), unkept: '' };
   } catch (error) {
-    return { release: named, unkept: described(error).message };
+    return { release: options.named, unkept: described(error).message };
   }
 }
 
@@ -335,7 +339,7 @@ export function serve(
     exit.skipsListeners = message.skipsExitListeners === true;
     dataDirWarning = message.dataDirWarning;
     codecs = codecsFor(message.understands);
-    void load(message, watching, loadModule);
+    void load(message, watching, loadModule, directories.workIn);
   };
   const inbox = new Inbox(maxFrameBytes, handle, { owned: valueTypes.toExecutor });
   process.on('uncaughtException', uncaught);

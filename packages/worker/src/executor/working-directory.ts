@@ -13,6 +13,8 @@ export interface Directories {
   readonly scratch: string;
   /** Whether jobs work in there, because the node names no directory for them. */
   readonly isTemporary: boolean;
+  /** The directory of jobs as the node has named it, with its symbolic links. */
+  readonly workIn?: string | undefined;
   /** Where the node was started. */
   readonly project: string;
 }

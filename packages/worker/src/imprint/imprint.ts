@@ -15,6 +15,8 @@ export interface Imprint {
   readonly entry: string;
   /** Absent: an earlier build has taken it. */
   readonly release?: string;
+  /** Where its jobs work, if that belongs to the release: see `releaseFolderOf`. */
+  readonly folder?: string | undefined;
   /** Show whether a file, or a link to a package, has changed. */
   readonly stamps: Readonly<Record<string, string>>;
   /** The names of the copies in the same directory. */

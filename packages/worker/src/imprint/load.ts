@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { Imprint } from './imprint.ts';
 import { changedMeanwhile, copiesFail, isCurrent, readImprint, releasePattern, resolved } from './imprint.ts';
 import { findsOtherCopy } from './own-build.ts';
+import { enterRelease } from './release-folder.ts';
 import { above, importModule } from './typescript.ts';
 
 /**
@@ -16,6 +17,7 @@ export async function loadAsBefore(jobs: string, dir: string, note?: (release?: 
   if (imprint === undefined) return loadCurrent();
   note?.(imprint.release);
   if (isCurrent(imprint, dir)) {
+    enterRelease(imprint.folder);
     // Neither the jobs nor the error of changed files are those of this version.
     return importJobs(imprint.entry).finally(() => {
       if (!isCurrent(imprint, dir)) throw new Error(changedMeanwhile);
@@ -25,6 +27,7 @@ export async function loadAsBefore(jobs: string, dir: string, note?: (release?: 
   const isDoubted = existsSync(doubt);
   try {
     if (isDoubted) return await loadCurrent();
+    enterRelease(imprint.folder);
     await useCopies(imprint, dir);
     const { checkRequiredModules } = await import('./replay.ts');
     const loaded = await importJobs(imprint.entry);

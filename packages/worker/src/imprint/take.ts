@@ -30,6 +30,10 @@ const importPattern = new RegExp(
   'g',
 );
 
+/** `import('name')` of a package, but not in a line of a comment, and not as a type. */
+const lazyPattern =
+  /\bimport(?<!typeof import|^[ \t]*(?:\/\/|\/?\*).*)\s*\(\s*(["'`])([^./"'`][^"'`]*)\1(?!\s*\)\.(?!then\b|catch\b))/gm;
+
 /** What an ES module in TypeScript is known by. */
 const esmPattern = /(?:^|[;}]|\*\/)\s*(?:import|export)\b/m;
 
@@ -42,13 +46,14 @@ export interface TakeOptions {
   readonly since: number;
   /** The name of the release, which stands before the digest of its files. */
   readonly named?: string | undefined;
+  readonly folder?: Imprint['folder'];
 }
 
 /**
  * Copies the files that this process has loaded its jobs from, so that other executors can load the same version later. Returns its release.
  * @throws Error if that is not possible.
  */
-export async function takeImprint({ dir, entry, since, named }: TakeOptions): Promise<string> {
+export async function takeImprint({ dir, entry, since, named, folder }: TakeOptions): Promise<string> {
   const cache = requiredModules();
   const stamps: Record<string, string> = {};
   const copies: Record<string, string> = {};
@@ -75,6 +80,8 @@ export async function takeImprint({ dir, entry, since, named }: TakeOptions): Pr
     const source: Source = { text: bytes.toString(), imports: [] };
     if (!packageOf(path).mayDiffer || packageOf(path).file === packageOf(main).file) sources.set(path, source);
     const text = path.endsWith('.json') ? '' : source.text;
+    if (!path.includes('node_modules') || packageOf(path).file === packageOf(main).file)
+      source.packages = lazyPackages(path, text, packageOf);
     const exported: unknown = cache[path]?.exports;
     const kind = isCommonJs(path, text, exported, packageOf) ? 'c' : 'm';
     copies[path] = `${(count += 1)}${endingOf(path, kind)}`;
@@ -102,9 +109,25 @@ export async function takeImprint({ dir, entry, since, named }: TakeOptions): Pr
   }
   // A name that somebody has forgotten to change must not hide other code.
   const release = `${named ? `${named}+` : ''}${digestOf(main, sources)}`;
-  const imprint: Imprint = { entry, release, stamps, copies, names, imports, requires };
+  const imprint: Imprint = { entry, release, folder, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));
   return release;
+}
+
+/** The name and version of each package that a file may load when a job needs it, by the path of its entry. */
+function lazyPackages(path: string, text: string, packageOf: (path: string) => Package): Map<string, string> {
+  const packages = new Map<string, string>();
+  for (const [, , name = ''] of text.matchAll(lazyPattern)) {
+    const found = orUndefined(() => fileURLToPath(resolved(name, pathToFileURL(path).href)));
+    if (found === undefined) continue;
+    // The nearest package.json may only say which kind its modules are.
+    const owner = above(found, 'package.json')
+      .map(packageOf)
+      .find(({ label }) => label !== undefined);
+    if (owner?.label !== undefined && !owner.mayDiffer && owner.file !== packageOf(path).file)
+      packages.set(found, owner.label);
+  }
+  return packages;
 }
 
 /** By path. On Node 20, tsx runs a CommonJS file that is imported under a `data:` URL, which ends with the path. */
@@ -134,6 +157,8 @@ interface Package {
   /** The path of its package.json. Empty: there is none. */
   readonly file: string;
   readonly isModule: boolean;
+  /** `name@version`, if it has a name. */
+  readonly label: string | undefined;
   /** Nodes of one release may have different files of it: it is Muster, or made for one platform. */
   readonly mayDiffer: boolean;
 }
@@ -146,9 +171,11 @@ function packageFinder(): (path: string) => Package {
     if (found !== undefined) return found;
     const [file = ''] = above(path, 'package.json');
     const said = orUndefined(() => JSON.parse(readFileSync(file, 'utf8').trim()) as Record<string, unknown>);
-    const { type, name, os, cpu } = said ?? {};
+    const { type, name, version, os, cpu } = said ?? {};
     const mayDiffer = isMuster(String(name)) || (file.includes('node_modules') && (os ?? cpu) !== undefined);
-    known.set(dirname(path), (found = { file, isModule: type === 'module', mayDiffer }));
+    const label = typeof name === 'string' ? `${name}@${String(version)}` : undefined;
+    found = { file, isModule: type === 'module', label, mayDiffer };
+    known.set(dirname(path), found);
     return found;
   };
 }
