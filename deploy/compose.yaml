@@ -1,6 +1,7 @@
 # Three nodes and their database on one machine. The project needs the package pg.
 # Set CLUSTER_SECRET and DATABASE_PASSWORD (letters and digits) in deploy/.env, then: docker compose -f deploy/compose.yaml up --build -d
 # Services on this machine connect to ws://127.0.0.1:7101, :7102 and :7103, and those in containers to ws://a:7101 and so on.
+# They pass defaults: 'start' to connect.
 
 x-node: &node
   image: jobs
@@ -23,26 +24,26 @@ services:
     <<: *node
     command: >-
       --id a --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise a:7101,127.0.0.1:7101
-      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json --snapshots-in-logs
-      --directory . --health-port 7180
+      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
+      --defaults start --health-port 7180
     ports: ['127.0.0.1:7101:7101']
-    volumes: ['a:/data']
+    volumes: ['node-a:/data']
   b:
     <<: *node
     command: >-
       --id b --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise b:7101,127.0.0.1:7102
-      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json --snapshots-in-logs
-      --directory . --health-port 7180
+      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
+      --defaults start --health-port 7180
     ports: ['127.0.0.1:7102:7101']
-    volumes: ['b:/data']
+    volumes: ['node-b:/data']
   c:
     <<: *node
     command: >-
       --id c --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise c:7101,127.0.0.1:7103
-      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json --snapshots-in-logs
-      --directory . --health-port 7180
+      --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
+      --defaults start --health-port 7180
     ports: ['127.0.0.1:7103:7101']
-    volumes: ['c:/data']
+    volumes: ['node-c:/data']
   database:
     image: postgres:17
     environment: { POSTGRES_PASSWORD: '${DATABASE_PASSWORD:?}' }
@@ -51,7 +52,7 @@ services:
     restart: unless-stopped
     mem_limit: 1g
 
-volumes: { a, b, c, database }
+volumes: { node-a, node-b, node-c, database } # Compose would take a name of one letter for a drive of Windows
 
 configs:
   store:

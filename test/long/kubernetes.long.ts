@@ -29,7 +29,7 @@ writeFileSync(
   import { actor } from 'muster/jobs';
   import { queue } from 'muster/queue';
   export const later = queue();
-  export const where = async (_, { node }) => (readFileSync('jobs.mjs'), node); // Fails without --directory.
+  export const where = async (_, { node }) => (readFileSync('jobs.mjs'), node); // Fails without --defaults start.
   export const everywhere = (_, { cluster }) => cluster.scatter('where', {}, { over: 'nodes' }).toArray();
   export const cart = actor({ init: () => [], handlers: { add: (all, one) => all.push(one) }, snapshot: (all) => all, restore: (_, all) => all });`,
 );
@@ -237,11 +237,12 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
       .join('\n')
       .replaceAll("'/secrets", `'${volume('service-secret', filesOf('muster', 'muster'))}`)
       .replaceAll("'/tls", `'${volume('service-tls', filesOf('service-tls', 'muster'))}`);
-    const [ps = [], dashboard = []] = scriptsWith('kubectl exec')
+    const [ps = [], queue = [], dashboard = []] = scriptsWith('kubectl exec')
       .flat()
       .map((line) => line.replace(/.* -- /, '').split(' '));
     const printed = await serve(pods.map(containerOf), connecting, async (exec) => {
       await expectSuccess(exec(ps), /No jobs\.|REF/);
+      await expectSuccess(exec(queue), /later/);
       await expectSuccess(exec([...ps.slice(0, 1), 'reload', 'muster-1']), /muster-1 now has/);
       const page = exec(dashboard);
       await until('the dashboard listens', () => page.output + page.errors !== '', 40_000);
@@ -252,24 +253,33 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     expect(printed).toBe('muster-0,muster-1,muster-2\n');
   });
 
+  const [set = '', status = '', ...rollback] = scriptsWith('kubectl', blocksOf('docs/guides/release-jobs.md')).flat();
+  const undo = rollback.join('\n');
+  const ready = JSON.stringify({
+    status: {
+      phase: 'Running',
+      conditions: [{ type: 'Ready', status: 'True' }],
+      containerStatuses: [{ name: 'muster', ready: true, state: { running: {} } }],
+    },
+  });
+
+  /** Does the work of a kubelet for images with these tags, until the pods have the `wanted` ones. */
+  const settle = (working: string, wanted: string): Promise<unknown> =>
+    until(
+      `the pods have the tags ${wanted}`,
+      () => {
+        const tags = kubernetes.list<Pod>('pods', 'muster').map(({ metadata: { name }, spec }) => {
+          const tag = spec.containers[0]?.image.at(-1) ?? '';
+          if (working.includes(tag))
+            kubernetes.run(`kubectl patch pod ${name} -n muster --subresource=status -p '${ready}'`);
+          return tag;
+        });
+        return tags.join('') === wanted;
+      },
+      40_000,
+    );
+
   it('releases an image, stops at a pod that is not ready, and rolls back, with the commands of the guide', async () => {
-    const [set = '', status = '', undo = ''] = scriptsWith('kubectl', blocksOf('docs/guides/release-jobs.md')).flat();
-    const ready = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } });
-    /** Does the work of a kubelet for images with these tags, until the pods have the `wanted` ones. */
-    const settle = (working: string, wanted: string): Promise<unknown> =>
-      until(
-        `the pods have the tags ${wanted}`,
-        () => {
-          const tags = kubernetes.list<Pod>('pods', 'muster').map(({ metadata: { name }, spec }) => {
-            const tag = spec.containers[0]?.image.at(-1) ?? '';
-            if (working.includes(tag))
-              kubernetes.run(`kubectl patch pod ${name} -n muster --subresource=status -p '${ready}'`);
-            return tag;
-          });
-          return tags.join('') === wanted;
-        },
-        40_000,
-      );
     await settle('1', '111');
     for (const [command, working, wanted] of [
       [set, '1', '112'],
@@ -326,6 +336,18 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
     );
     expect(errors).toContain(says);
   });
+
+  it('rolls back also where the StatefulSet waits for its broken pod', async () => {
+    const ordered = `kubectl delete statefulset muster -n muster --cascade=background
+      kubectl delete pods,controllerrevisions --all -n muster
+      kubectl kustomize deploy/kubernetes | sed 's/Parallel/OrderedReady/' | kubectl apply -f -`;
+    expect(kubernetes.run(ordered, project).status).toBe(0);
+    await settle('1', '111');
+    expect(kubernetes.run(set).status).toBe(0);
+    await settle('1', '112');
+    expect(kubernetes.run(undo)).toMatchObject({ status: 0, output: expect.stringContaining('"muster-2" deleted') });
+    await settle('1', '111');
+  });
 });
 
 const lacksCompose = lacks('docker-compose', 'micromamba install -c conda-forge docker-compose');
@@ -363,6 +385,7 @@ it.skipIf(lacksCompose || lacksMachines || lacksPostgres())(
       .filter(([name]) => name !== 'database')
       .map(([name, service]) => {
         expect(service).toMatchObject({ secrets: [{ uid, mode: expect.toBeOneOf(['0400', 0o400]) }] });
+        expect(service).toMatchObject({ volumes: [{ source: `node-${name}`, target: '/data' }] });
         volume(`${name}-run/secrets`, { muster: secret });
         const mounts = {
           '/data': volume(`${name}-data`),
@@ -371,7 +394,12 @@ it.skipIf(lacksCompose || lacksMachines || lacksPostgres())(
         return { name, hosts: [name], args: service.command, env: service.environment, mounts };
       });
     const nodes = containers.map(({ name }) => `ws://${name}:7101`);
-    const options = JSON.stringify({ nodes, minNodes: 3, secret: readFileSync(join(project, 'secret'), 'utf8') });
+    const options = JSON.stringify({
+      nodes,
+      defaults: 'start',
+      minNodes: 3,
+      secret: readFileSync(join(project, 'secret'), 'utf8'),
+    });
     const connecting = `import { connect } from 'muster'; export const cluster = await connect(${options});`;
     const printed = await serve(containers, connecting, async (exec) => {
       await expectSuccess(exec(services['a']?.healthcheck.test.slice(2) ?? []), /^$/);

@@ -5,7 +5,6 @@ patches:
   - target: { kind: StatefulSet, name: muster }
     patch: |
       - { op: add, path: /spec/template/spec/containers/0/args/-, value: --logs=/database/store.json }
-      - { op: add, path: /spec/template/spec/containers/0/args/-, value: --snapshots-in-logs }
       - op: add
         path: /spec/template/spec/containers/0/volumeMounts/-
         value: { name: database, mountPath: /database, readOnly: true }

@@ -1,5 +1,5 @@
 # Nodes use the certificates in the secret muster-tls: ca.pem, POD.pem and POD.key for each pod, and runner.pem and runner.key,
-# with which they call their peers. Commands in a pod use admin.pem and admin.key.
+# with which they call their peers. Commands in a pod use admin.pem and admin.key, or the runner's if they call jobs or queues.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -16,6 +16,12 @@ patches:
       - { op: add, path: /spec/template/spec/containers/0/env/-, value: { name: MUSTER_TLS_CA, value: /tls/ca.pem } }
       - { op: add, path: /spec/template/spec/containers/0/env/-, value: { name: MUSTER_TLS_CERT, value: /tls/admin.pem } }
       - { op: add, path: /spec/template/spec/containers/0/env/-, value: { name: MUSTER_TLS_KEY, value: /tls/admin.key } }
+      - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value: { name: MUSTER_TLS_COORDINATOR_CERT, value: /tls/runner.pem }
+      - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value: { name: MUSTER_TLS_COORDINATOR_KEY, value: /tls/runner.key }
       - op: add
         path: /spec/template/spec/containers/0/volumeMounts/-
         value: { name: tls, mountPath: /tls, readOnly: true }

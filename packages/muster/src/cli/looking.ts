@@ -35,7 +35,7 @@ const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from st
 export const secretFlag = { secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`) };
 
 /** The flags of every command that reaches nodes. `subject`: what its certificate must say. */
-function reachFlags(subject: string, usualNodes = "this project's muster dev or service") {
+function reachFlags(subject: string, usualNodes = "this project's muster dev or service", moreVariables = '') {
   return {
     ...group('Nodes', {
       nodes: option(
@@ -46,7 +46,7 @@ function reachFlags(subject: string, usualNodes = "this project's muster dev or 
     }),
     ...group('TLS', {
       ...tlsFlags(
-        `your certificate, whose subject has ${subject} (see muster certs). Without these flags: MUSTER_TLS_CA, MUSTER_TLS_CERT, MUSTER_TLS_KEY, MUSTER_TLS_PIN`,
+        `your certificate, whose subject has ${subject} (see muster certs). Without these flags: MUSTER_TLS_CA, MUSTER_TLS_CERT, MUSTER_TLS_KEY, MUSTER_TLS_PIN${moreVariables}`,
       ),
       'tls-pin': option('A,B', 'accepts only these keys of nodes (sha256/…; default: any key)'),
     }),
@@ -54,7 +54,8 @@ function reachFlags(subject: string, usualNodes = "this project's muster dev or 
 }
 
 /** The flags that `clusterOf` needs. `usualNodes`: what the command uses if it is given none. */
-export const serviceFlags = (usualNodes?: string) => reachFlags('OU=coordinator', usualNodes);
+export const serviceFlags = (usualNodes?: string) =>
+  reachFlags('OU=coordinator', usualNodes, ', and before those MUSTER_TLS_COORDINATOR_CERT and …_KEY');
 
 export const timeoutFlag = (usual: number) => option('MS', 'milliseconds for an answer', milliseconds(1), usual);
 

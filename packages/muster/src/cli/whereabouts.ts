@@ -89,5 +89,11 @@ export function located<Arguments extends Places>(
 export function locatedAtAnyCopy<Arguments extends Places>(args: Arguments): Arguments {
   const [first, ...others] = args.nodes || process.env['MUSTER_NODES'] ? [] : localClusters();
   const areCopies = first?.database !== undefined && others.every(({ database }) => database === first.database);
-  return located(args, runningDev() ?? (areCopies ? first : undefined));
+  return located(args, runningDev() ?? (areCopies ? first : undefined), asCoordinator(process.env));
+}
+
+/** These commands connect as a service does, which an operator's certificate does not allow. So they may have one of their own. */
+function asCoordinator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const cert = env['MUSTER_TLS_COORDINATOR_CERT'];
+  return cert ? { ...env, MUSTER_TLS_CERT: cert, MUSTER_TLS_KEY: env['MUSTER_TLS_COORDINATOR_KEY'] } : env;
 }
