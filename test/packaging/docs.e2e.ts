@@ -37,6 +37,7 @@ const runApart = [
   'README.md: report.mjs',
   'README.md: server.mjs',
   'docs/guides/beyond-one-machine.md: main.ts',
+  'docs/guides/bundling.md: cluster.ts',
   'docs/guides/dashboard.md: service.ts',
   'docs/guides/http.md: service.ts',
   'docs/guides/kubernetes.md: cluster.ts',

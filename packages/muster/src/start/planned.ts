@@ -1,7 +1,7 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out where and why its process runs */
 // `Cluster.start` in a service that a plugin has compiled. plugin/plan.ts has the whole story.
 import type { ClusterError } from '@muster/base';
-import { badOptions, messageOf, warn } from '@muster/base';
+import { badOptions, holdProcess, messageOf, warn } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -64,7 +64,7 @@ async function whenMended(bundle: DevelopmentBundle, start: () => Promise<Cluste
     } catch (error) {
       if ((error as ClusterError).code !== 'unavailable') throw error;
       report(messageOf(error));
-      await bundle.saved(report);
+      await bundle.saved(report).finally(holdProcess());
     }
   }
 }
