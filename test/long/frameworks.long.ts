@@ -53,6 +53,7 @@ const svelteKit: Framework = {
       import adapter from '@sveltejs/adapter-node';
       export default { kit: { adapter: adapter() } };`,
     'tsconfig.json': '{ "extends": "./.svelte-kit/tsconfig.json" }',
+    'src/hooks.server.ts': "import '$lib/server/cluster';",
     'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
     'src/routes/api/thumbnail/+server.ts': "export { thumbnail as GET } from '$lib/server/cluster';",
     'src/routes/api/built/+server.ts': `
@@ -77,6 +78,9 @@ const nuxt: Framework = {
         devtools: { enabled: false },
         nitro: { modules: ['muster/nitro'], prerender: { routes: ['/api/built'] } },
       });`,
+    'server/plugins/cluster.ts': `
+      import { cluster } from '../cluster';
+      export default defineNitroPlugin((app) => app.hooks.hook('close', () => cluster.shutdown()));`,
     'app/app.vue': '<template><p>Thumbnails</p></template>',
     'server/api/thumbnail.ts': "import { thumbnail } from '../cluster'; export default defineEventHandler(thumbnail);",
     'server/api/built.ts': "import { built } from '../cluster'; export default defineEventHandler(built);",
@@ -99,6 +103,10 @@ const next: Framework = {
     'tsconfig.json': JSON.stringify({
       compilerOptions: { target: 'es2022', module: 'esnext', moduleResolution: 'bundler', paths: { '@/*': ['./*'] } },
     }),
+    'instrumentation.ts': `
+      export async function register() {
+        if (process.env.NEXT_RUNTIME === 'nodejs') await import('./lib/cluster');
+      }`,
     'app/api/thumbnail/route.ts': "export { thumbnail as GET } from '@/lib/cluster';",
     'app/api/built/route.ts': `
       export { built as GET } from '@/lib/cluster';
@@ -122,7 +130,7 @@ const jobs = (alias: string): string => `
 const service = (edition: number): string => `
   import { Cluster } from 'muster';
   import type * as jobs from './jobs';
-  const cluster = await Cluster.start<typeof jobs>(new URL('./jobs.ts', import.meta.url));
+  export const cluster = await Cluster.start<typeof jobs>(new URL('./jobs.ts', import.meta.url));
   export async function thumbnail() {
     const job = await cluster.queue('uploads').jobs.thumbnail.add('${realPhoto}');
     return new Response(new Uint8Array(await job.result()), { headers: { edition: '${edition}' } });
@@ -248,9 +256,9 @@ async function build(app: App): Promise<void> {
 async function serveAndKill(app: App, output: string): Promise<void> {
   const port = await freePort();
   const server = app.serve(output, port);
+  await until('the cluster starts before any request', () => childrenOf(server.pid).length > 0, 120_000);
   await expectThumbnail(server, port, { width: 100, edition: 2 });
   const children = childrenOf(server.pid);
-  expect(children.length).toBeGreaterThan(0);
   server.signal('SIGKILL');
   await until('no process is left', () => app.processes.length === 0 && !children.some(({ pid }) => isAlive(pid)));
 }
